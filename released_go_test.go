@@ -14,7 +14,7 @@ import (
 // Claim: a program that was written against the released packages still compiles.
 // Method: a line for each exported name, as the compiler has written it down.
 func TestReleased_GoAPI(t *testing.T) {
-	released.Keep(t, "testdata/released/go.txt", listAPI(t))
+	released.Keep(t, "go.txt", listAPI(t))
 }
 
 // Claim: the list tells the changes that break programs, and no others.

@@ -30,7 +30,7 @@ func TestReleased_Protocol(t *testing.T) {
 			return true
 		})
 	}
-	released.Keep(t, "testdata/released/proto.txt", lines)
+	released.Keep(t, "proto.txt", lines)
 }
 
 // Claim: a field that goes, or gets another number, name or type, and a value or call

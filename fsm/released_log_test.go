@@ -23,7 +23,7 @@ import (
 // releasedLogs holds the entries that the scripts made of the release, up to 48 KiB of
 // each, with the digest that its machine had after each entry.
 const (
-	releasedLogs = "testdata/released/logs.json.gz"
+	releasedLogs = "logs.json.gz"
 	maxLog       = 48 << 10
 )
 
@@ -120,7 +120,7 @@ func writeLogs(t *testing.T) {
 		}}
 		s.m = open(t, s.dir, fsm.Options{})
 		datadriven.RunTest(t, path, s.run)
-		if s.m.Info().Level == 1 { // rules of later levels are not released
+		if s.m.Info().Level <= fsm.MaxLevel { // a script may pretend to be a later version
 			logs[filepath.Base(path)] = log
 		}
 	})
@@ -132,24 +132,25 @@ func writeLogs(t *testing.T) {
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(releasedLogs, packed.Bytes(), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	released.Write(t, releasedLogs, packed.Bytes())
 }
 
-func readLogs(t *testing.T) (logs map[string][]releasedEntry) {
+// readLogs returns the logs of all releases, by commit and script.
+func readLogs(t *testing.T) map[string][]releasedEntry {
 	t.Helper()
-	f, err := os.Open(releasedLogs)
-	if err != nil {
-		t.Fatal(err)
+	all := map[string][]releasedEntry{}
+	for _, file := range released.Files(t, releasedLogs) {
+		r, err := gzip.NewReader(bytes.NewReader(released.Read(t, file)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var logs map[string][]releasedEntry
+		if err := json.NewDecoder(r).Decode(&logs); err != nil {
+			t.Fatal(err)
+		}
+		for name, log := range logs {
+			all[released.Commit(file)+"/"+name] = log
+		}
 	}
-	defer f.Close()
-	r, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := json.NewDecoder(r).Decode(&logs); err != nil {
-		t.Fatal(err)
-	}
-	return logs
+	return all
 }

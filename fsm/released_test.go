@@ -6,7 +6,6 @@ package fsm
 import (
 	"fmt"
 	"go/types"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -21,9 +20,11 @@ import (
 // notRules are constants that may differ between replicas: they bound what one reads,
 // holds or packs for itself.
 var notRules = []string{
-	"MaxLevel", "defaultScan", "digestStep", "firstChunk", "keepRebuilt", "maxCandidates", "maxDueRanges", "maxEvents",
-	"maxExported", "maxImpactReads", "maxLabelled", "maxLinks", "maxListedDecisions", "maxListedWaiters", "maxRecent", "maxRewriteReads",
-	"maxScanReads", "maxVerify", "maxWholly", "minPacked", "sampled",
+	"MaxLevel", "actionLabel", "allMessages", "defaultAgentBytes", "defaultScan", "digestStep", "firstChunk", "inboxBytes",
+	"inboxMessages", "isKept", "isWaiting", "keepRebuilt", "lineLength", "maxCandidates", "maxDistinct", "maxDueRanges", "maxEvents",
+	"maxExported", "maxImpactReads", "maxLabelled", "maxLinks", "maxListedDecisions", "maxListedWaiters", "maxRandom", "maxRecent",
+	"maxRecentVersion", "maxRewriteReads", "maxScan", "maxScanReads", "maxVerify", "maxWholly", "mayRun", "minPacked", "packedHead",
+	"packedPage", "records", "runLabel", "runs", "sampled", "samples", "scanWaiting", "waitingEach",
 }
 
 // Claim: the numbers by which replicas decide are those of the release: a replica with
@@ -48,27 +49,27 @@ func TestReleased_Rules(t *testing.T) {
 			}
 			if slices.Contains(below, dir) {
 				lines = append(lines, fmt.Sprintf("rule fsm.%s = %s", strings.ToLower(name[:1])+name[1:], c.Val().ExactString()))
-				lines = append(lines, fmt.Sprintf("rule fsm.%s = %s", name, c.Val().ExactString()))
+				if !released.Writing() {
+					lines = append(lines, fmt.Sprintf("rule fsm.%s = %s", name, c.Val().ExactString()))
+				}
 				continue
 			}
 			lines = append(lines, fmt.Sprintf("rule %s.%s = %s", c.Pkg().Name(), name, c.Val().ExactString()))
 		}
 	}
-	released.Keep(t, "testdata/released/rules.txt", lines)
+	released.Keep(t, "rules.txt", lines)
 }
 
 // inFSM finds the packages below fsm in the name of a type: each was part of fsm in the release.
 var inFSM = regexp.MustCompile(`\b(claim|commit|cut|effect|history|inbox|table)\.`)
 
-// releasedLevel is the highest feature level of the binary that testdata/released lists.
-// A release that writes the lists anew sets it to its MaxLevel.
-const releasedLevel = table.Level1
+// releasedLevels has the MaxLevel of each release.
+var releasedLevels = map[string]uint32{"4d792ae": table.Level1, "bc06c10a": table.Level2}
 
 // Claim: a member of the released version never gets a command, or a field of one, that it
 // does not know. Method: the commands and fields that are not in the list, each set by
 // itself, need a higher feature level.
 func TestReleased_Commands(t *testing.T) {
-	const file = "testdata/released/commands.txt"
 	var lines []string
 	examples := map[string]Command{}
 	for kind, known := range commandTypes {
@@ -91,14 +92,17 @@ func TestReleased_Commands(t *testing.T) {
 			lines, examples[line] = append(lines, line), c
 		})
 	}
-	released.Keep(t, file, lines)
-	list, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, line := range released.Missing([]byte(strings.Join(lines, "\n")), strings.Split(string(list), "\n")) {
-		if level := LevelOf(examples[line]); level <= releasedLevel {
-			t.Errorf("%s: the released binary does not know it and would stop, and it has feature level %d: see Levels in doc.go", line, level)
+	released.Keep(t, "commands.txt", lines)
+	for _, file := range released.Files(t, "commands.txt") {
+		commit := released.Commit(file)
+		known, ok := releasedLevels[commit]
+		if !ok {
+			t.Fatalf("add commit %s to releasedLevels", commit)
+		}
+		for _, line := range released.Missing([]byte(strings.Join(lines, "\n")), strings.Split(string(released.Read(t, file)), "\n")) {
+			if level := LevelOf(examples[line]); level <= known {
+				t.Errorf("%s: a node of commit %s does not know it and would stop, and it has feature level %d: see Levels in doc.go", line, commit, level)
+			}
 		}
 	}
 }

@@ -4,22 +4,19 @@
 package salvage_test
 
 import (
-	"archive/tar"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/klauspost/compress/zstd"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/salvage"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/released"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -193,7 +190,7 @@ func TestCompare_UnusableDirectories(t *testing.T) {
 	wantErr("is of cluster", mine, theirs)
 	wantErr("no data directory", mine, t.TempDir())
 
-	lost, empty := released(t), released(t)
+	lost, empty := released.Data(t, "4d792ae"), released.Data(t, "4d792ae")
 	tables, err := filepath.Glob(filepath.Join(lost, "state", "*", "MANIFEST-*"))
 	if err != nil || len(tables) == 0 {
 		t.Fatal(tables, err)
@@ -220,7 +217,7 @@ func TestCompare_UnusableDirectories(t *testing.T) {
 // nodes that were killed, with three saves and a message.
 func TestFound_ReleasedDirectory(t *testing.T) {
 	t.Parallel()
-	found, err := salvage.Compare(t.Context(), []string{released(t)}, t.TempDir(), nil, nil)
+	found, err := salvage.Compare(t.Context(), []string{released.Data(t, "4d792ae")}, t.TempDir(), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -239,42 +236,5 @@ func TestFound_ReleasedDirectory(t *testing.T) {
 	}
 	if _, err := c.Client().Agent("crew/a").Save(t.Context(), []byte("three"), client.Overwrite()); err != nil {
 		t.Error(err)
-	}
-}
-
-// released unpacks a data directory of the released version.
-func released(t *testing.T) string {
-	t.Helper()
-	file, err := os.Open("testdata/4d792ae.tar.zst")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = file.Close() }()
-	unpacked, err := zstd.NewReader(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer unpacked.Close()
-	dir := t.TempDir()
-	for files := tar.NewReader(unpacked); ; {
-		h, err := files.Next()
-		if errors.Is(err, io.EOF) {
-			return dir
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		path := filepath.Join(dir, filepath.FromSlash(h.Name))
-		if h.Typeflag == tar.TypeDir {
-			err = os.MkdirAll(path, 0o700)
-		} else {
-			var data []byte
-			if data, err = io.ReadAll(files); err == nil {
-				err = os.WriteFile(path, data, 0o600)
-			}
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
 	}
 }

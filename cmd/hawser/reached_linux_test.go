@@ -4,14 +4,9 @@
 package main
 
 import (
-	"archive/tar"
-	"errors"
-	"io"
-	"os"
-	"path/filepath"
 	"testing"
 
-	"github.com/klauspost/compress/zstd"
+	"github.com/hawserdb/hawser/internal/released"
 )
 
 // reachedNode runs as namedNodes does. Nodes listen at an address that is not loopback: of a new
@@ -83,38 +78,6 @@ stop`
 // names, and serves nobody else; probes and metrics are open by a flag. A cluster that began on loopback
 // refuses until access control is on. One of the released version goes on, and warns.
 func TestServer_ReachedByOthers(t *testing.T) {
-	dir := t.TempDir()
-	t.Setenv("RELEASED", dir)
-	file, err := os.Open("../../cluster/salvage/testdata/4d792ae.tar.zst")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = file.Close() }()
-	unpacked, err := zstd.NewReader(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer unpacked.Close()
-	for files := tar.NewReader(unpacked); ; {
-		h, err := files.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		path := filepath.Join(dir, filepath.FromSlash(h.Name))
-		if h.Typeflag == tar.TypeDir {
-			err = os.MkdirAll(path, 0o700)
-		} else {
-			var data []byte
-			if data, err = io.ReadAll(files); err == nil {
-				err = errOr(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, data, 0o600))
-			}
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	t.Setenv("RELEASED", released.Data(t, "4d792ae"))
 	inNetwork(t, reachedNode)
 }

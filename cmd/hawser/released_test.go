@@ -18,7 +18,7 @@ import (
 // the JSON that the commands print.
 func TestReleased_CommandLine(t *testing.T) {
 	t.Parallel()
-	released.Keep(t, "testdata/released.txt", append(listCommands((&program{}).app().Commands), listKeys(t)...))
+	released.Keep(t, "cli.txt", append(listCommands((&program{}).app().Commands), listKeys(t)...))
 }
 
 func listCommands(commands []*cli.Command) []string {

@@ -1,0 +1,175 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/released"
+)
+
+// releasedAnswer is what the released program printed about its data.
+type releasedAnswer struct {
+	Command string `json:"command"`
+	// Archived says whether a cluster that was restored from the archive prints the same.
+	Archived bool `json:"archived"`
+	Printed  any  `json:"printed"`
+}
+
+// Claim: the data directory and the archive of a release open whole. Method: a node on the
+// directory, and a cluster restored from the archive, print what the released program printed.
+func TestReleased_Data(t *testing.T) {
+	t.Parallel()
+	if released.Writing() {
+		recordData(t)
+	}
+	for _, file := range released.Files(t, "answers.json") {
+		answers := decode[[]releasedAnswer](t, string(released.Read(t, file)))
+		compare := func(t *testing.T, c *hawsertest.Cluster, isRestored bool) {
+			t.Helper()
+			for _, a := range answers {
+				if isRestored && !a.Archived {
+					continue
+				}
+				if got := printed(t, c, a.Command); !holds(got, a.Printed) {
+					t.Errorf("hawser %s printed\n%v\nand the release printed\n%v", a.Command, got, a.Printed)
+				}
+			}
+			printed(t, c, "state verify crew/a")
+			printed(t, c, "state rollback crew/a 1")
+		}
+		t.Run(released.Commit(file)+"/directory", func(t *testing.T) {
+			dir := released.Data(t, released.Commit(file))
+			compare(t, hawsertest.StartCluster(t, 1, func(cfg *cluster.Config) { cfg.DataDir = dir }), false)
+		})
+		t.Run(released.Commit(file)+"/archive", func(t *testing.T) {
+			c := startAtMaxLevel(t)
+			printed(t, c, "snapshot restore "+filepath.Join(filepath.Dir(file), "archive.hawser"))
+			compare(t, c, true)
+		})
+	}
+}
+
+// holds reports whether a JSON value has all that the released value had. It may have more keys.
+func holds(now, was any) bool {
+	switch was := was.(type) {
+	case map[string]any:
+		now, ok := now.(map[string]any)
+		for key := range was {
+			ok = ok && holds(now[key], was[key])
+		}
+		return ok
+	case []any:
+		now, ok := now.([]any)
+		ok = ok && len(now) == len(was)
+		for i := range was {
+			ok = ok && holds(now[i], was[i])
+		}
+		return ok
+	}
+	return now == was
+}
+
+// printed runs a command line that must succeed, and returns its output: JSON values, or else text.
+func printed(t *testing.T, c *hawsertest.Cluster, line string) any {
+	t.Helper()
+	env := map[string]string{"HAWSER_ENDPOINTS": c.Endpoint(0), "HAWSER_OUTPUT": "json", "HAWSER_TIMEOUT": "2m"}
+	got := command(t, env, strings.Fields(line)...)
+	if got.code != codeOK {
+		t.Fatalf("hawser %s: %+v", line, got)
+	}
+	values := []any{}
+	for dec := json.NewDecoder(strings.NewReader(got.stdout)); dec.More(); {
+		values = append(values, nil)
+		if dec.Decode(&values[len(values)-1]) != nil {
+			return got.stdout
+		}
+	}
+	return values
+}
+
+func startAtMaxLevel(t *testing.T) *hawsertest.Cluster {
+	t.Helper()
+	c := hawsertest.StartCluster(t, 1)
+	c.Eventually("the newest feature level", func() error {
+		status, err := c.Client().Cluster().Status(t.Context())
+		if err == nil && status.FeatureLevel < fsm.MaxLevel {
+			err = fmt.Errorf("the level is %d", status.FeatureLevel)
+		}
+		return err
+	})
+	return c
+}
+
+// recordData fills a node, and records its archive, its answers and its data directory. The
+// node is restarted halfway and killed at the end, so that both engine and log hold data.
+func recordData(t *testing.T) {
+	t.Helper()
+	c, file := startAtMaxLevel(t), filepath.Join(t.TempDir(), "file")
+	state := strings.Repeat("A hawser is a heavy rope. ", 12)
+	for line := range strings.Lines(`state save crew/a -f FILE --label step=1 --content-type text/plain
+		state save crew/a -f FILE --label step=2
+		state save crew/a -f FILE
+		state save crew/a -f FILE
+		state save crew/Jörg -f FILE
+		state save crew/a -f FILE --namespace other
+		state pin crew/a 2
+		effect run crew/a paid -- echo receipt
+		agent fork crew/a@2 crew/fork
+		message send crew/a -f FILE --label kind=task
+		message send crew/a -f FILE
+		cut create before --prefix crew --label first
+		RESTART
+		state save crew/a -f FILE --consume 1
+		state remove crew/a 3
+		state rollback crew/a 2
+		effect run crew/a mailed -- echo sent
+		state save crew/gone -f FILE
+		agent delete crew/gone
+		retention set crew/ --keep-last 100
+		limits set --namespace other --versions 1000
+		token create robot
+		access grant robot write crew
+		snapshot save FILE --all-namespaces --force`) {
+		if line = strings.TrimSpace(line); line == "RESTART" {
+			c.Stop(0)
+			c.Restart(0)
+			continue
+		}
+		state += line
+		if err := os.WriteFile(file, []byte(state), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		printed(t, c, strings.ReplaceAll(line, "FILE", file))
+	}
+	released.Write(t, "archive.hawser", released.Read(t, file))
+
+	var answers []releasedAnswer
+	for _, line := range []string{
+		"state restore crew/a", "state restore crew/a --version 1", "state restore crew/a --version 4", "state restore crew/fork",
+		"state restore crew/Jörg", "state restore crew/a --namespace other", "state versions crew/a", "state versions crew/fork",
+		"message list crew/a", "effect list crew/a", "effect list crew/fork", "effect run crew/a paid -- false",
+		"cut show before", "retention show crew/",
+	} {
+		answers = append(answers, releasedAnswer{line, true, printed(t, c, line)})
+	}
+	for _, line := range []string{"agent list --all-namespaces", "limits show --namespace other", "token list", "access list"} {
+		answers = append(answers, releasedAnswer{line, false, printed(t, c, line)})
+	}
+	text, err := json.MarshalIndent(answers, "", " ")
+	if err != nil {
+		t.Fatal(err)
+	}
+	released.Write(t, "answers.json", append(text, '\n'))
+	c.Kill(0)
+	released.WriteData(t, c.Config(0).DataDir)
+}

@@ -1,0 +1,116 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Lists what the package offers to programs, and compares it with the lists in testdata/released.
+
+``python tests/released.py COMMIT`` records a release. It needs the frameworks.
+"""
+
+from __future__ import annotations
+
+import ast
+import importlib
+import inspect
+import re
+import subprocess
+import sys
+import textwrap
+from pathlib import Path
+
+RECORDINGS = Path(__file__).parents[3] / "testdata/released"
+# The public modules by the name of their list. A module offers its __all__, or else its own classes and functions.
+MODULES = {
+    "python.txt": ["", ".aio", ".dev", ".durable", ".testing"],
+    "python-frameworks.txt": [".a2a", ".adk", ".claude", ".langchain", ".langgraph", ".openai", ".pydantic_ai"],
+}
+COMMANDS = {"python.txt": "hawserdb.durable", "python-frameworks.txt": "hawserdb.langgraph"}
+# Programs get these objects from the package, so their constructors may change.
+GIVEN = re.compile(r"(Async)?(Agent|Owned|Turn|Watch|Transaction|Run)|Hold|Server|WorkflowFunction")
+Kind = inspect.Parameter
+
+
+def offered(name):
+    """Return the lines of a list for the package as it is."""
+    lines = set(of_command(COMMANDS[name]))
+    for suffix in MODULES[name]:
+        module = importlib.import_module("hawserdb" + suffix)
+        own = [name for name, value in vars(module).items() if getattr(value, "__module__", "") == module.__name__]
+        for member in getattr(module, "__all__", own):
+            value = getattr(module, member)
+            if not member.startswith("_") and callable(value):
+                lines.update((of_class if inspect.isclass(value) else of_function)(f"{module.__name__}.{member}", value))
+    return lines
+
+
+def missing(name):
+    """Return the released lines that the package lacks, each after its commit."""
+    files, now = sorted(RECORDINGS.glob(f"*/{name}")), offered(name)
+    assert files, f"no release has {name}"
+    return [f"{file.parent.name}: {line}" for file in files for line in lacking(file.read_text().splitlines(), now)]
+
+
+def lacking(released, now):
+    """Return the released lines that do not hold. A function may need fewer arguments than it did."""
+    needs = {path: set(names.split()) for path, found, names in (line.partition(" needs:") for line in now) if found}
+
+    def holds(line):
+        path, found, names = line.partition(" needs:")
+        return path in needs and needs[path] <= set(names.split()) if found else line in now
+
+    return [line for line in released if not holds(line)]
+
+
+def of_class(path, kind):
+    yield f"{path} is a class"
+    for base in kind.__mro__[1:-1]:
+        if issubclass(kind, BaseException) or not base.__name__.startswith(("_", "Generic", "ABC", "Protocol")):
+            yield f"{path} is a {base.__name__}"
+    for base in (base for base in kind.__mro__ if base.__module__ == kind.__module__ or base.__module__.startswith("hawserdb")):
+        for name in {*vars(base), *inspect.get_annotations(base), *assigned(base)}:
+            member = getattr(kind, name, None)
+            if name == "__init__" and not GIVEN.fullmatch(kind.__name__):
+                yield from of_function(f"{path}.{name}", member)
+            elif re.fullmatch(r"[^_].*|__a?(enter|exit|iter|next)__", name):
+                yield from of_function(f"{path}.{name}", member) if inspect.isroutine(member) else [f"{path}.{name} is a value"]
+
+
+def assigned(kind):
+    """Return the attributes that the constructor of a class sets."""
+    constructor = vars(kind).get("__init__")
+    if not inspect.isfunction(constructor) or not constructor.__code__.co_filename.endswith(".py"):
+        return []  # a dataclass
+    nodes = ast.walk(ast.parse(textwrap.dedent(inspect.getsource(constructor))))
+    stores = (node for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store))
+    return [node.attr for node in stores if ast.unparse(node.value) == "self"]
+
+
+def of_function(path, function):
+    is_async = inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)
+    yield f"{path} is {'an async' if is_async else 'a plain'} function"
+    parameters = [p for p in inspect.signature(function).parameters.values() if p.name != "self"]
+    for place, p in enumerate(parameters, 1):
+        if p.kind in (Kind.POSITIONAL_ONLY, Kind.POSITIONAL_OR_KEYWORD):
+            yield f"{path} takes {p.name} as argument {place}"
+        if p.kind in (Kind.POSITIONAL_OR_KEYWORD, Kind.KEYWORD_ONLY):
+            yield f"{path} takes {p.name}="
+        if p.kind is Kind.VAR_POSITIONAL:
+            yield f"{path} takes more arguments from {place} on"
+        if p.kind is Kind.VAR_KEYWORD:
+            yield f"{path} takes any keyword"
+    needed = [p.name for p in parameters if p.default is p.empty and p.kind not in (Kind.VAR_POSITIONAL, Kind.VAR_KEYWORD)]
+    yield " ".join([f"{path} needs:", *needed])
+
+
+def of_command(module):
+    def usage(*command):
+        text = subprocess.run([sys.executable, "-m", module, *command, "--help"], capture_output=True, text=True, check=True)
+        return text.stdout.partition("\n\n")[0]
+
+    for command in re.search(r"\{(.*?)\}", usage())[1].split(","):
+        yield f"python -m {module} {command}"
+        yield from (f"python -m {module} {command} {flag}" for flag in re.findall(r"--[\w-]+", usage(command)))
+
+
+if __name__ == "__main__":
+    for list_name in MODULES:
+        (RECORDINGS / sys.argv[1] / list_name).write_text("".join(f"{line}\n" for line in sorted(offered(list_name))))

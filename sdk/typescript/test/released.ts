@@ -1,0 +1,96 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Compares a package with the declarations that it released, in testdata/released/COMMIT/FOLDER.d.ts.txt.
+//
+//   node released.js           in the folder of a built package: fails if a released program would not compile
+//   node released.js COMMIT    records the package
+
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const recordings = fileURLToPath(new URL("../../../../testdata/released", import.meta.url));
+const separator = /^\/\/ file (.*)\n/m;
+
+/** Returns the declarations of a built package as one text, without comments and private members. */
+export function record(folder: string): string {
+  const { exports } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+  const entries = Object.values<{ types: string }>(exports).map(({ types }) => basename(types));
+  const files = readdirSync(join(folder, "dist/src")).filter((file) => file.endsWith(".d.ts"));
+  const texts = files.map((file) => {
+    const text = readFileSync(join(folder, "dist/src", file), "utf8").replace(/^ *(\/\*\*.*?\*\/|#private;)\n/gms, "");
+    return `// file ${file}${entries.includes(file) ? " (entry)" : ""}\n${text.replace(/^ *protected .*\n/gm, "")}`;
+  });
+  return texts.join("");
+}
+
+/** Writes the files of a recording into a new folder, and returns the names of its entry points. */
+function unpack(recording: string, folder: string): string[] {
+  mkdirSync(folder, { recursive: true });
+  const [, ...parts] = recording.split(separator);
+  const entries: string[] = [];
+  while (parts.length > 0) {
+    const [file, isEntry] = (parts.shift() as string).split(" ") as [string, string?];
+    writeFileSync(join(folder, file), parts.shift() as string);
+    if (isEntry) entries.push(basename(file, ".d.ts"));
+  }
+  return entries;
+}
+
+/** Returns the compiler's errors for a program that uses all of a recording with the package as it is. */
+export function breaks(folder: string, recording: string): string {
+  const work = join(folder, "dist/released", String(process.pid));
+  const programs = unpack(recording, join(work, "was"));
+  unpack(record(folder), join(work, "now"));
+  for (const entry of programs) writeFileSync(join(work, `uses-${entry}.ts`), programOf(join(work, "was"), entry));
+  const options =
+    "--ignoreConfig --noEmit --strict --target es2022 --lib esnext,dom --module nodenext --types node --skipLibCheck";
+  const compiler = join(recordings, "../../sdk/typescript/node_modules/typescript/bin/tsc");
+  const files = programs.map((entry) => `uses-${entry}.ts`);
+  const ended = spawnSync(process.execPath, [compiler, ...options.split(" "), ...files], { cwd: work, encoding: "utf8" });
+  const withSource = (at: string, file: string, line: string) =>
+    `${readFileSync(join(work, file), "utf8").split("\n")[Number(line) - 1]}\n${at}`;
+  const errors = ended.stdout.replace(/^(uses-\w+\.ts)\((\d+),/gm, withSource) + ended.stderr;
+  rmSync(work, { recursive: true });
+  return ended.status === 0 ? "" : errors || `the compiler ended with ${ended.status}`;
+}
+
+/** Returns a program that compiles if the package has each released value, type and field of an entry point. */
+function programOf(released: string, entry: string): string {
+  const text = readFileSync(join(released, `${entry}.d.ts`), "utf8");
+  const all = readdirSync(released).map((file) => readFileSync(join(released, file), "utf8"));
+  const listed = Array.from(text.matchAll(/^export (?:type )?\{(.+)\}/gm), ([, names]) => names as string).join(",");
+  const declared = Array.from(text.matchAll(/^export (?:declare class|interface|type) (\w+)/gm), ([, name]) => name as string);
+  const lines = [
+    `import type * as was from "./was/${entry}.js";`,
+    `import * as now from "./now/${entry}.js";`,
+    "type Fits<A extends B, B> = A;",
+  ];
+  for (const name of [...declared, ...(listed.match(/\w+(?= *(,|$))/g) ?? [])]) {
+    const found = all.join("").match(new RegExp(`^export (?:declare class|interface|type) ${name}\\b(<)?`, "m"));
+    if (!found) continue; // a function or a constant
+    const [was, now] = ["was", "now"].map((side) => `${side}.${name}${found[1] ? "<any>" : ""}`);
+    // Programs make options and functions, and get everything else.
+    const isMade = /Options$|^(Call|Cipher|Step|VersionRef)$/.test(name);
+    lines.push(`export type ${name}Fields = Fits<keyof ${was}, keyof ${now}>;`);
+    lines.push(`export type ${name} = ${isMade ? `Fits<${was}, ${now}>` : `Fits<${now}, ${was}>`};`);
+  }
+  return [...lines, "export const values: typeof was = now;"].join("\n");
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  const name = `${basename(process.cwd())}.d.ts.txt`;
+  const files = readdirSync(recordings).map((commit) => join(recordings, commit, name));
+  if (process.argv[2]) {
+    writeFileSync(join(recordings, process.argv[2], name), record("."));
+  } else {
+    if (!files.some(existsSync)) throw new Error(`no release has ${name}`);
+    for (const file of files.filter(existsSync)) {
+      const errors = breaks(process.cwd(), readFileSync(file, "utf8"));
+      console.log(errors ? `programs for ${file} no longer compile:\n${errors}` : `programs for ${file} compile`);
+      if (errors) process.exitCode = 1;
+    }
+  }
+}
