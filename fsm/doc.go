@@ -31,9 +31,9 @@
 // halt.Level; it is never skipped.
 //
 // Something new is declared once and then used behind the level:
-//   - a command has [table.Level2] in commandTypes; a new field of an older command, see extended;
-//   - a new rule, or a new field of a stored record, applies where tx.State.Level >= [table.Level2];
-//   - the leader asks [Info].Level >= [table.Level2] before it proposes any of it, and does without if not.
+//   - a command has [table.Level3] in commandTypes; a new field of an older command, see extended;
+//   - a new rule, or a new field of a stored record, applies where tx.State.Level >= [table.Level3];
+//   - the leader asks [Info].Level >= [table.Level3] before it proposes any of it, and does without if not.
 //
 // Before the first release the formats of the log and of the state changed in
 // place: what an earlier development build made is refused with halt.Level too.

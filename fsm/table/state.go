@@ -62,6 +62,8 @@ func (s *State) Fields(f *Fields) {
 const (
 	// Level1 is the level of the first released binary.
 	Level1 uint32 = 1
-	// Level2 is the level of everything added since.
+	// Level2 is the level of commit bc06c10a.
 	Level2 uint32 = 2
+	// Level3 is the level of everything added since.
+	Level3 uint32 = 3
 )
