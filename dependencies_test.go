@@ -127,6 +127,21 @@ func TestDependencies_LibrariesStayAtHome(t *testing.T) {
 	}
 }
 
+// Claim: only the engine compiles Pebble's generic code; see opaque in internal/engine. Method: the
+// compiled packages of the program, in which a method of Pebble's B-tree stands for all such code.
+func TestDependencies_PebbleIsCompiledOnce(t *testing.T) {
+	var compilers []string
+	for line := range strings.Lines(string(goCommand(t, "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./cmd/hawser"))) {
+		path, object, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if hasPrefix(path, module) && strings.Contains(read(t, object), "manifest.(*btree[") {
+			compilers = append(compilers, path)
+		}
+	}
+	if !slices.Equal(compilers, []string{module + "/internal/engine"}) {
+		t.Errorf("these packages compile Pebble's generic code, and only the engine should: %v", compilers)
+	}
+}
+
 // Claim: the checks above find what they look for. Method: a graph with one
 // forbidden path through a third package, and prefixes that only look alike.
 func TestDependencies_CheckerFindsPaths(t *testing.T) {

@@ -9,14 +9,14 @@ import "github.com/cockroachdb/pebble/v2"
 // they were added. Keys and values are copied.
 type Batch struct {
 	d *DB
-	b *pebble.Batch
+	b opaque
 	// err is the first error of a write, returned by Commit.
 	err     error
 	deletes uint64
 }
 
 // NewBatch returns an empty batch. It must be committed or closed.
-func (d *DB) NewBatch() *Batch { return &Batch{d: d, b: d.db.NewBatch()} }
+func (d *DB) NewBatch() *Batch { return &Batch{d: d, b: pebbleDB(d).NewBatch()} }
 
 // Set sets key to the parts of value, one after the other.
 func (b *Batch) Set(key []byte, value ...[]byte) {
@@ -24,7 +24,7 @@ func (b *Batch) Set(key []byte, value ...[]byte) {
 	for _, part := range value {
 		n += len(part)
 	}
-	op := b.b.SetDeferred(len(key), n)
+	op := pebbleBatch(b).SetDeferred(len(key), n)
 	copy(op.Key, key)
 	at := 0
 	for _, part := range value {
@@ -36,20 +36,24 @@ func (b *Batch) Set(key []byte, value ...[]byte) {
 // Delete removes key, if it is there.
 func (b *Batch) Delete(key []byte) {
 	b.deletes++
-	b.note(b.b.Delete(key, nil))
+	b.note(pebbleBatch(b).Delete(key, nil))
 }
 
 // DeleteRange removes the keys in [from, to).
 func (b *Batch) DeleteRange(from, to []byte) {
 	b.deletes++
-	b.note(b.b.DeleteRange(from, to, nil))
+	b.note(pebbleBatch(b).DeleteRange(from, to, nil))
 }
 
 // Len is the number of bytes in the batch.
-func (b *Batch) Len() int { return b.b.Len() }
+//
+//go:noinline
+func (b *Batch) Len() int { return pebbleBatch(b).Len() }
 
 // Empty reports whether there is nothing in the batch.
-func (b *Batch) Empty() bool { return b.b.Empty() }
+//
+//go:noinline
+func (b *Batch) Empty() bool { return pebbleBatch(b).Empty() }
 
 // Commit makes the writes visible, all at once. They are durable after the
 // next flush. An error is a *halt.Error, and whether the writes are visible
@@ -59,7 +63,7 @@ func (b *Batch) Commit() error {
 		if b.err != nil {
 			return b.err
 		}
-		if err := b.b.Commit(pebble.NoSync); err != nil {
+		if err := pebbleBatch(b).Commit(pebble.NoSync); err != nil {
 			return err
 		}
 		return b.d.moments.pass()
@@ -68,11 +72,13 @@ func (b *Batch) Commit() error {
 		return err // the batch may still be in use
 	}
 	b.d.deletes.Add(b.deletes)
-	return b.d.read("commit", b.b.Close())
+	return b.d.read("commit", pebbleBatch(b).Close())
 }
 
 // Close drops an uncommitted batch.
-func (b *Batch) Close() error { return b.b.Close() }
+//
+//go:noinline
+func (b *Batch) Close() error { return pebbleBatch(b).Close() }
 
 func (b *Batch) note(err error) {
 	if err != nil && b.err == nil {

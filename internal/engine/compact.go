@@ -23,7 +23,7 @@ type Range struct{ From, To []byte }
 func (d *DB) Compact(ctx context.Context, r Range) error {
 	var ended error
 	err := d.do("compact", func() error {
-		err := d.db.Compact(ctx, r.From, r.To, false)
+		err := pebbleDB(d).Compact(ctx, r.From, r.To, false)
 		if err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 			ended = err
 			return nil
@@ -68,7 +68,7 @@ func (d *DB) awaitRemovals(ctx context.Context) error {
 	defer cancel()
 	ticker := time.NewTicker(removalPoll)
 	defer ticker.Stop()
-	for d.check() == nil && d.db.Metrics().Table.Local.ObsoleteSize > 0 {
+	for d.check() == nil && pebbleDB(d).Metrics().Table.Local.ObsoleteSize > 0 {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -94,7 +94,7 @@ func (d *DB) Pieces(size uint64) ([]Range, error) {
 	}
 	var levels [][]pebble.SSTableInfo
 	err := guard(func() (err error) {
-		levels, err = d.db.SSTables()
+		levels, err = pebbleDB(d).SSTables()
 		return err
 	})
 	if err != nil {

@@ -20,8 +20,8 @@ type DB struct {
 	dir   string
 	opts  Options
 	disk  *disk.Progress
-	db    *pebble.DB
-	cache *pebble.Cache
+	db    opaque
+	cache interface{ Unref() }
 
 	moments moments
 	closing atomic.Bool
@@ -44,11 +44,12 @@ func Open(dir string, opts Options) (*DB, error) { return open(dir, opts, &disk.
 func open(dir string, opts Options, progress *disk.Progress) (*DB, error) {
 	d := &DB{dir: dir, opts: opts.filled(), disk: progress, failed: make(chan struct{})}
 	d.tell(opts.OnFatal)
-	d.cache = pebble.NewCache(d.opts.cacheSize())
+	cache := pebble.NewCache(d.opts.cacheSize())
+	d.cache = cache
 	done := make(chan error, 1)
 	go func() {
 		done <- guard(func() (err error) {
-			d.db, err = pebble.Open(dir, d.opts.pebble(d, d.cache))
+			d.db, err = pebble.Open(dir, pebbleOptions(d, cache))
 			return err
 		})
 	}()
@@ -73,10 +74,10 @@ func (d *DB) Get(key []byte) (value []byte, ok bool, err error) {
 	if err := d.check(); err != nil {
 		return nil, false, err
 	}
-	return d.get(d.db, key)
+	return get(d, pebbleDB(d), key)
 }
 
-func (d *DB) get(r pebble.Reader, key []byte) (out []byte, ok bool, err error) {
+func get(d *DB, r pebble.Reader, key []byte) (out []byte, ok bool, err error) {
 	err = guard(func() error {
 		value, closer, err := r.Get(key)
 		if err != nil {
@@ -95,7 +96,7 @@ func (d *DB) get(r pebble.Reader, key []byte) (out []byte, ok bool, err error) {
 }
 
 // Iter iterates over the keys in [lower, upper) of the newest state.
-func (d *DB) Iter(lower, upper []byte) (*Iterator, error) { return d.iter(d.db, lower, upper) }
+func (d *DB) Iter(lower, upper []byte) (*Iterator, error) { return iter(d, pebbleDB(d), lower, upper) }
 
 // Durable returns copies of the values of keys as a power cut now would leave
 // them, all of one moment; nil for a key that would not be there.
@@ -105,7 +106,7 @@ func (d *DB) Durable(keys ...[]byte) ([][]byte, error) {
 	}
 	values := make([][]byte, len(keys))
 	err := guard(func() error {
-		it, err := d.db.NewIter(&pebble.IterOptions{OnlyReadGuaranteedDurable: true})
+		it, err := pebbleDB(d).NewIter(&pebble.IterOptions{OnlyReadGuaranteedDurable: true})
 		if err != nil {
 			return err
 		}
@@ -128,17 +129,19 @@ func (d *DB) Durable(keys ...[]byte) ([][]byte, error) {
 }
 
 // Flush returns when all that was committed before is durable.
-func (d *DB) Flush() error { return d.do("flush", d.db.Flush) }
+func (d *DB) Flush() error { return d.do("flush", pebbleDB(d).Flush) }
 
 // Checkpoint makes a durable copy of the store in dir, which must not exist,
 // by hard links where it can. It holds at least what was committed before the
 // call, and is an exact prefix of all commits.
+//
+//go:noinline
 func (d *DB) Checkpoint(dir string) error {
 	return d.do("checkpoint", func() error {
-		if err := d.db.Flush(); err != nil {
+		if err := pebbleDB(d).Flush(); err != nil {
 			return err
 		}
-		return d.db.Checkpoint(dir)
+		return pebbleDB(d).Checkpoint(dir)
 	})
 }
 
@@ -168,7 +171,7 @@ func (d *DB) Metrics() Metrics {
 	if d.check() != nil {
 		return Metrics{}
 	}
-	m := d.db.Metrics()
+	m := pebbleDB(d).Metrics()
 	out := Metrics{
 		DiskBytes:     m.DiskSpaceUsage(),
 		MemTableBytes: m.MemTable.Size,
@@ -199,7 +202,7 @@ func (d *DB) Close() error {
 // Discard closes the store without flushing: what was not flushed is lost.
 func (d *DB) Discard() error {
 	d.closing.Store(true)
-	err := d.do("close engine", func() error { return errors.Join(d.moments.pass(), d.db.Close()) })
+	err := d.do("close engine", func() error { return errors.Join(d.moments.pass(), pebbleDB(d).Close()) })
 	if err == nil {
 		d.cache.Unref()
 		d.latch(errClosedHalt(d.dir))

@@ -81,7 +81,8 @@ func (o Options) cacheSize() int64 {
 	return o.CacheBytes + 2*o.MemTableBytes
 }
 
-func (o Options) pebble(d *DB, cache *pebble.Cache) *pebble.Options {
+func pebbleOptions(d *DB, cache *pebble.Cache) *pebble.Options {
+	o := d.opts
 	p := &pebble.Options{
 		Cache:                       cache,
 		DisableWAL:                  true,

@@ -20,11 +20,11 @@ type Snapshot struct {
 // moment is a snapshot of Pebble. All who read between two commits share one, since Pebble
 // looks for compactions whenever one is closed.
 type moment struct {
-	*pebble.Snapshot
-	users int // guarded by moments.mu
-	once  sync.Once
-	made  any // by once, with err
-	err   error
+	snapshot opaque
+	users    int // guarded by moments.mu
+	once     sync.Once
+	made     any // by once, with err
+	err      error
 }
 
 // moments has the newest moment, until the next commit.
@@ -41,7 +41,7 @@ func (d *DB) Snapshot() (*Snapshot, error) {
 	d.moments.mu.Lock()
 	defer d.moments.mu.Unlock()
 	if d.moments.newest == nil {
-		d.moments.newest = &moment{Snapshot: d.db.NewSnapshot()}
+		d.moments.newest = &moment{snapshot: pebbleDB(d).NewSnapshot()}
 	}
 	d.moments.newest.users++
 	return &Snapshot{d: d, s: d.moments.newest}, nil
@@ -55,7 +55,7 @@ func (m *moments) pass() error {
 	unused := past != nil && past.users == 0
 	m.mu.Unlock()
 	if unused {
-		return past.Close()
+		return pebbleSnapshot(past).Close()
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func (m *moments) leave(left *moment) error {
 	unused := left.users == 0 && left != m.newest
 	m.mu.Unlock()
 	if unused {
-		return left.Close()
+		return pebbleSnapshot(left).Close()
 	}
 	return nil
 }
@@ -77,12 +77,12 @@ func (s *Snapshot) Get(key []byte) (value []byte, ok bool, err error) {
 	if err := s.d.check(); err != nil {
 		return nil, false, err
 	}
-	return s.d.get(s.s.Snapshot, key)
+	return get(s.d, pebbleSnapshot(s.s), key)
 }
 
 // Iter iterates over the keys in [lower, upper).
 func (s *Snapshot) Iter(lower, upper []byte) (*Iterator, error) {
-	return s.d.iter(s.s.Snapshot, lower, upper)
+	return iter(s.d, pebbleSnapshot(s.s), lower, upper)
 }
 
 // Once returns what the first call makes of the moment. All snapshots of the moment share it, so
@@ -108,12 +108,12 @@ func (s *Snapshot) Close() error {
 //	err := it.Close()
 type Iterator struct {
 	d       *DB
-	it      *pebble.Iterator
+	it      opaque
 	started bool
 	err     error
 }
 
-func (d *DB) iter(r pebble.Reader, lower, upper []byte) (*Iterator, error) {
+func iter(d *DB, r pebble.Reader, lower, upper []byte) (*Iterator, error) {
 	if err := d.check(); err != nil {
 		return nil, err
 	}
@@ -130,19 +130,23 @@ func (d *DB) iter(r pebble.Reader, lower, upper []byte) (*Iterator, error) {
 
 // Next moves to the next key, the first one at first. It returns false at the
 // end and after an error, which Close returns.
+//
+//go:noinline
 func (i *Iterator) Next() (more bool) {
 	return i.move(func() bool {
 		if i.started {
-			return i.it.Next()
+			return pebbleIterator(i).Next()
 		}
-		return i.it.First()
+		return pebbleIterator(i).First()
 	})
 }
 
 // Seek moves to key, or to the first one after it if that is not there, and returns what Next
 // does. It is cheap if key comes soon after the last one.
+//
+//go:noinline
 func (i *Iterator) Seek(key []byte) (more bool) {
-	return i.move(func() bool { return i.it.SeekGE(key) })
+	return i.move(func() bool { return pebbleIterator(i).SeekGE(key) })
 }
 
 func (i *Iterator) move(move func() bool) (more bool) {
@@ -157,13 +161,15 @@ func (i *Iterator) move(move func() bool) (more bool) {
 }
 
 // Key returns the key, valid until the next call of Next or Seek.
-func (i *Iterator) Key() []byte { return i.it.Key() }
+//
+//go:noinline
+func (i *Iterator) Key() []byte { return pebbleIterator(i).Key() }
 
 // Value returns the value, valid until the next call of Next or Seek; nil after an
 // error, which Close returns.
 func (i *Iterator) Value() (value []byte) {
 	err := guard(func() (err error) {
-		value, err = i.it.ValueAndErr()
+		value, err = pebbleIterator(i).ValueAndErr()
 		return err
 	})
 	if err != nil {
@@ -174,7 +180,7 @@ func (i *Iterator) Value() (value []byte) {
 
 // Close releases the iterator and returns the first error it met.
 func (i *Iterator) Close() error {
-	err := guard(func() error { return errors.Join(i.it.Error(), i.it.Close()) })
+	err := guard(func() error { return errors.Join(pebbleIterator(i).Error(), pebbleIterator(i).Close()) })
 	if i.err != nil {
 		err = i.err
 	}
