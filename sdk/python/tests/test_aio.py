@@ -190,3 +190,14 @@ def test_several_agents_messages_and_watches(hawser: testing.Server, agent: Agen
         assert await mine.receive(timeout=0) is None
 
     run(hawser, main)
+
+
+def test_a_wait_that_is_over_leaves_the_queue(hawser: testing.Server) -> None:
+    async def main(client: AsyncHawser) -> None:
+        with pytest.raises(Busy):
+            async with client.lock("left", timeout=0.05):
+                pass
+
+    with hawser.lock("left"):
+        run(hawser, main)
+        assert hawser.call("GET", "locks/left").json()["waiters"] == []

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import ctypes
 import json
 import threading
 
@@ -106,3 +107,10 @@ def test_a_repeated_wait_gets_its_time(hawser: testing.Server, agent: Agent) -> 
         query = {"wait_ms": 1500}
         assert client.call("GET", f"messages/{agent.name}", query=query, wait=1.5).json() == {"messages": []}
         assert len(relay.requests) == 2
+
+
+def test_a_block_of_this_process_does_not_use_up_a_call(hawser: testing.Server) -> None:
+    """Another thread holds the interpreter lock beyond the call's time, and the attempt of that moment fails."""
+    with Relay(hawser.url) as relay, Hawser(relay.url, timeout=1) as client:
+        relay.faults = [lambda: ctypes.PyDLL(None).usleep(1_500_000)]
+        assert client.call("GET", "agents").status == 200

@@ -26,6 +26,7 @@ FIRST_ATTEMPT = 2.0  # seconds for the first attempt where there are other endpo
 BYTES_PER_SECOND = 10e6  # a slow network, for the time that a large state gets
 IDLE = 30.0  # seconds that a connection is kept; nodes close them after 60
 FIRST_PAUSE, LAST_PAUSE = 0.05, 1.0
+OVERRUN = 0.25  # seconds beyond the limit of an attempt which show that this process stood still
 
 
 @dataclass(frozen=True)
@@ -104,6 +105,10 @@ class Transport:
         """Close the connections that nobody uses."""
         _close(self._endpoints)
 
+    def settings(self) -> dict[str, Any]:
+        """Return what another process needs to call the same nodes with the same proof."""
+        return {"urls": ",".join(endpoint.url for endpoint in self._endpoints), "proof": self._proof.settings()}
+
     def call(
         self,
         method: str,
@@ -124,12 +129,14 @@ class Transport:
         Idempotency-Key: its repetitions are counted for the node, and an answer that got lost
         is an unknown outcome. ``attempt`` is the time after which another endpoint is asked.
         ``stream`` leaves the body for the caller to read, who waits so long for each part.
+        A call without a ``timeout`` of its own gets more time once if this process stood still.
         """
         target = "/v1/" + quote(path, safe="/") + ("?" + urlencode(query, doseq=True) if query else "")
         all_headers = {**self._proof.headers(), **(headers or {})}
         size = len(body or b"") / BYTES_PER_SECOND
         end = time.monotonic() + (self._timeout if timeout is None else timeout) + wait + 2 * size
         attempts, sent, pause = 0, 0, FIRST_PAUSE
+        expected, may_extend = time.monotonic(), timeout is None
         while True:
             place = self._best
             limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a wait is repeated whole
@@ -138,6 +145,7 @@ class Transport:
             if write and sent:
                 all_headers["Hawser-Attempt"] = str(sent + 1)
             exchange = _Exchange(self._endpoints[place], limit, stream)
+            expected += limit
             error = exchange.run(method, target, body, all_headers)
             if isinstance(error, Answer):
                 return error
@@ -152,7 +160,10 @@ class Transport:
                 pause = min(2 * pause, LAST_PAUSE)
             else:
                 rest = 0
-            if time.monotonic() + rest >= end:
+            if time.monotonic() >= expected + OVERRUN and may_extend:  # the nodes have not had their time
+                end, may_extend = max(end, time.monotonic() + min(self._timeout, attempt) + 2 * size), False
+            expected = time.monotonic() + rest
+            if expected >= end:
                 raise self._give_up(error, bool(write and sent))
             time.sleep(rest)
 

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import ssl
@@ -61,6 +62,18 @@ class Proof:
         except OSError as error:
             raise Invalid(f"the file of the token: {error}") from error
         self._tls: Watched | None = None
+        self._settings: tuple[float, dict[str, str | None]] = (-LOOK_EVERY, {})
+
+    def settings(self) -> dict[str, str | None]:
+        """Return the arguments for the same proof in another process, which may work in another folder."""
+        if time.monotonic() - self._settings[0] >= LOOK_EVERY:
+            files = {"token_file": self._token_file, "ca": self._ca, "cert": self._cert, "key": self._key}
+            found = {name: _shared_path(file) for name, file in files.items()}
+            token = None if found["token_file"] else self.headers().get("Authorization", "").removeprefix("Bearer ")
+            # A file for https that is gone must fail there, not leave the default certificates in its place.
+            found |= {name: os.devnull for name in ("ca", "cert", "key") if files[name] and not found[name]}
+            self._settings = (time.monotonic(), {"token": token, **found})
+        return self._settings[1]
 
     def headers(self) -> dict[str, str]:
         """Return the headers that prove who calls."""
@@ -90,6 +103,14 @@ class Proof:
         if self._cert and self._key:
             context.load_cert_chain(Path(self._cert).expanduser(), Path(self._key).expanduser())
         return context
+
+
+def _shared_path(file: str | None) -> str | None:
+    """Return the path by which another process finds a file, None if the file is gone or is a pipe."""
+    with contextlib.suppress(OSError):
+        if file and (path := Path(file).expanduser().absolute()).is_file():
+            return None if str(path).startswith(("/dev/fd/", "/dev/stdin", "/proc/self/")) else str(path)
+    return None
 
 
 def environment(name: str | None, *, is_placed: bool) -> Callable[[str], str | None]:

@@ -425,7 +425,7 @@ class Agent:
         ...     own.save({"step": state["step"] + 1}).number
         1
 
-        Nobody else can write meanwhile. When this process dies, stands still or is cut off for
+        Nobody else can write meanwhile. When this process dies, is suspended or is cut off for
         ``ttl`` seconds, the next one gets the agent, and writes of this one raise
         :class:`OwnershipLost`. ``timeout`` bounds the wait, which then ends with :class:`Busy`.
         """

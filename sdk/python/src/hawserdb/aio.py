@@ -146,6 +146,7 @@ async def _held(hold: Hold, timeout: float | None) -> AsyncIterator[None]:
         hold.on_lost = lambda: loop.call_soon_threadsafe(cancel)
         is_inside = True
         try:
+            hold.check()  # the loop may have been blocked since the grant
             yield
         finally:
             is_inside = False

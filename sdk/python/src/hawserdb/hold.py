@@ -6,37 +6,29 @@
 from __future__ import annotations
 
 import contextlib
-import json
+import logging
 import math
 import os
 import secrets
-import sys
 import threading
-import time
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
+from ._lease import COVERED, DUE, ENDED, EVERY, MOST_RENEWED, OWN, SURE, Slot, renew
+from ._lease import now as now
+from ._renewer import renewer
 from .errors import Busy, HawserError, OwnershipLost
 
 if TYPE_CHECKING:
     from ._http import Transport
     from .client import Hawser
 
+log = logging.getLogger("hawserdb")
+
 TTL = 3.0
-SURE = 0.9  # the part of the TTL that is counted on, for clocks of other speeds
 LONG_POLL = 20.0
-MOST_RENEWED = 4096  # leases in one request
-MOST_REPORTS = 1024  # in one request
-
-if sys.platform == "linux":
-    CLOCK = time.CLOCK_BOOTTIME
-elif sys.platform != "win32":
-    CLOCK = time.CLOCK_MONOTONIC
-
-
-def now() -> float:
-    """Return seconds of a clock that goes on while the machine sleeps, as time.monotonic may not."""
-    return time.monotonic() if sys.platform == "win32" else time.clock_gettime(CLOCK)
+MOST_LATE = 3  # grants that come too late, after which a wait whose time is over ends
+QUEUED = 60.0  # seconds that a blocked process keeps its place in a queue: it must not hang with what it is granted
 
 
 class Hold:
@@ -58,7 +50,10 @@ class Hold:
         self._report: Callable[[], dict[str, Any]] | None = None
         self._due = math.inf
         self._pid = os.getpid()
-        self._until = 0.0
+        self._confirmed = -math.inf  # when this process sent its last confirmed renewal
+        self._slot: Slot | None = None  # what it shares with the renewer
+        self._told: dict[str, Any] = {}  # what the renewer knows
+        self._sharing = threading.RLock()  # guards writes to the slot, which another lease gets next
         self._reason = ""
         self._released = False
 
@@ -66,38 +61,103 @@ class Hold:
         """Raise OwnershipLost if this process cannot be sure any more that it is the owner."""
         if self._pid != os.getpid():
             raise OwnershipLost(f"{self.name!r} belongs to the process that this one was forked from")
-        if not self._reason and now() >= self._until:
-            self._lose(f"no renewal was confirmed for {SURE * self.ttl:g} s")
+        self._judge()
         if self._reason:
             raise OwnershipLost(f"{self.name!r} is not owned by this process any more: {self._reason}")
 
+    def _judge(self) -> None:
+        """Note that the ownership is over if its time is, or if the work shows no progress."""
+        if now() >= self._due:
+            self._lose("what it was for shows no progress")
+        elif self._covered() == ENDED:
+            self._lose("the cluster ended it while this process was busy")
+        elif self.left <= 0:
+            hint = f" (no renewer covers a blocked interpreter: {renewer.absent})" if renewer.absent else ""
+            self._lose(f"no renewal was confirmed for {SURE * self.ttl:g} s{hint}")
+
     def _lose(self, reason: str) -> None:
         """Note that the ownership is over."""
-        if not self._reason:
+        with self._sharing:
+            if self._reason:
+                return
             self._reason = reason
-            if self.on_lost:
+            self._unshare()
+        if self.on_lost:
+            try:
                 self.on_lost()
+            except Exception:  # the thread has other holds to renew
+                log.exception("on_lost of %r failed", self.name)
 
     def _renewed(self, sent: float) -> None:
         """Note that a renewal was confirmed which was sent at that time."""
-        self._until = sent + SURE * self.ttl
+        self._confirmed = sent
+        self._share(OWN, sent)
+
+    def _covered(self) -> float:
+        """Return when the renewer sent its last confirmed renewal, or ENDED."""
+        slot = self._slot
+        return (slot[COVERED] if slot else 0) or -math.inf
+
+    def _share(self, word: int, seconds: float) -> None:
+        """Let the renewer see a time at once."""
+        with self._sharing:
+            if self._slot:
+                self._slot[word] = seconds
+
+    def _unshare(self) -> None:
+        """Have the renewer renew the lease no more."""
+        with self._sharing:
+            slot, self._slot = self._slot, None
+            if slot:
+                renewer.remove(slot)
+
+    def _tell(self) -> dict[str, Any] | None:
+        """Return the report on the agent's health, and tell the renewer what has changed."""
+        report = self._report and {"lease": self.lease, "namespace": self._db.namespace, "agent": self.name, **self._report()}
+        told = {"lease": self.lease, "ttl": self.ttl, "report": report, "cluster": self._db._transport.settings()}
+        with self._sharing:
+            if self._slot and told != self._told:
+                self._told = told
+                renewer.tell(self._slot, told)
+        return report
 
     def progress(self, limit: float | None) -> None:
-        """Renew the ownership for at most so many seconds from now, None for as long as this process lives."""
-        self._due = math.inf if limit is None else now() + limit
+        """Renew the ownership for at most so many seconds from now, None for as long as this process lives.
+
+        The limit also holds while the interpreter is blocked.
+        """
+        if self._pid != os.getpid():
+            return
+        with self._sharing:
+            self._due = math.inf if limit is None else now() + limit
+            self._share(DUE, self._due)
+        if (self._told.get("report") or {}).get("waiting"):  # or the renewer would say so during the work that follows
+            self._tell()
 
     @property
     def left(self) -> float:
         """Seconds for which the ownership is sure."""
-        return 0 if self._reason else self._until - now()
+        at = now()  # first: if another thread blocks this one here, the renewals of that time count
+        covered = self._covered()
+        if self._reason or covered == ENDED or self._pid != os.getpid():
+            return 0
+        return max(self._confirmed, covered) + SURE * self.ttl - at
 
     def _acquire(self, timeout: float | None) -> None:
-        """Wait for the ownership, by default without end."""
-        end = None if timeout is None else now() + timeout
+        """Wait for the ownership, by default without end. A wait that fails leaves the queue."""
+        try:
+            self._wait(None if timeout is None else now() + timeout)
+        except BaseException:
+            self.release()
+            raise
+
+    def _wait(self, end: float | None) -> None:
+        late = 0  # grants that came after the TTL
         while not self._released:
             left = LONG_POLL if end is None else min(max(end - now(), 0), LONG_POLL)
             if not self.lease or self.left <= 0:
                 self._open()
+            self._share(DUE, min(self._due, now() + QUEUED))
             query = {**self._query, "lease": self.lease, "wait_ms": int(1000 * left)}
             try:
                 answer = self._db.call("POST", self._path, query=query, wait=left)
@@ -106,40 +166,50 @@ class Hold:
                 self.lease = ""
                 continue
             grant = answer.json()
-            if grant["granted"]:
+            self._share(DUE, self._due)
+            if grant["granted"] and self.left > 0 and not self._released:  # else the next process may own it by now
                 self._grant, self.fence, self._seen = grant, grant["fence"], answer.headers.get("Hawser-Seen")
                 return
-            if end is not None and now() >= end:
+            late += grant["granted"]
+            if late >= MOST_LATE and not left:
+                raise Busy(f"each grant of {self.name!r} came after its TTL of {self.ttl:g} s; set a longer one")
+            if not grant["granted"] and end is not None and now() >= end:
                 raise Busy(f"{self.name!r} is owned by somebody else")
         raise OwnershipLost(f"{self.name!r} is not waited for any more")
 
     def _open(self) -> None:
         """Open a lease, and have it renewed."""
-        self._db._keeper.remove(self)
-        self.lease, self._reason = secrets.token_hex(16), ""
+        self._close()
         sent = now()
+        self._confirmed, self.lease, self._reason = sent, secrets.token_hex(16), ""
         self._db._transport.call(
             "PUT", "leases/" + self.lease, query={"ttl_ms": int(1000 * self.ttl), "instance": self._db.instance}
         )
-        self._renewed(sent)
+        self._slot = renewer.add(sent, sent + QUEUED)
+        self._tell()
         self._db._keeper.add(self)
+
+    def _close(self) -> None:
+        """End the lease, if there is one."""
+        self._db._keeper.remove(self)
+        if self.lease:
+            with contextlib.suppress(HawserError):  # else it ends with its TTL
+                self._db._transport.call("DELETE", "leases/" + self.lease, timeout=self.ttl)
 
     def release(self) -> None:
         """Give back what is owned, or have another thread stop waiting for it."""
         self._released = True
         if not self.lease or self._pid != os.getpid():
             return
-        self._db._keeper.remove(self)
-        with contextlib.suppress(HawserError):  # else it ends with its TTL
-            self._db._transport.call("DELETE", "leases/" + self.lease, timeout=self.ttl)
-        self._reason = self._reason or "it was given back"
+        self._reason = self._reason or "it was given back"  # before the next process can get it
+        self._close()
 
 
 @contextlib.contextmanager
 def held(hold: Hold, timeout: float | None) -> Iterator[Hold]:
     """Own something for the time of a block."""
+    hold._acquire(timeout)
     try:
-        hold._acquire(timeout)
         yield hold
     finally:
         hold.release()
@@ -171,6 +241,7 @@ class Keeper:
 
     def remove(self, hold: Hold) -> None:
         """Renew a hold no more."""
+        hold._unshare()
         if self._pid == os.getpid():
             with self._changed:
                 self._holds.pop(hold.lease, None)
@@ -179,46 +250,33 @@ class Keeper:
     def _run(self, changed: threading.Condition) -> None:
         while True:
             began = now()
+            renewer.tend()
             with changed:
-                holds = list(self._holds.values())
-            for hold in holds:
-                if began >= hold._due:
-                    self._end(hold, "what it was for shows no progress")
-                elif hold.left <= 0:
-                    self._end(hold, f"no renewal was confirmed for {SURE * hold.ttl:g} s")
-            holds = [hold for hold in holds if hold.left > 0]
-            for i in range(0, len(holds), MOST_RENEWED):
-                self._renew(holds[i : i + MOST_RENEWED])
+                holds = list(self._holds.items())
+            for _, hold in holds:
+                hold._judge()
+            owned = [(lease, hold) for lease, hold in holds if not hold._reason]
+            for i in range(0, len(owned), MOST_RENEWED):
+                self._renew(dict(owned[i : i + MOST_RENEWED]))
             with changed:
+                self._holds = {lease: hold for lease, hold in self._holds.items() if not hold._reason}
                 if not self._holds:
                     self._running = False
                     return
                 # In time for the next renewal, and to notice a hold that is over.
-                pause = min(min(began + hold.ttl / 6 - now(), hold.left) for hold in self._holds.values())
+                pause = min(min(began + EVERY * hold.ttl - now(), hold.left) for hold in self._holds.values())
                 changed.wait(max(pause, 0.001))
 
-    def _renew(self, holds: list[Hold]) -> None:
+    def _renew(self, holds: dict[str, Hold]) -> None:
         """Renew leases in one request. It ends in time to notice that one is over."""
-        limit = max(min(min(hold.left, hold.ttl / 3) for hold in holds), 0.01)
-        reports = [
-            {"lease": hold.lease, "namespace": hold._db.namespace, "agent": hold.name, **hold._report()}
-            for hold in holds
-            if hold._report
-        ]
-        body = json.dumps({"leases": [hold.lease for hold in holds], "reports": reports[:MOST_REPORTS]}).encode()
+        reports = [report for hold in holds.values() if (report := hold._tell())]
+        limit = min(min(hold.left, hold.ttl / 3) for hold in holds.values())
         sent = now()
-        try:
-            answer = self._transport.call("POST", "renew", body=body, timeout=limit, attempt=limit / 2)
-            lost = {loss["lease"]: loss["reason"] for loss in answer.json()["lost"]}
-        except HawserError:
-            lost = None
-        for hold in holds:
-            if lost is not None and hold.lease not in lost:
+        lost = renew(self._transport, list(holds), reports, limit)
+        for lease, hold in holds.items():
+            if lost is None or hold.lease != lease:  # a hold that waits may have a new lease by now
+                continue
+            if lease in lost:
+                hold._lose(lost[lease])
+            else:
                 hold._renewed(sent)
-            elif lost is not None:
-                self._end(hold, lost[hold.lease])
-
-    def _end(self, hold: Hold, reason: str) -> None:
-        with self._changed:
-            self._holds.pop(hold.lease, None)
-        hold._lose(reason)

@@ -1,0 +1,71 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""What a process and its renewer both use: the clock, the renewal, and the memory that they share."""
+
+from __future__ import annotations
+
+import json
+import sys
+import time
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ._http import Transport
+from .errors import HawserError
+
+SURE = 0.9  # the part of the TTL that is counted on, for clocks of other speeds
+EVERY = 1 / 6  # the part of the TTL after which a lease is renewed
+MOST_RENEWED = 4096  # leases in one request
+MOST_REPORTS = 1024  # in one request
+
+if sys.platform == "linux":
+    CLOCK = time.CLOCK_BOOTTIME
+elif sys.platform != "win32":
+    CLOCK = time.CLOCK_MONOTONIC
+
+
+def now() -> float:
+    """Return seconds of a clock that goes on while the machine sleeps, as time.monotonic may not."""
+    return time.monotonic() if sys.platform == "win32" else time.clock_gettime(CLOCK)
+
+
+def renew(transport: Transport, leases: Sequence[str], reports: Sequence[Mapping[str, Any]], limit: float) -> dict[str, str] | None:
+    """Renew leases in one request. Return the lost leases with their reasons, or None if no node confirms in time."""
+    body = json.dumps({"leases": leases, "reports": reports[:MOST_REPORTS]}).encode()
+    limit = max(limit, 0.01)
+    try:
+        answer = transport.call("POST", "renew", body=body, timeout=limit, attempt=limit / 2)
+    except HawserError:
+        return None
+    return {loss["lease"]: loss["reason"] for loss in answer.json()["lost"]}
+
+
+# The words of a slot. Each word has one writer, so neither process ever waits for the other.
+DUE = 0  # by the process: when the renewer must stop; 0 when the lease is over
+OWN = 1  # by the process: when it sent its last confirmed renewal
+COVERED = 2  # by the renewer: when it sent its last confirmed renewal, or ENDED
+WORDS = 3
+
+SLOTS = 1 << 16
+TAGS = 1 << 20
+TIMES = 1 << 43  # milliseconds: 278 years
+ENDED = (TIMES - 1) / 1000
+
+
+class Slot:
+    """The times of one lease in shared memory.
+
+    A time and the tag of its lease are one 64-bit word, which is read and written at once. So a
+    late write for the previous lease in this slot never counts for this lease.
+    """
+
+    def __init__(self, words: memoryview, index: int, tag: int) -> None:
+        self._words, self.index, self.tag = words, index, tag
+
+    def __getitem__(self, word: int) -> float:
+        tag, milliseconds = divmod(self._words[WORDS * self.index + word], TIMES)
+        return milliseconds / 1000 if tag == self.tag else 0
+
+    def __setitem__(self, word: int, seconds: float) -> None:
+        self._words[WORDS * self.index + word] = self.tag * TIMES + int(max(min(1000 * seconds, TIMES - 1), 0))

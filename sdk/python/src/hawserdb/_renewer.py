@@ -1,0 +1,191 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Starts and ends the renewer: a child process that renews leases while this interpreter is blocked.
+
+This process renews its leases itself whenever it can. So a renewer that is absent, slow or dead
+costs only the cover during a block.
+"""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import json
+import logging
+import mmap
+import os
+import socket
+import subprocess
+import sys
+import tempfile
+import threading
+from collections.abc import Mapping
+from pathlib import Path
+from typing import IO, Any
+
+from ._lease import COVERED, DUE, OWN, SLOTS, TAGS, WORDS, Slot, now
+
+log = logging.getLogger("hawserdb")
+
+RESTART = 1.0  # the least seconds between two starts
+MOST_UNSENT = 16 << 20  # bytes; a renewer that is further behind is replaced
+
+# The renewer skips the package's __init__, whose imports would double its start time.
+PROGRAM = (
+    "import sys; package = sys.modules['hawserdb'] = type(sys)('hawserdb'); package.__path__ = sys.argv[1:2]; "
+    "from hawserdb._renewer_main import main; main(*map(int, sys.argv[2:]))"
+)
+FOLDER = str(Path(__file__).absolute().parent)
+
+
+def _obstacle() -> str:
+    """Return why no renewer can run here, or nothing."""
+    if os.environ.get("HAWSER_RENEWER") == "off":
+        return "$HAWSER_RENEWER is off"
+    if os.name != "posix":
+        return "there is none for this operating system"
+    is_python = Path(sys.executable or "").name.lower().startswith(("python", "pypy"))
+    if not is_python or getattr(sys, "frozen", False) or "__compiled__" in globals():  # it would start the program again
+        return "this interpreter is frozen or embedded"
+    return ""
+
+
+def _memory() -> IO[bytes]:
+    """Return a file without a name. On Linux it needs no writable folder."""
+    if sys.platform == "linux":
+        with contextlib.suppress(AttributeError, OSError):
+            return os.fdopen(os.memfd_create("hawserdb"), "r+b")
+    return tempfile.TemporaryFile()
+
+
+class Renewer:
+    """The renewer of this process, for all clients and threads. No method waits for the renewer to answer."""
+
+    def __init__(self) -> None:
+        self._begin()
+
+    def _begin(self) -> None:
+        self.absent = ""
+        """Why there is no renewer, and will be none."""
+        self._lock = threading.RLock()  # guards all below
+        self._file: IO[bytes] | None = None
+        self._running: tuple[subprocess.Popen[bytes], socket.socket] | None = None
+        self._started = -RESTART
+        self._lines: dict[int, bytes] = {}  # by slot: what a new renewer must be told
+        self._free: list[Slot] = []
+        self._unsent = bytearray()
+
+    def add(self, sent: float, due: float) -> Slot | None:
+        """Return a slot for a lease that was opened at ``sent``, or None if no renewer can cover the lease."""
+        with self._lock:
+            self.tend()
+            if self.absent or len(self._lines) >= SLOTS:
+                return None
+            last = self._free.pop() if self._free else Slot(self._words, len(self._lines), 0)
+            slot = Slot(self._words, last.index, (last.tag + 1) % TAGS)
+            slot[COVERED], slot[OWN], slot[DUE] = 0, sent, due
+            self._lines[slot.index] = b""
+            return slot
+
+    def tell(self, slot: Slot, lease: Mapping[str, Any]) -> None:
+        """Tell the renewer how to renew the lease in a slot."""
+        line = json.dumps({"slot": slot.index, "tag": slot.tag, **lease}).encode() + b"\n"
+        with self._lock:
+            self._lines[slot.index] = line
+            self._unsent += line
+            self.tend()
+
+    def remove(self, slot: Slot) -> None:
+        """Stop the renewals for a slot, and free it."""
+        with self._lock:
+            slot[DUE] = 0
+            del self._lines[slot.index]
+            self._free.append(slot)
+
+    def tend(self) -> None:
+        """Start the renewer unless it runs, and send it what it has not got yet."""
+        with self._lock:
+            code = self._running[0].poll() if self._running else None
+            if code is not None or len(self._unsent) > MOST_UNSENT:
+                self._stop()
+            if code is not None and code > 0:  # it was not killed, so it would fail again
+                self._give_up(f"it ended with exit code {code}")
+            if not self._running and not self.absent and now() >= self._started + RESTART:
+                self._start()
+            if not self._running:
+                self._unsent.clear()
+            elif self._unsent:
+                with contextlib.suppress(OSError):  # the next call sends the rest, or finds the renewer dead
+                    del self._unsent[: self._running[1].send(bytes(self._unsent), getattr(socket, "MSG_NOSIGNAL", 0))]
+
+    def _give_up(self, reason: str) -> None:
+        self.absent = reason
+        log.info("no renewer keeps claims and locks while the interpreter is blocked: %s", reason)
+
+    def _start(self) -> None:
+        if obstacle := _obstacle():
+            self._give_up(obstacle)
+            return
+        try:
+            self._spawn()
+        except Exception as error:  # sandboxes and patched modules raise all kinds
+            self._give_up(f"it did not start: {error}")
+
+    def _spawn(self) -> None:
+        self._started = now()
+        if not self._file:
+            self._file = _memory()
+            self._file.truncate(8 * WORDS * SLOTS)
+            self._words = memoryview(mmap.mmap(self._file.fileno(), 0)).cast("q")
+            if util := sys.modules.get("multiprocessing.util"):  # its children end without atexit
+                util.Finalize(None, self.close, exitpriority=0)
+        memory = self._file.fileno()
+        flags = "-ISB" if sys.dont_write_bytecode else "-IS"
+        ours, theirs = socket.socketpair()
+        with theirs, contextlib.ExitStack() as on_error:
+            on_error.enter_context(ours).setblocking(False)
+            with contextlib.suppress(OSError):
+                ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
+            process = subprocess.Popen(  # noqa: S603
+                [sys.executable, flags, "-c", PROGRAM, FOLDER, str(os.getpid()), str(memory)],
+                stdin=theirs.fileno(),
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+                pass_fds=[memory],
+                cwd="/",
+                start_new_session=True,  # the program may catch Ctrl-C and work on
+            )
+            on_error.pop_all()
+        self._running, self._unsent = (process, ours), bytearray().join(self._lines.values())
+
+    def _stop(self) -> None:
+        if self._running:
+            (process, line), self._running = self._running, None
+            line.close()
+            with contextlib.suppress(OSError, subprocess.TimeoutExpired):
+                process.kill()
+                process.wait(5)
+
+    def close(self) -> None:
+        """End the renewer for good, and leave no zombie."""
+        with self._lock:
+            self.absent = "the process ends"
+            self._stop()
+            if self._file:
+                self._file.close()
+
+    def forget(self) -> None:
+        """Leave the renewer to the parent, in a process that was just forked."""
+        if self._running:
+            self._running[0].returncode = 0  # not a child of this process
+            self._running[1].close()
+        if self._file:
+            self._file.close()
+        self._begin()
+
+
+renewer = Renewer()
+atexit.register(renewer.close)
+if sys.platform != "win32":
+    os.register_at_fork(after_in_child=renewer.forget)

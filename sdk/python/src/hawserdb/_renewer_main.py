@@ -1,0 +1,116 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The program of the renewer: it renews the leases that its parent is too busy to renew.
+
+It reads one line of JSON for each lease from its standard input, and answers only through shared
+memory. It ends when that input ends or its parent is gone.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import mmap
+import os
+import select
+import subprocess
+import sys
+import threading
+from collections import defaultdict
+from pathlib import Path
+from typing import Any
+
+from ._http import Transport
+from ._lease import COVERED, DUE, ENDED, EVERY, MOST_RENEWED, OWN, SURE, Slot, now, renew
+from ._proof import Proof
+
+LATE = 1 / 4  # the part of the TTL without a renewal by the parent after which the renewer steps in
+IDLE = 1.0  # the most seconds between two looks at the parent
+
+
+class Lease:
+    """A lease of the parent."""
+
+    def __init__(self, words: memoryview, told: dict[str, Any]) -> None:
+        self.slot = Slot(words, told["slot"], told["tag"])
+        self.id, self.report = told["lease"], told["report"]
+        self.ttl: float = told["ttl"]
+        self.cluster = json.dumps(told["cluster"])
+
+    def left(self, at: float) -> float:
+        """Return the seconds for which the lease is sure."""
+        covered = self.slot[COVERED]
+        return 0 if covered == ENDED else max(self.slot[OWN], covered) + SURE * self.ttl - at
+
+    def needs_renewal(self, at: float) -> bool:
+        """Report whether the parent is late, and still wants the lease."""
+        is_late = at - self.slot[OWN] >= LATE * self.ttl and at - self.slot[COVERED] >= EVERY * self.ttl
+        return is_late and at < self.slot[DUE] and self.left(at) > 0
+
+
+class Cluster:
+    """Renews leases at one cluster, on a thread, so that a silent cluster delays no other cluster."""
+
+    def __init__(self, settings: str) -> None:
+        self._settings = json.loads(settings)
+        self._transport: Transport | None = None
+        self._thread: threading.Thread | None = None
+
+    def renew(self, leases: list[Lease]) -> None:
+        """Begin to renew leases, unless a renewal is under way."""
+        if not self._thread or not self._thread.is_alive():
+            self._thread = threading.Thread(target=self._renew, args=(leases,), daemon=True)
+            self._thread.start()
+
+    def _renew(self, leases: list[Lease]) -> None:
+        self._transport = self._transport or Transport(self._settings["urls"], timeout=0, proof=Proof(**self._settings["proof"]))
+        for i in range(0, len(leases), MOST_RENEWED):
+            part, sent = leases[i : i + MOST_RENEWED], now()
+            limit = min(min(lease.left(sent), lease.ttl / 3) for lease in part)
+            lost = renew(self._transport, [lease.id for lease in part], [lease.report for lease in part if lease.report], limit)
+            for lease in part:
+                if lost is not None and lease.slot[DUE]:
+                    lease.slot[COVERED] = ENDED if lease.id in lost else sent
+
+
+def works(pid: int) -> bool:
+    """Report whether a process is known to be neither suspended nor dead."""
+    state = b""
+    with contextlib.suppress(OSError, subprocess.SubprocessError):
+        if sys.platform == "linux":
+            state = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2]
+        else:
+            state = subprocess.check_output(["/bin/ps", "-o", "state=", "-p", str(pid)], timeout=IDLE)  # noqa: S603
+    return state.strip()[:1] not in (b"", b"T", b"t", b"Z", b"X")
+
+
+def main(parent: int, memory: int) -> None:
+    """Renew leases for the parent while it lives."""
+    words = memoryview(mmap.mmap(memory, 0)).cast("q")
+    leases: dict[int, Lease] = {}
+    clusters: dict[str, Cluster] = {}
+    unread, look = b"", now()
+    while os.getppid() == parent:  # a fork of the parent may keep the input open
+        if select.select([0], [], [], max(look - now(), 0))[0]:
+            data = os.read(0, 1 << 20)
+            if not data:
+                return
+            *lines, unread = (unread + data).split(b"\n")
+            for line in lines:
+                lease = Lease(words, json.loads(line))
+                leases[lease.slot.index] = lease
+                look = min(look, now() + EVERY / 2 * lease.ttl)
+        at = now()
+        if at < look:
+            continue
+        leases = {index: lease for index, lease in leases.items() if lease.slot[DUE]}
+        clusters = {key: clusters.get(key) or Cluster(key) for key in {lease.cluster for lease in leases.values()}}
+        late = defaultdict(list)
+        for lease in leases.values():
+            if lease.needs_renewal(at):
+                late[lease.cluster].append(lease)
+        if late and works(parent):
+            for key, found in late.items():
+                clusters[key].renew(found)
+        look = at + min([IDLE, *(EVERY / 2 * lease.ttl for lease in leases.values())])
