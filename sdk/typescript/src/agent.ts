@@ -395,6 +395,11 @@ export class Owned extends Agent {
     this.hold.check();
   }
 
+  /** Gives up the agent unless this is called again within `ms`; without `ms` there is no limit. */
+  progress(ms?: number): void {
+    this.hold.progress(ms);
+  }
+
   /** @internal */
   override fence(): Record<string, string> {
     this.check();

@@ -3,7 +3,7 @@
 
 import { Agent, type ReceiveOptions } from "./agent.js";
 import { random } from "./bytes.js";
-import { hold, Keeper, type LockOptions } from "./hold.js";
+import { hold, Keeper, type Lock, type LockOptions } from "./hold.js";
 import { type Answer, type Call, defaultUrl, Transport } from "./http.js";
 import { type Message, Sender } from "./message.js";
 import { environment, Proof } from "./proof.js";
@@ -157,11 +157,7 @@ export class Hawser {
    * Holds a lock while `work` runs, whatever dies meanwhile. The signal aborts if the lock is lost;
    * `fence` proves the ownership to others: a later holder has a higher one.
    */
-  async lock<T>(
-    name: string,
-    work: (held: { signal: AbortSignal; fence: string }) => Promise<T>,
-    options: LockOptions = {},
-  ): Promise<T> {
+  async lock<T>(name: string, work: (held: Lock) => Promise<T>, options: LockOptions = {}): Promise<T> {
     return hold(this, "locks", name, options, { capacity: options.capacity }, work);
   }
 

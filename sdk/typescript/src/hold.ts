@@ -7,7 +7,9 @@ import { random } from "./bytes.js";
 import type { Hawser } from "./client.js";
 import { HawserError, hasCode } from "./errors.js";
 import type { Call, Transport } from "./http.js";
+import { absent, tell } from "./renewer.js";
 import { json } from "./state.js";
+import { type End, type Moment, now, since, Times } from "./times.js";
 import type { Version } from "./version.js";
 
 /** How to own something. */
@@ -32,15 +34,24 @@ export interface LockOptions extends HoldOptions {
   capacity?: number;
 }
 
+/** A lock that this process holds. */
+export interface Lock {
+  /** Aborts when the lock is lost. After work without an `await`, call `check`. */
+  signal: AbortSignal;
+  /** Proves the ownership to others: a later holder has a higher one. */
+  fence: string;
+  /** Throws if the lock may belong to another process by now. */
+  check(): void;
+  /** Gives up the lock unless this is called again within `ms`; without `ms` there is no limit. */
+  progress(ms?: number): void;
+}
+
 const sure = 0.9; // the part of the TTL that is counted on, for clocks of other speeds
 export const longPoll = 20_000;
 const mostRenewed = 4096; // leases in one request
 const mostReports = 1024;
-
-/** A moment by both clocks: one stands still while a machine sleeps, the other one can be set. */
-type Moment = readonly [steady: number, wall: number];
-const now = (): Moment => [performance.now(), Date.now()];
-const since = ([steady, wall]: Moment): number => Math.max(performance.now() - steady, Date.now() - wall);
+const queued = 60_000; // ms that a blocked process keeps its place in a queue: it must not hang with what it is granted
+const mostLate = 3; // grants that come too late, after which a wait whose time is over ends
 
 /** What this process owns: an agent or a lock. */
 export class Hold {
@@ -59,14 +70,16 @@ export class Hold {
   report: (() => object) | undefined;
   /** When a renewal was last sent. */
   asked = now();
+  /** Tells the renewer the report, if it says that the work waits. */
+  retell: (() => void) | undefined;
+  readonly times: Times;
   readonly #lost = new AbortController();
-  #confirmed: Moment = [0, 0];
-  #progress: Moment = [0, 0];
-  #patience = Number.POSITIVE_INFINITY;
 
-  constructor(name: string, ttl: number) {
+  constructor(name: string, ttl: number, times?: Times) {
     this.name = name;
     this.ttl = ttl;
+    this.times = times ?? new Times();
+    if (!times) this.progress();
   }
 
   /** Aborts when the ownership is lost. */
@@ -76,36 +89,47 @@ export class Hold {
 
   /** ms for which the ownership is sure. */
   get left(): number {
-    return this.signal.aborted ? 0 : sure * this.ttl - since(this.#confirmed);
+    return this.times.end ? 0 : sure * this.ttl - since(this.times.get("confirmed"));
   }
 
   /** Has it renewed for at most so many ms from now, or for as long as this process lives. */
-  progress(ms = Number.POSITIVE_INFINITY): void {
-    this.#progress = now();
-    this.#patience = ms;
+  readonly progress = (ms = Number.POSITIVE_INFINITY): void => {
+    const [steady, wall] = now();
+    this.times.set("due", [steady + ms, wall + ms]);
+    this.retell?.(); // or the renewer would report a wait during the work that follows
+  };
+
+  /** Notes that it is over if its time is, if the work shows no progress, or if the other thread says so. */
+  judge(): void {
+    if (since(this.times.get("due")) >= 0) this.times.finish("stalled");
+    if (this.left <= 0) this.times.finish("expired");
+    const { end } = this.times;
+    if (end && !this.signal.aborted) this.lose(this.#reason(end));
   }
 
-  /** Notes that it is over if its time is, or if the work shows no progress. */
-  judge(): void {
-    if (this.left <= 0) this.lose(`no renewal was confirmed for ${sure * this.ttl} ms`);
-    else if (since(this.#progress) >= this.#patience) this.lose("the work shows no progress");
+  #reason(end: End): string {
+    if (end === "stalled") return "the work shows no progress";
+    if (end === "ended") return "the cluster ended it while this process was busy";
+    const hint = absent && ` (no renewer covers a blocked event loop: ${absent})`;
+    return `no renewal was confirmed for ${sure * this.ttl} ms${hint}`;
   }
 
   /** Throws if this process cannot be sure any more that it is the owner. */
-  check(): void {
+  readonly check = (): void => {
     this.judge();
     this.signal.throwIfAborted();
-  }
+  };
 
   /** Notes that the ownership is over. */
   lose(reason: string): void {
+    this.times.finish("ended");
     const detail = `${this.name} is not owned by this process any more: ${reason}`;
     this.#lost.abort(new HawserError({ code: "ownership_lost", retry: "never", detail }));
   }
 
   /** Notes that a renewal was confirmed which was sent at that moment. */
   renewed(sent: Moment): void {
-    this.#confirmed = sent;
+    if (sent[0] >= this.times.get("confirmed")[0]) this.times.set("confirmed", sent); // the other thread may have a newer one
   }
 }
 
@@ -130,18 +154,26 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
   const began = now();
   let held = new Hold(name, options.ttl ?? 3000);
   try {
-    for (;;) {
+    for (let late = 0; ; ) {
       const rest = (options.timeout ?? Number.POSITIVE_INFINITY) - since(began);
       const wait = Math.round(Math.min(Math.max(rest, 0), longPoll));
       if (held.left <= 0) {
         await release(db, held);
         held = await open(db, name, held.ttl);
       }
+      held.progress(queued);
       try {
         const call = { query: { ...query, lease: held.lease, wait_ms: wait }, wait, signal: options.signal };
         const answer = await db.call("POST", path, call);
         const grant = answer.json() as { granted: boolean; fence: string; version?: Version };
+        if (grant.granted && held.left <= 0) {
+          // The next process may own it by now.
+          if (++late < mostLate || rest > 0) continue;
+          const detail = `each grant of ${name} came after its TTL of ${held.ttl} ms; set a longer one`;
+          throw new HawserError({ code: "busy", retry: "never", detail });
+        }
         if (grant.granted) {
+          held.progress();
           held.fence = grant.fence;
           held.version = grant.version;
           held.seen = answer.headers.get("Hawser-Seen");
@@ -166,6 +198,7 @@ async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
   const sent = now();
   await db.call("PUT", `leases/${held.lease}`, { query: { namespace: undefined, ttl_ms: ttl, instance: db.instance } });
   held.renewed(sent);
+  held.progress(queued);
   db.keeper.add(held);
   return held;
 }
@@ -174,24 +207,31 @@ async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
 async function release(db: Hawser, held: Hold): Promise<void> {
   if (!held.lease) return;
   db.keeper.remove(held);
+  held.lose("it was given back"); // before the next process can get it
   const call = { query: { namespace: undefined }, timeout: held.ttl };
   await db.call("DELETE", `leases/${held.lease}`, call).catch(() => {});
-  held.lose("it was given back");
 }
 
-/** Renews what a client holds, while there is something. */
+let clients = 0;
+
+/** Renews what a client holds, while there is something. The main thread and the renewer each have one. */
 export class Keeper {
   readonly #transport: Transport;
-  readonly #holds = new Set<Hold>();
+  readonly #late: number;
+  readonly #client = clients++;
+  readonly #holds = new Map<Hold, string | undefined>(); // with the report that the renewer has
   #running = false;
   #wake = () => {};
 
-  constructor(transport: Transport) {
+  /** With `late` it is the renewer's: it renews only when that part of a TTL has passed without a renewal. */
+  constructor(transport: Transport, late = 0) {
     this.#transport = transport;
+    this.#late = late;
   }
 
   add(held: Hold): void {
-    this.#holds.add(held);
+    this.#holds.set(held, undefined);
+    this.#report(held);
     this.#wake(); // it may have less time than the others
     if (!this.#running) void this.#run();
   }
@@ -201,24 +241,39 @@ export class Keeper {
     if (this.#holds.size === 0) this.#wake();
   }
 
+  /** Returns the report on an agent's health, and tells the renewer what has changed. */
+  #report(held: Hold): object | undefined {
+    const report = held.report?.();
+    const text = JSON.stringify(report ?? null);
+    if (!this.#late && this.#holds.has(held) && this.#holds.get(held) !== text) {
+      this.#holds.set(held, text);
+      held.retell = report && "waiting" in report && report.waiting ? () => void this.#report(held) : undefined;
+      const { lease, ttl, times } = held;
+      tell({ lease, ttl, memory: times.memory, report, client: this.#client, settings: this.#transport.settings() });
+    }
+    return report;
+  }
+
   async #run(): Promise<void> {
     this.#running = true;
-    while (this.#holds.size > 0) {
-      const holds = [...this.#holds];
-      // In time for the next renewal, and to notice that one is over.
-      const rest = Math.min(...holds.map((held) => Math.min(held.ttl / 6 - since(held.asked), held.left)));
-      if (rest > 0) {
-        await this.#pause(rest);
-        continue;
-      }
-      for (const held of holds) {
+    for (;;) {
+      for (const held of this.#holds.keys()) {
         held.judge();
         if (held.signal.aborted) this.#holds.delete(held);
       }
-      const owned = [...this.#holds];
-      for (let i = 0; i < owned.length; i += mostRenewed) await this.#renew(owned.slice(i, i + mostRenewed));
+      const owned = [...this.#holds.keys()];
+      if (owned.length === 0) break;
+      const rest = Math.min(...owned.map((held) => this.#rest(held)));
+      if (rest > 0) await this.#pause(rest);
+      else for (let i = 0; i < owned.length; i += mostRenewed) await this.#renew(owned.slice(i, i + mostRenewed));
     }
     this.#running = false;
+  }
+
+  /** Returns the ms until the next renewal, or until the hold is over. */
+  #rest(held: Hold): number {
+    const next = Math.max(held.ttl / 6 - since(held.asked), this.#late * held.ttl - since(held.times.get("confirmed")));
+    return Math.min(next, held.left);
   }
 
   /** Waits, but no longer than until something else is held. */
@@ -237,9 +292,13 @@ export class Keeper {
     const limit = Math.max(Math.min(...holds.map((held) => Math.min(held.left, held.ttl / 3))), 10);
     const sent = now();
     for (const held of holds) held.asked = sent;
-    const reports = holds.flatMap((held) => (held.report ? [{ lease: held.lease, ...held.report() }] : []));
+    const reports = holds.flatMap((held) => {
+      const report = this.#report(held);
+      return report ? [{ lease: held.lease, ...report }] : [];
+    });
     const body = JSON.stringify({ leases: holds.map((held) => held.lease), reports: reports.slice(0, mostReports) });
-    const call = { body, headers: { "Content-Type": json }, timeout: limit, attempt: limit / 2 };
+    const signal = AbortSignal.timeout(Math.ceil(1.5 * limit)); // unlike other calls, it gets no more time after a block
+    const call = { body, headers: { "Content-Type": json }, timeout: limit, attempt: limit / 2, signal };
     try {
       const { lost } = (await this.#transport.call("POST", "renew", call)).json() as {
         lost: { lease: string; reason: string }[];

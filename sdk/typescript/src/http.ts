@@ -5,7 +5,7 @@
 
 import type { Bytes } from "./bytes.js";
 import { HawserError, invalid, type Problem } from "./errors.js";
-import type { Proof } from "./proof.js";
+import { Proof, type ProofSettings } from "./proof.js";
 import { send } from "./send.js";
 import { parse } from "./state.js";
 
@@ -13,6 +13,7 @@ export const defaultUrl = "http://127.0.0.1:7480";
 const firstAttempt = 2000; // ms for the first attempt where there are other nodes to go to
 const leastAttempt = 100; // ms, so that the last one does not end before it has begun
 const bytesPerMs = 10_000; // a slow network, for the time that a large state gets
+const slices = 4; // of a time limit; a blocked event loop uses up one
 const firstPause = 50;
 const lastPause = 1000;
 
@@ -66,8 +67,14 @@ export const sleep = (ms: number, signal?: AbortSignal): Promise<void> =>
     if (signal?.aborted) stop();
   });
 
+/** What another thread needs to call the same nodes with the same proof. */
+export interface Settings extends ProofSettings {
+  urls: string;
+}
+
 /** Calls nodes, and repeats what may be repeated until the time is over. */
 export class Transport {
+  readonly #given: string;
   readonly #urls: string[];
   readonly #proof: Proof;
   readonly #timeout: number;
@@ -79,8 +86,18 @@ export class Transport {
     this.#urls = urls.split(",").flatMap((url) => (url.trim() ? [origin(url.trim())] : []));
     if (this.#urls.length === 0) throw invalid(`no address of a node is given; the one of this machine is ${defaultUrl}`);
     this.isLocal = this.#urls.every((url) => /^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:\d+)?$/.test(url));
+    this.#given = urls;
     this.#timeout = timeout;
     this.#proof = proof;
+  }
+
+  /** Returns the transport of another thread again. Each of its calls needs a `timeout`. */
+  static of({ urls, sources, texts }: Settings): Transport {
+    return new Transport(urls, 0, new Proof(sources, () => undefined, texts));
+  }
+
+  settings(): Settings {
+    return { urls: this.#given, ...this.#proof.settings() };
   }
 
   /** Returns a node's answer, or throws the error that it gave. */
@@ -94,7 +111,7 @@ export class Transport {
     const headers: Record<string, string> = { ...this.#proof.headers(), ...call.headers };
     const extra = (call.wait ?? 0) + (2 * (call.body?.length ?? 0)) / bytesPerMs;
     const timeout = call.timeout ?? this.#timeout;
-    const end = performance.now() + timeout + extra;
+    let end = performance.now() + timeout + extra;
     const least = Math.min(timeout / 4, leastAttempt);
     let sent = 0;
     let pause = firstPause;
@@ -108,7 +125,10 @@ export class Transport {
         limit = Math.min(limit, first * 2 ** round + extra);
       }
       if (call.write && sent > 0) headers["Hawser-Attempt"] = String(sent + 1);
-      const { answer, error, reached } = await exchange(url, method, target, headers, call, limit, this.#proof);
+      call.signal?.throwIfAborted();
+      const patience = new Patience(limit, call.signal);
+      const { answer, error, reached } = await exchange(url, method, target, headers, call, patience, this.#proof);
+      end += patience.blocked;
       if (answer) return answer;
       if (error.retry === "never") throw error;
       if (reached && error.retry === "same-id") sent++;
@@ -118,8 +138,10 @@ export class Transport {
         rest = pause * (0.5 + Math.random() / 2);
         pause = Math.min(2 * pause, lastPause);
       }
-      if (performance.now() + rest >= end) throw this.#giveUp(error, Boolean(call.write) && sent > 0, reached);
+      const next = performance.now() + rest;
+      if (next >= end) throw this.#giveUp(error, Boolean(call.write) && sent > 0, reached);
       await sleep(rest, call.signal);
+      end += Math.max(performance.now() - next, 0);
     }
   }
 
@@ -160,12 +182,10 @@ async function exchange(
   target: string,
   headers: Record<string, string>,
   call: Call,
-  limit: number,
+  patience: Patience,
   proof: Proof,
 ): Promise<Exchange> {
-  call.signal?.throwIfAborted();
-  const patience = new Patience(limit, call.signal);
-  const { signal } = patience;
+  const { signal, limit } = patience;
   try {
     const reply = await send({ method, url: url + target, headers, body: call.body, signal, tls: proof.tls(url) });
     if (call.silence && isResult(reply)) {
@@ -189,18 +209,26 @@ async function exchange(
   }
 }
 
-/** Aborts what takes longer than some ms, and with another signal. */
+/**
+ * Aborts what takes longer than some ms, and with another signal. After a block the event loop runs
+ * timers before it reads answers, so the time is counted in slices, and a late slice counts as one.
+ */
 class Patience {
+  readonly limit: number;
+  /** ms that did not count, because the event loop was blocked. */
+  blocked = 0;
   readonly #controller = new AbortController();
   readonly #outer: AbortSignal | undefined;
   readonly #stop = () => {
     this.end();
     this.#controller.abort();
   };
-  #timer: ReturnType<typeof setTimeout>;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #due = Number.POSITIVE_INFINITY; // the end of this slice
 
   constructor(ms: number, outer: AbortSignal | undefined) {
-    this.#timer = setTimeout(this.#stop, ms);
+    this.limit = ms;
+    this.#count(ms / slices, slices);
     this.#outer = outer;
     outer?.addEventListener("abort", this.#stop);
   }
@@ -209,21 +237,32 @@ class Patience {
     return this.#controller.signal;
   }
 
-  end(): void {
+  #count(slice: number, left: number): void {
+    this.#pause();
+    this.#due = performance.now() + slice;
+    this.#timer = setTimeout(left > 1 ? () => this.#count(slice, left - 1) : this.#stop, slice);
+  }
+
+  #pause(): void {
     clearTimeout(this.#timer);
+    this.blocked += Math.max(performance.now() - this.#due, 0);
+    this.#due = Number.POSITIVE_INFINITY;
+  }
+
+  end(): void {
+    this.#pause();
     this.#outer?.removeEventListener("abort", this.#stop);
   }
 
   /** Yields what comes, and waits so many ms for each part. */
   async *each(parts: AsyncIterable<Uint8Array>, ms: number): AsyncGenerator<Uint8Array> {
     const wait = () => {
-      clearTimeout(this.#timer);
-      if (!this.signal.aborted) this.#timer = setTimeout(this.#stop, ms);
+      if (!this.signal.aborted) this.#count(ms / slices, slices);
     };
     try {
       wait();
       for await (const part of parts) {
-        clearTimeout(this.#timer); // the reader may take its time
+        this.#pause(); // the reader may take its time
         yield part;
         wait();
       }

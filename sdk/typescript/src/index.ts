@@ -11,7 +11,7 @@ export { Agent, type LoadOptions, Owned, type ReceiveOptions, type SaveOptions }
 export { Hawser, type HawserOptions } from "./client.js";
 export { type EffectOptions, NotDone } from "./effect.js";
 export { HawserError, hasCode, type Retry } from "./errors.js";
-export type { ClaimOptions, HoldOptions, LockOptions } from "./hold.js";
+export type { ClaimOptions, HoldOptions, Lock, LockOptions } from "./hold.js";
 export type { Answer, Call } from "./http.js";
 export type { Message } from "./message.js";
 export { type Done, done, type RunOptions, type Step, type Turn } from "./run.js";

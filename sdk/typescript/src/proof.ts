@@ -17,10 +17,11 @@ class Watched {
   #text: string;
   #looked = performance.now();
 
-  constructor(file: string) {
+  /** `text` is what another thread has read, when the file may be gone. */
+  constructor(file: string, text?: string) {
     const home = variable("HOME");
     this.#file = home && file.startsWith("~/") ? home + file.slice(1) : file;
-    this.#text = read(this.#file);
+    this.#text = text ?? read(this.#file);
   }
 
   /** Returns what the file has now, or last had while somebody replaces it. */
@@ -45,20 +46,32 @@ function read(file: string): string {
   }
 }
 
+type Sources = Partial<Record<"token" | "tokenFile" | "tlsCa" | "tlsClientCert" | "tlsClientKey", string | undefined>>;
+
+/** What another thread needs for the same proof: where it comes from, and what the files had last. */
+export interface ProofSettings {
+  sources: Sources;
+  texts: Record<string, string>;
+}
+
 /** A token or a certificate, and the certificates to trust. */
 export class Proof {
   readonly #token: () => string | undefined;
   readonly #files: Partial<Record<keyof Tls, Watched>> = {};
   #tls: Tls = {};
+  readonly #sources: Sources;
+  readonly #watched = new Map<string, Watched>();
 
-  constructor(
-    options: { token?: string; tokenFile?: string; tlsCa?: string; tlsClientCert?: string; tlsClientKey?: string },
-    said: Say,
-  ) {
+  constructor(options: Sources, said: Say, texts: ProofSettings["texts"] = {}) {
+    const watch = (file: string) => {
+      const watched = new Watched(file, Object.hasOwn(texts, file) ? texts[file] : undefined);
+      this.#watched.set(file, watched);
+      return watched;
+    };
     const given = options.token || options.tokenFile;
     const token = options.token || (given ? undefined : said("HAWSER_TOKEN"));
     const tokenFile = options.tokenFile || (given ? undefined : said("HAWSER_TOKEN_FILE"));
-    const file = !token && tokenFile ? new Watched(tokenFile) : undefined;
+    const file = !token && tokenFile ? watch(tokenFile) : undefined;
     this.#token = file ? () => file.now().trim() : () => token;
     if (file && !/^\S+$/.test(file.now().trim())) throw invalid(`${tokenFile} does not hold one token alone`);
     const names = {
@@ -68,8 +81,16 @@ export class Proof {
     };
     if (!names.cert !== !names.key) throw invalid("a certificate and its key are given together");
     for (const [kind, name] of Object.entries(names)) {
-      if (name && name !== "system") this.#files[kind as keyof Tls] = new Watched(name);
+      if (name && name !== "system") this.#files[kind as keyof Tls] = watch(name);
     }
+    this.#sources = { token, tokenFile, tlsCa: names.ca, tlsClientCert: names.cert, tlsClientKey: names.key };
+  }
+
+  settings(): ProofSettings {
+    return {
+      sources: this.#sources,
+      texts: Object.fromEntries(Array.from(this.#watched, ([file, found]) => [file, found.now()])),
+    };
   }
 
   /** Returns the headers that prove who calls. */

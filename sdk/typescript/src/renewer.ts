@@ -1,0 +1,66 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Starts the renewer: a worker thread that renews leases while the event loop is blocked.
+//
+// The main thread renews its leases itself whenever it can. So a renewer that is absent costs only
+// the cover during a block.
+
+import type { Worker } from "node:worker_threads";
+import type { Settings } from "./http.js";
+import { builtin, variable } from "./runtime.js";
+import { now } from "./times.js";
+
+/** What the renewer is told of a lease: when the lease opens, and when its report changes. */
+export interface Told {
+  lease: string;
+  ttl: number;
+  memory: ArrayBufferLike;
+  report: object | undefined;
+  /** Leases with the same number are renewed in one request. */
+  client: number;
+  settings: Settings;
+}
+
+const program = "./renewer-thread.js"; // not written into the URL, where bundlers would copy it without its imports
+
+let worker: Worker | undefined;
+
+/** Why there is no renewer, and will be none. */
+export let absent = "";
+
+/** Tells the renewer of this thread about a lease. The first call starts it. */
+export function tell(told: Told): void {
+  if (absent) return;
+  try {
+    worker ??= start();
+    worker.postMessage(told);
+  } catch (error) {
+    giveUp(error);
+  }
+}
+
+function giveUp(error: unknown): void {
+  absent ||= (error as Error).message || String(error);
+}
+
+function start(): Worker {
+  if (variable("HAWSER_RENEWER") === "off") throw new Error("$HAWSER_RENEWER is off");
+  const threads = builtin?.("node:worker_threads");
+  if (!threads || !globalThis.SharedArrayBuffer) throw new Error("this runtime has no worker threads");
+  const file = import.meta.url ? new URL(program, import.meta.url) : undefined;
+  if (file && !mayRead(file)) throw new Error("Deno needs --allow-read for the package");
+  if (!file || !builtin?.("node:fs").existsSync(file)) throw new Error("the package is bundled; mark hawserdb as external");
+  // What the program preloads must not run a second time.
+  const env = { ...process.env, NODE_OPTIONS: "" };
+  const started = new threads.Worker(file, { execArgv: [], env, workerData: now() });
+  started.on("error", giveUp);
+  started.unref(); // a program that is done exits
+  return started;
+}
+
+/** Reports whether a file can be read without a question at the terminal. */
+function mayRead(path: URL): boolean {
+  const { Deno } = globalThis as { Deno?: { permissions: { querySync(permission: object): { state: string } } } };
+  return !Deno || Deno.permissions.querySync({ name: "read", path }).state === "granted";
+}
