@@ -27,7 +27,7 @@ from hawserdb.dev import binary
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the tests find processes in /proc")
 
-TTL = 2
+TTL = 3
 PRELUDE = f"""
 import asyncio, contextlib, ctypes, multiprocessing, os, pathlib, signal, sys
 from hawserdb import AsyncHawser, Hawser, OwnershipLost
