@@ -45,7 +45,7 @@ export class HawserError extends Error {
   declare readonly head?: number;
   /** conflict: that version. */
   declare readonly version?: Version;
-  /** not_found: the agent to which the save could not send a message. */
+  /** not_found: the agent to which a message could not be sent. */
   declare readonly agent?: string;
   /** fenced: the instance that owns the agent. */
   declare readonly owner?: string;

@@ -111,6 +111,8 @@ export class Sender {
         this.#session = "";
         this.#sequence = 0;
       }
+      if (hasCode(error, "not_found"))
+        throw new HawserError({ code: error.code, retry: error.retry, detail: error.detail, agent });
       throw error;
     }
   }

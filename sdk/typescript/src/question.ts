@@ -25,12 +25,15 @@ const mostConsumed = 100; // messages by one save
  */
 export class Questions {
   readonly #own: Owned;
+  readonly #found: () => Promise<void>;
   readonly #answered = new Map<string, number>();
   readonly #sessions = new Set<string>();
   readonly #seen = new Set<number>();
 
-  constructor(own: Owned) {
+  /** `found` gives the agent a version, if it has none. */
+  constructor(own: Owned, found: () => Promise<void> = async () => {}) {
     this.#own = own;
+    this.#found = found;
   }
 
   /** Returns the answer, undefined when the time is over. */
@@ -38,6 +41,7 @@ export class Questions {
     const own = this.#own;
     if (to === own.name) throw invalid("an agent that asks itself would wait for ever");
     const { data } = encode(question);
+    await this.#found();
     const what = await digest(`${own.name}\n${to}\n`, data);
     const count = this.#answered.get(what) ?? 0;
     const session = (await digest(`${what} ${own.head} ${count}`)).slice(0, 32);
@@ -86,13 +90,13 @@ export class Questions {
   /** Returns what a save consumes: also the answers, and those that came too late. */
   settle(consumed: number[]): number[] {
     const late = [...this.#seen].filter((number) => !consumed.includes(number)).sort((a, b) => a - b);
-    this.#seen.clear();
     return [...consumed, ...late.slice(0, Math.max(mostConsumed - consumed.length, 0))];
   }
 
   /** Forgets the questions, after a save. */
   async close(): Promise<void> {
     this.#answered.clear();
+    this.#seen.clear();
     const sessions = [...this.#sessions];
     this.#sessions.clear();
     const call = { query: { namespace: undefined }, timeout: 1000 };

@@ -48,7 +48,7 @@ export interface RunOptions<S> {
   /**
    * Reports whether a step that failed with an error may succeed later. It is then repeated, after
    * pauses of at most 3 s. By default these are errors of networks, timeouts, answers of HTTP that
-   * say so, and errors with `transient: true`.
+   * say so, errors with `transient: true`, and a message to an agent that has not started yet.
    */
   isTransient?: (error: unknown) => boolean;
   /** Told when `run` waits or repeats, and why: `console.warn` for example. */
@@ -75,17 +75,23 @@ export class Turn<S> {
   readonly #save: (turn: Turn<S>) => Promise<void>;
   readonly #limit: number | undefined;
   readonly #questions: Questions;
-  #consumed: Message[] = [];
-  #sent: Sending[] = [];
+  readonly #consumed: Message[] = [];
+  readonly #sent: Sending[] = [];
 
   /** @internal */
-  constructor(own: Owned, state: S, save: (turn: Turn<S>) => Promise<void>, limit: number | undefined) {
+  constructor(
+    own: Owned,
+    state: S,
+    save: (turn: Turn<S>) => Promise<void>,
+    limit: number | undefined,
+    found?: () => Promise<void>,
+  ) {
     this.agent = own;
     this.state = state;
     this.signal = own.signal;
     this.#save = save;
     this.#limit = limit;
-    this.#questions = new Questions(own);
+    this.#questions = new Questions(own, found);
     this.progress();
   }
 
@@ -154,28 +160,30 @@ export class Turn<S> {
     }
   }
 
-  /** Sends another agent a message with the save after this step: both happen or neither. */
+  /**
+   * Sends another agent a message with the save after this step: both happen or neither. If the other
+   * agent has not started yet, the save waits for it.
+   */
   send(agent: string, payload: unknown): void {
     this.#sent.push([agent, encode(payload).data]);
   }
 
   /** Saves the state in the middle of the step. If the step fails later, it is done again from here. */
   async save(): Promise<void> {
-    await this.#save(this);
-    this.progress();
+    await this.#wait("", () => this.#save(this));
   }
 
-  /** @internal Returns what the next save consumes and sends, and forgets it. */
-  messages(): Required<Pick<Saving, "consume" | "send">> {
-    const consumed = this.#consumed.map((message) => message.number);
-    const messages = { consume: this.#questions.settle(consumed), send: this.#sent };
-    this.#consumed = [];
-    this.#sent = [];
-    return messages;
-  }
-
-  /** @internal Forgets what was asked, after a save. */
-  async saved(): Promise<void> {
+  /** @internal Has a save carry what was consumed and sent. If the save fails, the next one carries it. */
+  async carry(save: (messages: Required<Pick<Saving, "consume" | "send">>) => Promise<void>): Promise<void> {
+    const consumed = this.#consumed.splice(0);
+    const sent = this.#sent.splice(0);
+    try {
+      await save({ consume: this.#questions.settle(consumed.map((message) => message.number)), send: sent });
+    } catch (error) {
+      this.#consumed.unshift(...consumed);
+      this.#sent.unshift(...sent);
+      throw error;
+    }
     await this.#questions.close();
   }
 }
@@ -227,7 +235,9 @@ export class Runner<S> {
     if (newest && this.#isFinished(newest, before)) return this.#state();
     for (;;) {
       this.#options.signal?.throwIfAborted();
-      const turn = new Turn(own, this.#state(), (turn) => this.#save(own, turn), this.#options.stepLimit);
+      let founding: Promise<void> | undefined; // one for all questions of the step
+      const found = () => (founding ??= this.#found(own));
+      const turn = new Turn(own, this.#state(), (turn) => this.#save(own, turn), this.#options.stepLimit, found);
       let isLast: boolean;
       try {
         isLast = (await this.#step(turn)) === done;
@@ -303,18 +313,30 @@ export class Runner<S> {
     return finished in labels && !origin && (this.#options.once || version > before);
   }
 
-  /** Saves what a step has made of the state, for as long as that takes, or until the claim is lost. */
+  /**
+   * Saves the start as the first version, if there is none. An agent without a version ends with its
+   * process, and answers to it would be dropped.
+   */
+  async #found(own: Owned): Promise<void> {
+    if (!own.head) await this.#write(own, { ...this.#saved, send: [] });
+  }
+
+  /** Saves what a step has made of the state. The turn keeps its messages if that fails. */
   async #save(own: Owned, turn: Turn<S>, isLast = false): Promise<void> {
     const state = encode(turn.state);
-    const saving = { ...state, ...turn.messages(), schema: this.#options.schema, labels: isLast ? { [finished]: "true" } : {} };
+    await turn.carry((messages) => this.#write(own, { ...state, ...messages, labels: isLast ? { [finished]: "true" } : {} }));
+    this.#saved = state;
+    this.#pause = firstPause;
+    this.#steps++;
+    this.#trouble = "";
+  }
+
+  /** Saves for as long as that takes, or until the claim is lost. */
+  async #write(own: Owned, saving: Saving & Required<Pick<Saving, "send">>): Promise<void> {
     for (;;) {
       try {
-        await own.write(saving);
-        this.#saved = state;
-        this.#pause = firstPause;
-        this.#steps++;
-        this.#trouble = "";
-        return await turn.saved();
+        await own.write({ ...saving, schema: this.#options.schema });
+        return;
       } catch (error) {
         this.#check(own);
         if (hasCode(error, "fenced")) throw new Moved(error.detail);
@@ -324,7 +346,8 @@ export class Runner<S> {
           saving.send = others;
           if (isAnswer) continue; // its asker is gone
         }
-        if (!(error instanceof HawserError) || error.retry === "never") throw error;
+        const mayPass = isAbsent(error) ? this.#isTransient(error) : error instanceof HawserError && error.retry !== "never";
+        if (!mayPass) throw error;
         await this.#rest(error);
       }
     }
@@ -346,7 +369,7 @@ export class Runner<S> {
   async #rest(error: unknown): Promise<void> {
     const reason = error instanceof Error ? error.message || error.name : String(error);
     this.#log(`it goes on in a moment: ${reason}`);
-    this.#trouble = reason.slice(0, mostReason);
+    this.#trouble = (isAbsent(error) ? `no agent ${error.agent}` : reason).slice(0, mostReason);
     await sleep(this.#pause * (0.5 + Math.random() / 2), this.#options.signal);
     this.#pause = Math.min(2 * this.#pause, lastPause);
   }
@@ -354,6 +377,11 @@ export class Runner<S> {
   #log(message: string): void {
     this.#options.log?.(`agent ${this.#agent.name}: ${message}`);
   }
+}
+
+/** Reports whether a message was for an agent that does not exist. Agents of a crew do not start at once. */
+function isAbsent(error: unknown): error is HawserError & { agent: string } {
+  return hasCode(error, "not_found") && error.agent !== undefined;
 }
 
 const transientStatus = [408, 425, 429, 500, 502, 503, 504];
@@ -371,7 +399,7 @@ interface Failure {
 /** Reports whether a step that failed so may succeed later, also when a library has wrapped the reason. */
 export function isTransient(error: unknown): boolean {
   for (let depth = 0, found = error as Failure | undefined; found && depth < 20; depth++, found = found.cause as Failure) {
-    if (found instanceof HawserError) return found.retry !== "never";
+    if (found instanceof HawserError) return found.retry !== "never" || isAbsent(found);
     if (found.transient || found.name === "TimeoutError" || isNetworkError(found)) return true;
     if (transientStatus.includes(found.status ?? found.statusCode ?? found.response?.status ?? 0)) return true;
   }

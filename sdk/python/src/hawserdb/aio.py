@@ -274,7 +274,7 @@ class AsyncTurn(Generic[S]):
     async def save(self) -> None:
         """Save the state in the middle of the step. If the step fails later, it is done again from here."""
         self.sync.state = self.state
-        await _call(self.sync.save)
+        await _wait(self.sync.save, lambda: None)  # a cancelled step must not run again while its save goes on
 
 
 class AsyncWatch:
@@ -426,11 +426,11 @@ class AsyncHawser:
         """
         back = _Back()
 
-        def on_thread(turn: Turn[S]) -> None:
+        def on_thread(turn: Turn[S]) -> object:
             twin = AsyncTurn(turn)
             turn.agent.hold.on_lost = back.cancel
             try:
-                back.call(step, twin)
+                return back.call(step, twin)
             finally:
                 turn.state = twin.state
 

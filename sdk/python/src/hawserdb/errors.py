@@ -40,7 +40,7 @@ class Invalid(HawserError, ValueError):
 
 
 class NotFound(HawserError):
-    """There is no such agent or version. ``agent`` names one to which a save could not send a message."""
+    """There is no such agent or version. ``agent`` names one to which a message could not be sent."""
 
     code = "not_found"
     agent: str = ""

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from . import _state
-from .errors import HawserError
+from .errors import HawserError, NotFound
 from .version import header_of, moment
 
 if TYPE_CHECKING:
@@ -124,6 +124,8 @@ class Sender:
         except BaseException as error:
             if not isinstance(error, HawserError) or error.code in IN_DOUBT:
                 self._session, self._sequence = secrets.token_hex(16), 0
+            if isinstance(error, NotFound):
+                error.agent = agent
             raise
         self._sequence += 1
         return int(answer.json()["number"])

@@ -8,6 +8,7 @@ from __future__ import annotations
 import collections
 import contextlib
 import hashlib
+import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -32,8 +33,9 @@ class Questions:
     question of the one that died. All languages use the same labels, not the same ids.
     """
 
-    def __init__(self, own: Owned) -> None:
+    def __init__(self, own: Owned, found: Callable[[], None] = lambda: None) -> None:
         self._own = own
+        self._found, self._founding = found, threading.Lock()  # gives the agent a version, if it has none
         self._answered: collections.Counter[str] = collections.Counter()
         self._sessions: set[str] = set()
         self._seen: set[int] = set()
@@ -44,6 +46,8 @@ class Questions:
         if to == own.name:
             raise Invalid("an agent that asks itself would wait for ever")
         payload, _ = _state.encode(question)
+        with self._founding:
+            self._found()
         what = hashlib.sha256(f"{own.name}\n{to}\n".encode() + payload).hexdigest()
         session = hashlib.sha256(f"{what} {own.head} {self._answered[what]}".encode()).hexdigest()[:32]
         self._sessions.add(session)
@@ -93,12 +97,12 @@ class Questions:
     def settle(self, consumed: list[int]) -> list[int]:
         """Return what a save consumes: also the answers, and those that came too late."""
         late = sorted(self._seen.difference(consumed))[: MOST_CONSUMED - len(consumed)]
-        self._seen.clear()
         return [*consumed, *late]
 
     def close(self) -> None:
         """Forget the questions, after a save."""
         self._answered.clear()
+        self._seen.clear()
         while self._sessions:
             with contextlib.suppress(HawserError):  # else it ends after a day
                 self._own._db.call("DELETE", "sessions/" + self._sessions.pop(), timeout=1)

@@ -46,7 +46,9 @@ class _Moved(Exception):
 class Turn(Generic[S]):
     """What a step works with. Use it until the step returns."""
 
-    def __init__(self, own: Owned, state: S, save: Callable[[Turn[S]], None], limit: float | None) -> None:
+    def __init__(
+        self, own: Owned, state: S, save: Callable[[Turn[S]], None], limit: float | None, found: Callable[[], None] = lambda: None
+    ) -> None:
         self.state = state
         """The agent's state, for the step to change."""
         self.agent = own
@@ -54,7 +56,7 @@ class Turn(Generic[S]):
         self._save = save
         self._consumed: list[int] = []
         self._sent: list[tuple[str, bytes, Mapping[str, str]]] = []
-        self._questions = Questions(own)
+        self._questions = Questions(own, found)
         own._taken = 0  # what no save has consumed comes again
         self._limit = limit
         self.progress()
@@ -90,7 +92,10 @@ class Turn(Generic[S]):
         self._consumed.append(message.number)
 
     def send(self, agent: str, payload: Any) -> None:
-        """Send another agent a message with the save after this step: both happen or neither."""
+        """Send another agent a message with the save after this step: both happen or neither.
+
+        If the other agent has not started yet, the save waits for it.
+        """
         self._sent.append((agent, _state.encode(payload)[0], {}))
 
     def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
@@ -112,15 +117,18 @@ class Turn(Generic[S]):
             self._sent.append((question.labels[ANSWER_TO], _state.encode(payload)[0], {ANSWERS: question.id}))
 
     def _messages(self) -> Messages:
-        """Return what the next save consumes and sends, and forget it."""
-        found = Messages(self._questions.settle(self._consumed), self._sent)
+        """Return what the next save consumes and sends."""
+        return Messages(self._questions.settle(self._consumed), list(self._sent))
+
+    def _forget(self) -> None:
+        """Forget what a save has carried."""
         self._consumed, self._sent = [], []
-        return found
+        self._questions.close()
 
     def save(self) -> None:
         """Save the state in the middle of the step. If the step fails later, it is done again from here."""
-        self._save(self)
-        self.progress()
+        with self._waiting(""):
+            self._save(self)
 
     def check(self) -> None:
         """Raise OwnershipLost if the agent may run elsewhere by now. Long steps call it."""
@@ -146,14 +154,15 @@ def is_transient(error: BaseException) -> bool:
     """Report whether a step that failed so may succeed later.
 
     That is the case for broken connections, timeouts, and answers of HTTP that say so, also
-    when a library has wrapped them in an error of its own.
+    when a library has wrapped them in an error of its own, and for a message to an agent that
+    has not started yet.
     """
     cause: BaseException | None = error
     for _ in range(20):
         if cause is None:
             return False
         if isinstance(cause, HawserError):
-            return cause.retry != "never"
+            return cause.retry != "never" or (isinstance(cause, NotFound) and bool(cause.agent))
         if isinstance(cause, (ConnectionError, TimeoutError, socket.gaierror)):
             return True
         response = getattr(cause, "response", None)
@@ -232,7 +241,7 @@ class Runner(Generic[S]):
         if newest and self._is_finished(newest):
             return self._decode()
         while True:
-            turn = Turn(own, self._decode(), lambda turn: self._save(own, turn, {}), self._limit)
+            turn = Turn(own, self._decode(), lambda turn: self._save(own, turn, {}), self._limit, lambda: self._found(own))
             try:
                 done = self._step(turn) is Done  # returned instead of raised
             except Done:
@@ -298,10 +307,24 @@ class Runner(Generic[S]):
         """Report whether the agent was done by a step since this process began to wait, or ever."""
         return FINISHED in newest.labels and newest.origin is None and (self._once or newest.number > self._since)
 
+    def _found(self, own: Owned) -> None:
+        """Save the start as the first version, if there is none.
+
+        An agent without a version ends with its process, and answers to it would be dropped.
+        """
+        if not own.head:
+            self._write(own, self._begin, self._content_type, {}, Messages())
+
     def _save(self, own: Owned, turn: Turn[S], labels: dict[str, str]) -> None:
-        """Save until that succeeds or the claim is lost."""
+        """Save what a step has done. The turn keeps its messages if that fails."""
         data, content_type = _state.encode(turn.state)
-        messages = turn._messages()
+        self._write(own, data, content_type, labels, turn._messages())
+        self._saved, self._pause = data, FIRST_PAUSE
+        self._steps, self._trouble = self._steps + 1, ""
+        turn._forget()
+
+    def _write(self, own: Owned, data: bytes, content_type: str, labels: dict[str, str], messages: Messages) -> None:
+        """Save until that succeeds or the claim is lost."""
         while True:
             try:
                 own._save_encoded(data, content_type, labels=labels, schema=self._schema, messages=messages)
@@ -310,23 +333,24 @@ class Runner(Generic[S]):
             except NotFound as error:
                 self._check(own)
                 others = [sent for sent in messages.send if ANSWERS not in sent[2] or sent[0] != error.agent]
-                if len(others) == len(messages.send):
+                if len(others) < len(messages.send):
+                    messages = Messages(messages.consume, others)  # an asker is gone
+                elif error.agent and self._transient(error):
+                    self._rest(error)
+                else:
                     raise
-                messages = Messages(messages.consume, others)  # an asker is gone
             except HawserError as error:
                 self._check(own)
                 if error.retry == "never":
                     raise
                 self._rest(error)
             else:
-                self._saved, self._pause = data, FIRST_PAUSE
-                self._steps, self._trouble = self._steps + 1, ""
-                turn._questions.close()
                 return
 
     def _rest(self, error: Exception) -> None:
         """Wait before the next attempt, longer each time that no step was done since the last one."""
         log.warning("agent %r goes on in a moment: %s", self._agent.name, error)
-        self._trouble = str(error)[:MOST_REASON] or type(error).__name__
+        reason = f"no agent {error.agent}" if isinstance(error, NotFound) and error.agent else str(error)
+        self._trouble = reason[:MOST_REASON] or type(error).__name__
         time.sleep(self._pause * random.uniform(0.5, 1))  # noqa: S311
         self._pause = min(2 * self._pause, LAST_PAUSE)
