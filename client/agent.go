@@ -6,6 +6,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"strconv"
 	"sync"
 
 	"github.com/hawserdb/hawser"
@@ -41,6 +42,8 @@ type position struct {
 	// seen is the newest number of the chain that was seen; it exceeds head
 	// after a delete, which takes a number too.
 	seen uint64
+	// byTxns is by how many numbers transactions have moved head since the agent's own last save.
+	byTxns uint64
 	// generation is that of both numbers, 0 when nothing was seen.
 	generation hawser.Generation
 	// size is that of the last restored or saved state, which tells how long
@@ -113,8 +116,19 @@ func (a *Agent) adopt(v hawser.Version, generation hawser.Generation) {
 }
 
 func positionAt(v hawser.Version, generation hawser.Generation) position {
-	return position{head: v.Number, seen: v.Number, generation: generation, size: v.Size}
+	p := position{head: v.Number, seen: v.Number, generation: generation, size: v.Size}
+	if own, err := strconv.ParseUint(v.Labels[labelLastSave], 10, 64); err == nil && v.Txn != "" && own < v.Number {
+		p.byTxns = v.Number - own
+	}
+	return p
 }
+
+// labelLastSave is the label of versions that an owner has voted for: [position.lastSave] of then.
+const labelLastSave = "hawser.last-save"
+
+// lastSave returns the newest number of the chain that no transaction has made. A step that is
+// done again begins with the same number, whatever transactions came between.
+func (p position) lastSave() uint64 { return p.seen - p.byTxns }
 
 // mint returns the id of a new request under this condition.
 func (a *Agent) mint(kind hawser.RequestKind, o *writeOptions) hawser.RequestID {

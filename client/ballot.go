@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"strconv"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -93,6 +94,9 @@ func (b *ballot) yes(ctx context.Context, next []byte) error {
 	}
 	a, p := b.w.agent, b.w.participant
 	o := &saveOptions{writeOptions: writeOptions{fence: b.w.fence}, schema: p.Schema, contentType: p.ContentType}
+	if at := a.position(); b.w.fence != 0 && at.head == b.req.Head {
+		o.labels = map[string]string{labelLastSave: strconv.FormatUint(at.lastSave(), 10)}
+	}
 	if err := o.check(a.id, len(next)); err != nil {
 		return err
 	}

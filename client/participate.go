@@ -60,6 +60,12 @@ type voteNoError struct{ reason string }
 
 func (v *voteNoError) Error() string { return "votes no: " + v.reason }
 
+// Is makes all errors of [VoteNo] match each other.
+func (*voteNoError) Is(target error) bool {
+	_, ok := target.(*voteNoError)
+	return ok
+}
+
 // VoteNo is the error by which a Prepare aborts a transaction for good. The
 // reason, at most hawser.MaxReason bytes, is told to all who ask.
 func VoteNo(reason string) error { return &voteNoError{reason} }

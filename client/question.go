@@ -77,7 +77,7 @@ func (o *saveOptions) dropAnswers(namespace string, err error) bool {
 // [agent]: https://pkg.go.dev/github.com/hawserdb/hawser/client/agent
 type Questions struct {
 	claim *Claim
-	// base is the newest number of the agent's chain when the first question was asked.
+	// base is the number of the agent's last save when the first question was asked.
 	base uint64
 	// looking holds a token while a call looks what is in the inbox.
 	looking chan struct{}
@@ -97,10 +97,14 @@ type Questions struct {
 // Questions returns those that the agent asks until its next save.
 func (c *Claim) Questions() *Questions {
 	return &Questions{
-		claim: c, base: c.agent.position().seen, looking: make(chan struct{}, 1),
+		claim: c, base: c.agent.position().lastSave(), looking: make(chan struct{}, 1),
 		answered: make(map[hawser.Hash]int), sessions: make(map[hawser.SessionID]struct{}),
 	}
 }
+
+// Outdated reports whether the agent was saved since the questions were made. A version that a
+// transaction has made does not count.
+func (q *Questions) Outdated() bool { return q.base != q.claim.agent.position().lastSave() }
 
 // Ask sends a question to an agent of the same namespace, and waits for the answer for as
 // long as ctx lasts, however often the agent that is asked changes its owner meanwhile. After

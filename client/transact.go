@@ -18,6 +18,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/client/internal/stepping"
+	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -64,11 +66,24 @@ const decisionSlack = 5 * time.Second
 // mean that nothing was begun: hawser.ErrNotFound for an agent that is not
 // there, hawser.ErrInvalid, hawser.ErrRequestMismatch for an id that names
 // another transaction.
+//
+// A step of package agent may begin a transaction with its own agent. Transact then lets
+// transactions change the step's state, as Turn.Wait does. Other goroutines of the step need
+// Turn.Wait for that.
 func (c *Client) Transact(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 	x, err := c.newInitiator(ctx, t)
 	if err != nil {
 		return hawser.TxnInfo{}, err
 	}
+	var info hawser.TxnInfo
+	if gone := stepping.Wait(x.agents, func() { info, err = x.run(ctx, t) }); gone != nil {
+		return info, errors.Join(gone, err)
+	}
+	return info, err
+}
+
+// run begins the transaction and waits until it is decided.
+func (x *initiator) run(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 	for {
 		err := x.follow(ctx)
 		if x.info.State == hawser.TxnPrepared && err == nil {
@@ -81,7 +96,7 @@ func (c *Client) Transact(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 			return x.info, &hawser.TxnAbortedError{Txn: x.info}
 		case hawser.TxnPending, hawser.TxnPrepared:
 		}
-		if (err == nil || isPassing(err)) && c.clock.now().Before(x.deadline.Add(decisionSlack)) &&
+		if (err == nil || isPassing(err)) && x.client.clock.now().Before(x.deadline.Add(decisionSlack)) &&
 			pauseFor(ctx, firstBackoff/2+rand.N(firstBackoff)) == nil {
 			continue
 		}
@@ -99,6 +114,7 @@ func (c *Client) Transact(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 type initiator struct {
 	client   *Client
 	id       hawser.TxnID
+	agents   []hawser.AgentID
 	request  *hawserv1.TransactRequest
 	deadline time.Time // on the cluster's clock
 	// open: it may have been begun.
@@ -131,6 +147,7 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 			return nil, err
 		}
 		size += len(task.Payload)
+		x.agents = append(x.agents, agent)
 		x.request.Participants = append(x.request.Participants, &hawserv1.TransactionTask{Agent: wire.AgentToProto(agent), Payload: task.Payload})
 	}
 	if size > hawser.MaxTxnPayload {
@@ -216,9 +233,19 @@ func (x *initiator) failure(ctx context.Context, err error) error {
 		if ctx.Err() != nil && hawser.CodeOf(err) != hawser.CodeOutcomeUnknown {
 			return notStarted("begin transaction", x.id.String(), joinCause(ctx.Err(), err))
 		}
+		if errors.Is(err, hawser.ErrRequestMismatch) && x.followsUnattended(ctx) {
+			return absentError{err}
+		}
 		return err
 	}
 	return &hawser.UnknownTxnError{ID: x.id, Err: joinCause(ctx.Err(), err)}
+}
+
+// followsUnattended reports whether the id was taken by a transaction that was aborted because a
+// participant was away, or is free again. It is free soon after that transaction's deadline.
+func (x *initiator) followsUnattended(ctx context.Context) bool {
+	before, err := x.client.showTxn(ctx, x.id.ID, &hawserv1.ShowTransactionRequest{Past: true, Read: &hawserv1.ReadOptions{}})
+	return errors.Is(err, hawser.ErrNotFound) || transient.Is(err) || err == nil && transient.Unattended(before)
 }
 
 // reasonOf is an error as the reason of something, which is short and of one

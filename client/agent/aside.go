@@ -5,7 +5,6 @@ package agent
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 
 	"github.com/hawserdb/hawser"
@@ -21,9 +20,12 @@ import (
 //	})
 //	t.State.Answers = append(t.State.Answers, string(answer))
 //
-// Before a transaction changes the state, Wait saves what the step has done, as by
-// [Turn.Save]. The call must not change the state, and of the turn's methods it uses Effect and
-// Progress only. Wait returns the call's error, or why the step cannot go on.
+// Wait saves nothing of the step. A transaction changes both the saved state and t.State (see
+// [Participant]), so a step that fails afterwards runs again with its messages, and with the
+// changes of the transaction alone.
+//
+// The call must not use the state, and of the turn's methods it uses only Effect, Ask and
+// Progress. Wait returns the call's error, or why the step cannot go on.
 func (t *Turn[S]) Wait(ctx context.Context, call func(context.Context) error) error {
 	err := t.mayWait()
 	if err != nil {
@@ -42,7 +44,7 @@ func (t *Turn[S]) mayWait() error {
 	}
 	return &hawser.Error{
 		Code: hawser.CodeInvalid, Op: "step", Key: t.tenure.cfg.Name,
-		Msg: "the call of Turn.Wait must not save, ask or wait, since a transaction may change the state meanwhile: do that after it",
+		Msg: "the call of Turn.Wait must not save or wait, since a transaction may change the state meanwhile: do that after it",
 	}
 }
 
@@ -50,7 +52,7 @@ func (t *Turn[S]) mayWait() error {
 // the step's again.
 func (t *tenure[S]) stepAside(turn *Turn[S], wait func()) error {
 	t.state = turn.State // the step may have put another one in its place
-	t.aside = turn
+	t.isAside = true
 	t.turns.give(stepper)
 	wait()
 	t.vitals.pause("a transaction")
@@ -58,7 +60,7 @@ func (t *tenure[S]) stepAside(turn *Turn[S], wait func()) error {
 	if err := t.turns.take(t.ctx, nil, stepper); err != nil { // the step goes on after its caller's context
 		return err
 	}
-	t.aside = nil
+	t.isAside = false
 	if turn.State != nil && t.state != turn.State { // by a transaction
 		*turn.State = *t.state // whoever has kept the pointer sees it, too
 	} else {
@@ -67,40 +69,11 @@ func (t *tenure[S]) stepAside(turn *Turn[S], wait func()) error {
 	return nil
 }
 
-// saveAside saves what a step has done that waits, before a transaction goes on with the state.
-// Else a version would hold what came of a message, and the message would still be there.
-func (t *tenure[S]) saveAside(ctx context.Context) error {
-	if err := t.saveFinished(ctx); err != nil || t.aside == nil {
-		return err
+// awaitOwn waits for a transaction that the goroutine of the steps has begun with its own agent.
+func (t *tenure[S]) awaitOwn(wait func()) error {
+	if t.current == nil || !t.turns.has(stepper) { // between steps, or within Wait
+		wait()
+		return nil
 	}
-	hash, err := t.hash(t.state)
-	if err != nil {
-		return err
-	}
-	t.mu.Lock()
-	isSaved := hash == t.kept && len(t.aside.opts) == 0
-	t.mu.Unlock()
-	if !isSaved {
-		if _, err := t.saveNow(ctx, t.aside); err != nil {
-			return err
-		}
-	}
-	t.aside = nil // the step does nothing until it has the turn again
-	return nil
-}
-
-// keep notes that a state is that of the newest version.
-func (t *tenure[S]) keep(state *S) {
-	if t.cfg.Participant.Prepare == nil {
-		return
-	}
-	hash, _ := t.hash(state) // without it the state is saved once more
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.kept = hash
-}
-
-func (t *tenure[S]) hash(state *S) (hawser.Hash, error) {
-	data, err := t.encode(state)
-	return sha256.Sum256(data), err
+	return t.stepAside(t.current, wait)
 }

@@ -185,8 +185,8 @@ func (o order) try(t *testing.T, cluster *hawsertest.Cluster, name string) {
 	}
 }
 
-// Claim: what came of a message is in no version without the message being consumed, also when a
-// transaction changes the state while the step waits for the next message.
+// Claim: a transaction that changes the state while a step waits for its next message saves
+// nothing of the step: the next owner gets the messages again that the step had taken.
 func TestTurn_MessageBeforeTransaction(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
@@ -196,7 +196,7 @@ func TestTurn_MessageBeforeTransaction(t *testing.T) {
 	}
 	var taken atomic.Value
 	step := func(ctx context.Context, turn *agent.Turn[tally]) error {
-		for {
+		for range 3 {
 			m, err := turn.Message(ctx)
 			if err != nil {
 				return err
@@ -204,6 +204,7 @@ func TestTurn_MessageBeforeTransaction(t *testing.T) {
 			turn.State.Heard = append(turn.State.Heard, string(m.Payload))
 			taken.Store(string(m.Payload))
 		}
+		return nil
 	}
 	first, cut := dialUntilCut(t, cluster)
 	cfg, _ := config("a", hears)
@@ -221,7 +222,17 @@ func TestTurn_MessageBeforeTransaction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if state, _ := head(t, judge, "a"); !slices.Equal(state.Heard, []string{"one", "two", "three", "four"}) {
+	if state, _ := head(t, judge, "a"); !slices.Equal(state.Heard, []string{"two", "four"}) {
+		t.Errorf("heard %q in the middle of the step", state.Heard)
+	}
+	if _, err := judge.Send(t.Context(), "a", []byte("five")); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the step is saved", func() bool {
+		state, _ := head(t, judge, "a")
+		return len(state.Heard) > 2
+	})
+	if state, _ := head(t, judge, "a"); !slices.Equal(slices.Sorted(slices.Values(state.Heard)), []string{"five", "four", "one", "three", "two"}) {
 		t.Errorf("heard %q", state.Heard)
 	}
 }

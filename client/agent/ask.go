@@ -20,11 +20,8 @@ import (
 // When nobody is there to answer, the error matches hawser.ErrNotFound. A step that returns
 // that error, or that of ctx, is done again ([Config].IsTransient). Several may call it at
 // once, but not while the step calls another method than Effect. Transactions wait until the
-// step is over.
+// step is over, unless it asks within [Turn.Wait].
 func (t *Turn[S]) Ask(ctx context.Context, agent string, question []byte, opts ...client.MessageOption) (hawser.Message, error) {
-	if err := t.mayWait(); err != nil {
-		return hawser.Message{}, err
-	}
 	questions, err := t.beginAsking(ctx)
 	if err != nil {
 		return hawser.Message{}, err
@@ -54,9 +51,8 @@ func (t *Turn[S]) Answer(question hawser.Message, payload []byte, opts ...client
 // asking holds the questions of a step.
 type asking struct {
 	mu sync.Mutex // guards what follows, and is held while the steps before are saved
-	// questions rest on a version; nil for none.
+	// questions are those since the last save; nil for none.
 	questions *client.Questions
-	version   uint64
 	waiting   int // how many wait for an answer
 }
 
@@ -66,20 +62,41 @@ func (t *Turn[S]) beginAsking(ctx context.Context) (*client.Questions, error) {
 	a := &t.asking
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.questions == nil || t.open != nil || a.version != t.Version() {
+	if a.questions == nil || t.open != nil || a.questions.Outdated() {
 		if err := t.tenure.saveFinished(ctx); err != nil {
 			return nil, err
 		}
 		t.closeOpen()
+		if err := t.tenure.found(ctx); err != nil {
+			return nil, err
+		}
 	}
-	if a.questions == nil || a.version != t.Version() {
-		a.questions, a.version = t.tenure.claim.Questions(), t.Version()
+	if a.questions == nil || a.questions.Outdated() {
+		a.questions = t.tenure.claim.Questions()
 		t.With(a.questions.Settle())
 	}
 	if a.waiting++; a.waiting == 1 {
 		t.tenure.vitals.pause("an answer")
 	}
 	return a.questions, nil
+}
+
+// found saves the state of a new agent as its first version, if it has none. An agent without a
+// version ends with its process, and the answers to its questions would be dropped.
+func (t *tenure[S]) found(ctx context.Context) error {
+	_, done, err := t.beginSave(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	if t.claim.Agent().Head() != 0 {
+		return nil
+	}
+	data, err := t.encode(t.cfg.New())
+	if err == nil { // conditional, since a transaction may make the first version meanwhile
+		_, err = t.save(ctx, &attempt[S]{state: data, opts: []client.SaveOption{client.ExpectVersion(0)}})
+	}
+	return err
 }
 
 func (t *Turn[S]) endAsking() {

@@ -36,7 +36,8 @@
 // before the next save. What a step does elsewhere is therefore to be an effect
 // ([Turn.Effect]), whose result is recorded and not asked for twice; what it takes
 // from its inbox and what it sends to others belongs to the save that follows
-// ([Turn.Message], [Turn.Send]).
+// ([Turn.Message], [Turn.Send]). A transaction that arrives while a step waits saves nothing
+// of that step ([Participant]).
 //
 // # Restoring
 //

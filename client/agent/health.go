@@ -4,6 +4,7 @@
 package agent
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -35,8 +36,8 @@ type Status struct {
 	// Ready: it waits for the ownership or is active, the store takes its saves, and all
 	// checks have passed.
 	Ready bool `json:"ready"`
-	// WaitsFor is the outage of others that has ended the last step, "" for none. The step is
-	// done again until it succeeds, and that is no problem of this process.
+	// WaitsFor is the outage of others that has ended the last step or holds up its save, "" for
+	// none. The agent goes on when the outage is over, and that is no problem of this process.
 	WaitsFor string `json:"waits_for,omitempty"`
 	// refused: the problem is that the store takes no saves, which another process would
 	// not do better.
@@ -56,6 +57,7 @@ type vitals struct {
 	claim   *client.Claim // the newest one, nil before the first
 	problem string        // that a save has
 	refused bool          // that is the store's, and the save is tried again
+	heldUp  string        // why a save waits for another agent, "" if none does
 	began   time.Time     // of the step, zero for none; moved on by what it has waited
 	waiting time.Time     // since when it waits for others, zero for not
 	awaited string        // for what
@@ -122,6 +124,19 @@ func (v *vitals) endSave() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.refused = false
+	if v.heldUp != "" {
+		v.heldUp, v.gotOn = "", time.Now()
+	}
+}
+
+// holdUp notes that a save waits for another agent, until endSave. That is no problem of this
+// process. It reports whether the reason is new.
+func (v *vitals) holdUp(err error) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	before := v.heldUp
+	v.heldUp, v.problem, v.refused = err.Error(), "", false
+	return v.heldUp != before
 }
 
 // beginStep and endStep are called around each step, pause and resume around its wait
@@ -144,7 +159,10 @@ func (v *vitals) progress(next time.Duration) {
 func (v *vitals) busy() string {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	text := fmt.Sprintf("it is in the middle of a step that has taken %v", time.Since(v.began).Round(100*time.Millisecond))
+	if v.began.IsZero() || v.heldUp != "" {
+		return transient.InStep + " that waits for its save"
+	}
+	text := fmt.Sprintf("%s that has taken %v", transient.InStep, time.Since(v.began).Round(100*time.Millisecond))
 	if left := time.Until(v.gotOn.Add(v.patience)).Round(time.Second); v.patience > v.limit && left > 0 {
 		text += fmt.Sprintf(" and may need %v more", left)
 	}
@@ -153,7 +171,7 @@ func (v *vitals) busy() string {
 
 // overdueLocked says that the step takes too long, "" if it does not.
 func (v *vitals) overdueLocked() string {
-	if v.limit <= 0 || v.began.IsZero() {
+	if v.limit <= 0 || v.began.IsZero() || v.heldUp != "" {
 		return ""
 	}
 	now := time.Now()
@@ -194,7 +212,7 @@ const triedFor = time.Minute
 
 // isStalledLocked reports whether no step is to be expected because of an outage.
 func (v *vitals) isStalledLocked() bool {
-	return v.status.WaitsFor != "" && (v.began.IsZero() || time.Since(v.began) < triedFor)
+	return v.heldUp != "" || v.status.WaitsFor != "" && (v.began.IsZero() || time.Since(v.began) < triedFor)
 }
 
 func (v *vitals) pause(awaited string) {
@@ -205,10 +223,10 @@ func (v *vitals) pause(awaited string) {
 
 // waitsForLocked says what the step waits for, "" for nothing.
 func (v *vitals) waitsForLocked() string {
-	if !v.waiting.IsZero() {
+	if !v.waiting.IsZero() && v.heldUp == "" {
 		return v.awaited
 	}
-	return v.status.WaitsFor
+	return cmp.Or(v.heldUp, v.status.WaitsFor)
 }
 
 func (v *vitals) resume() {
@@ -230,6 +248,7 @@ func (v *vitals) own() Status {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := v.status
+	s.WaitsFor = cmp.Or(v.heldUp, s.WaitsFor)
 	if s.State != "" && v.claim != nil && v.claim.Err() != nil {
 		s.State = "waiting" // or about to: a step may take long to notice that the agent is lost
 	}

@@ -18,10 +18,12 @@ const maxRest = 3 * time.Second
 
 // IsTransient reports whether a step that failed with err may succeed later: errors of the
 // network, timeouts, answers of gRPC and of the store that say that somebody is away or
-// overloaded, what [client/call] marks as transient, and its open breakers.
+// overloaded, what [client/call] marks as transient, and its open breakers. So are the errors of
+// a message or a transaction for an agent that has not started, and of a transaction that was
+// aborted because a participant was away or busy.
 //
 // [client/call]: https://pkg.go.dev/github.com/hawserdb/hawser/client/call
-func IsTransient(err error) bool { return transient.Outage(err) }
+func IsTransient(err error) bool { return transient.Outage(err) || transient.Partner(err) }
 
 // isOutage reports whether the agent is kept, and its step done again, after err.
 func (r *runner[S]) isOutage(err error) bool {
@@ -83,19 +85,15 @@ func restAfter(err error, pause time.Duration) time.Duration {
 }
 
 // recover follows a step that an outage has ended: what the steps before it came to is
-// saved, and what it has done to the state is dropped. The step still has the turn.
+// saved. What the step has done to the state nobody sees: transactions go on from the saved
+// state, and so does the next step.
 func (t *tenure[S]) recover(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
 	defer cancel()
-	if err := t.saveFinished(ctx); err != nil || t.cfg.Participant.Prepare == nil {
-		return err // without transactions nobody sees the state before it is restored
-	}
-	found, err := t.restore(ctx, t.claim)
-	t.state = found.state
-	return err
+	return t.saveFinished(ctx)
 }
 
-// stall waits until the step is to be done again. If the state could be restored,
+// stall waits until the step is to be done again. If the steps before it are saved,
 // transactions change it meanwhile, and stall ends between two of them.
 func (t *tenure[S]) stall(ctx, owned context.Context, err error) error {
 	t.rest(ctx, owned, err)

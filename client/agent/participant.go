@@ -4,7 +4,9 @@
 package agent
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -17,6 +19,10 @@ import (
 // a committed one has made of the state. A transaction whose time runs out while it waits for a
 // step is aborted, with that as the reason. Its functions may be called again for one
 // transaction, as those of [client.Participant].
+//
+// A step that waits may have changed the state without saving it. Prepare is then called twice,
+// and both calls must agree to the transaction: with the saved state, which gives the next
+// version, and with the state of the step, which gives what the step goes on with.
 type Participant[S any] struct {
 	// Prepare returns what the state becomes if the transaction commits; nil leaves it
 	// as it is. The state that it gets is a copy, to be changed at will. [client.VoteNo]
@@ -35,8 +41,21 @@ func (t *tenure[S]) participate(ctx context.Context) error {
 	})
 }
 
-// prepare waits until the step is over, or waits itself, saves what was done, which the next
-// state is based on, and has the state changed.
+// snapshot is the state of a version, encoded in the schema of this process.
+type snapshot struct {
+	version uint64
+	state   []byte // nil if it is not known
+}
+
+// staged is what a transaction makes of the agent if it commits. A nil field stays as it is.
+type staged[S any] struct {
+	saved []byte // the next version
+	state *S     // what steps go on with
+}
+
+// prepare waits until the step is over, or waits itself, and has the state changed. The vote
+// holds nothing of a step that is not over: its messages, which a vote cannot carry, would be
+// lost or sent twice if the step were done again.
 func (t *tenure[S]) prepare(ctx context.Context, req client.TxnRequest) (next []byte, err error) {
 	holder := holderOf(req.ID)
 	if err := t.takeInTime(ctx, holder); err != nil {
@@ -47,25 +66,94 @@ func (t *tenure[S]) prepare(ctx context.Context, req client.TxnRequest) (next []
 			t.turns.give(holder)
 		}
 	}()
-	if err := t.saveAside(ctx); err != nil {
+	t.staged = staged[S]{}
+	if err := t.saveFinished(ctx); err != nil {
 		return nil, err
 	}
-	data, err := t.encode(t.state)
+	if err := t.checkHead(req.ID, req.Head); err != nil {
+		return nil, err
+	}
+	saved, unsaved, err := t.bases(ctx)
 	if err != nil {
 		return nil, err
 	}
+	state, err := t.change(ctx, saved, req)
+	if err == nil && state != nil {
+		next, err = t.encode(state)
+	}
+	if err == nil && unsaved != nil {
+		state, err = t.changeUnsaved(ctx, unsaved, req)
+	}
+	if err != nil {
+		return nil, err
+	}
+	t.staged = staged[S]{next, state}
+	return next, nil
+}
+
+// bases returns the state of the newest version, and that of the step that waits if it differs.
+func (t *tenure[S]) bases(ctx context.Context) (saved, unsaved []byte, err error) {
+	if saved, err = t.savedState(ctx); err != nil || !t.isAside {
+		return saved, nil, err
+	}
+	if unsaved, err = t.encode(t.state); err != nil || bytes.Equal(saved, unsaved) {
+		return saved, nil, err
+	}
+	return saved, unsaved, t.found(ctx) // a step that has begun its work leaves an agent behind
+}
+
+// savedState returns the state with which the agent would go on after a crash.
+func (t *tenure[S]) savedState(ctx context.Context) ([]byte, error) {
+	t.mu.Lock()
+	kept := t.kept
+	t.mu.Unlock()
+	head := t.claim.Agent().Head()
+	switch {
+	case head == 0:
+		return t.encode(t.cfg.New())
+	case head == kept.version && kept.state != nil:
+		return kept.state, nil
+	}
+	cp, err := t.claim.Restore(ctx, client.AtVersion(head))
+	if err != nil {
+		return nil, err
+	}
+	state, err := decode(t.cfg, head, cp.Version.Schema, cp.State)
+	if err != nil {
+		return nil, err
+	}
+	return t.encode(state)
+}
+
+// keep notes the state of a version, so that the next transaction need not restore it.
+func (t *tenure[S]) keep(version uint64, state []byte) {
+	if t.cfg.Participant.Prepare == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.kept = snapshot{version, state}
+}
+
+// change returns what a transaction makes of a state, nil if it stays as it is.
+func (t *tenure[S]) change(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
 	state := new(S)
-	if err := t.cfg.Codec.Decode(data, state); err != nil {
+	if err := t.cfg.Codec.Decode(bytes.Clone(data), state); err != nil { // a codec may keep the bytes
 		return nil, err
 	}
-	t.staged = nil
-	if state, err = t.cfg.Participant.Prepare(ctx, state, req); err != nil || state == nil {
-		return nil, err
+	return t.cfg.Participant.Prepare(ctx, state, req)
+}
+
+// changeUnsaved is change after Prepare has agreed for the saved state. A no undoes what that
+// call has prepared elsewhere: an agent that votes no is not told of the decision.
+func (t *tenure[S]) changeUnsaved(ctx context.Context, data []byte, req client.TxnRequest) (*S, error) {
+	state, err := t.change(ctx, data, req)
+	if rollback := t.cfg.Participant.Rollback; rollback != nil && errors.Is(err, client.VoteNo("")) {
+		if err := rollback(ctx, req.ID); err != nil {
+			return nil, err
+		}
 	}
-	if next, err = t.encode(state); err == nil {
-		t.staged = state
-	}
-	return next, err
+	return state, err
 }
 
 // lastMoment is the part of a transaction's time that is left when an agent that works says so.
@@ -87,33 +175,41 @@ func (t *tenure[S]) takeInTime(ctx context.Context, holder string) error {
 	return err
 }
 
-// commit has the state be what the transaction has made of it. One of which an
-// owner before has prepared the state that was not restored yet ends the tenure: what
-// was done since is based on another one.
+// checkHead ends the tenure if the agent has a version that this process does not know, such as
+// one for which an owner before has voted: what was done here is based on another state.
+func (t *tenure[S]) checkHead(id hawser.TxnID, version uint64) error {
+	if version <= t.claim.Agent().Head() {
+		return nil
+	}
+	err := &hawser.Error{Code: hawser.CodeConflict, Op: "participate", Key: id.String(), Msg: fmt.Sprintf("the agent has version %d, which is to be restored first", version)}
+	t.quit(err)
+	return err
+}
+
+// commit has the state be what the transaction has made of it.
 func (t *tenure[S]) commit(ctx context.Context, id hawser.TxnID, version uint64) error {
-	holder := holderOf(id)
-	switch {
-	case t.turns.has(holder):
-		if version != 0 && t.staged != nil {
-			t.state = t.staged
-			t.keep(t.state)
-		}
-	case version > t.claim.Agent().Head():
-		err := &hawser.Error{Code: hawser.CodeConflict, Op: "commit", Key: id.String(), Msg: fmt.Sprintf("it has made version %d, which is to be restored first", version)}
-		t.quit(err)
+	if err := t.checkHead(id, version); err != nil {
 		return err
-	default:
+	}
+	holder := holderOf(id)
+	if !t.turns.has(holder) { // an owner before has voted, and its state was restored
 		if err := t.turns.take(ctx, nil, holder); err != nil {
 			return err
 		}
-		t.staged = nil
+		t.staged = staged[S]{}
+	}
+	if t.staged.saved != nil {
+		t.keep(version, t.staged.saved)
+	}
+	if t.staged.state != nil {
+		t.state = t.staged.state
 	}
 	if commit := t.cfg.Participant.Commit; commit != nil {
 		if err := commit(ctx, id, version); err != nil {
 			return err
 		}
 	}
-	t.staged = nil
+	t.staged = staged[S]{}
 	t.turns.give(holder)
 	return nil
 }

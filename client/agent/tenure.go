@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
@@ -35,17 +36,20 @@ type tenure[S any] struct {
 	tasks  sync.WaitGroup
 	ctx    context.Context //nolint:containedctx // the ownership, with which its tasks end
 	state  *S              // owned by who has the turn
-	staged *S              // what the transaction that has the turn makes of it
+	staged staged[S]       // what the transaction that has the turn makes of it
 	saving chan struct{}   // a semaphore of one: saves are in order
 	// unsettled is the last save if nobody knows what became of it. It belongs to who holds
 	// saving.
 	unsettled *attempt[S]
 	mu        sync.Mutex
-	finished  finished    // guarded by mu
-	kept      hawser.Hash // of the state of the newest version; guarded by mu
-	// aside is the turn of a step that waits, until what it has done is saved. It belongs to who
-	// has the turn.
-	aside *Turn[S]
+	finished  finished // guarded by mu
+	kept      snapshot // of the newest version that was made here; guarded by mu
+	// isAside says that a step waits, so that state may hold changes that no save will. It
+	// belongs to who has the turn.
+	isAside bool
+	// current is the turn of the step that runs, nil for none. It belongs to the goroutine of
+	// the steps.
+	current *Turn[S]
 }
 
 // finished is what the steps up to now have come to and no save holds.
@@ -83,12 +87,12 @@ func (r *runner[S]) use(ctx, owned context.Context, claim *client.Claim) error {
 		runner: r, claim: claim, effects: found.effects, stopping: ctx.Done(), turns: newFloor(), inbox: make(chan delivery),
 		ctx: owned, quit: cancel, state: found.state, saving: make(chan struct{}, 1), finished: finished{since: time.Now()},
 	}
-	t.keep(t.state)
 	defer t.tasks.Wait()
 	defer cancel(nil)
 	t.tasks.Go(func() { t.saveInTime(owned) })
 	if r.cfg.Participant.Prepare != nil {
 		t.tasks.Go(func() { cancel(t.participate(owned)) })
+		defer stepping.Enter(claim.Agent().ID(), t.awaitOwn)()
 	}
 	if err = t.steps(ctx, owned); err != nil {
 		if owned.Err() != nil {
@@ -99,9 +103,23 @@ func (r *runner[S]) use(ctx, owned context.Context, claim *client.Claim) error {
 		}
 		return err
 	}
-	last, done := context.WithTimeout(owned, releaseTime)
+	last, done := outlast(owned, ctx, releaseTime)
 	defer done()
 	return t.saveFinished(last)
+}
+
+// outlast returns a context that ends with parent, or some time after other has ended.
+func outlast(parent, other context.Context, by time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(parent)
+	stop := context.AfterFunc(other, func() {
+		if sleep(ctx, by) == nil {
+			cancel()
+		}
+	})
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // steps does steps until one says that it was the last, or ctx ends; what they have
@@ -131,15 +149,12 @@ func (t *tenure[S]) doStep(ctx, owned context.Context) (done bool, err error) {
 		}
 	}()
 	turn := &Turn[S]{State: t.state, tenure: t}
-	stepping, cancel := context.WithCancel(owned)
+	working, cancel := outlast(owned, ctx, t.cfg.Grace)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() {
-		if sleep(stepping, t.cfg.Grace) == nil {
-			cancel()
-		}
-	})()
 	t.vitals.beginStep()
-	err = t.step(stepping, turn)
+	t.current = turn
+	err = t.step(working, turn)
+	t.current = nil
 	done = isDone(err)
 	t.vitals.endStep(err == nil || done)
 	if err != nil && !done {
@@ -152,18 +167,18 @@ func (t *tenure[S]) doStep(ctx, owned context.Context) (done bool, err error) {
 		}
 		return false, err
 	}
-	if err := t.settle(stepping, turn); err != nil {
+	if err := t.settle(working, turn); err != nil {
 		return false, err
 	}
 	t.state = turn.State
 	if !t.carried().add(turn.load).fits() { // one save does not carry both
-		if err := t.saveFinished(stepping); err != nil {
+		if err := t.saveFinished(working); err != nil {
 			return false, err
 		}
 	}
 	due, err := t.finish(turn, done)
 	if err == nil && due && !done {
-		err = t.saveFinished(stepping)
+		err = t.saveFinished(working)
 	}
 	isSound = err == nil && !done
 	return done, err
@@ -321,7 +336,8 @@ func (t *tenure[S]) beginSave(ctx context.Context) (f finished, done func(), err
 }
 
 // save saves until it is done, is known to fail for good, or ctx ends. One of which
-// nobody knows what became of it then is to be repeated before there is another one.
+// nobody knows what became of it then is to be repeated before there is another one. A save
+// that sends to an agent that does not exist waits for that agent, until Run is stopped.
 func (t *tenure[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, error) {
 	t.unsettled = nil
 	defer t.vitals.endSave()
@@ -330,19 +346,25 @@ func (t *tenure[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, er
 		v, err := t.claim.Save(ctx, a.state, slices.Concat(a.opts, common)...)
 		if err == nil {
 			a.executed = true
+			t.keep(v.Number, a.state)
 			t.saved(a.finished, v)
 			return v, nil
 		}
+		isAbsent := transient.Absent(err) && t.cfg.IsTransient(err) && !isClosed(t.stopping)
 		if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok {
 			// The same save again: another one would consume and send once more.
 			a.opts, a.unknown = append(slices.Clip(a.opts), client.WithRequestID(unknown.RequestID)), true
-		} else if !transient.Is(err) {
+		} else if !isAbsent && !transient.Is(err) {
 			if a.unknown && ctx.Err() != nil {
 				t.unsettled = a
 			}
 			return v, err
 		}
-		t.tell(Event{Kind: SaveFailed, Err: err})
+		if !isAbsent {
+			t.tell(Event{Kind: SaveFailed, Err: err})
+		} else if t.vitals.holdUp(err) {
+			t.tell(Event{Kind: Stalled, Err: err})
+		}
 		if ended := sleep(ctx, pause/2+rand.N(pause)); ended != nil {
 			if a.unknown {
 				t.unsettled = a
@@ -356,7 +378,7 @@ func (t *tenure[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, er
 func (t *tenure[S]) saved(f finished, v hawser.Version) {
 	t.mu.Lock()
 	now := &t.finished
-	now.since, t.kept = time.Now(), v.SHA256
+	now.since = time.Now()
 	now.opts, now.steps = now.opts[len(f.opts):], now.steps-f.steps
 	now.load = now.load.less(f.load)
 	if now.steps == 0 {

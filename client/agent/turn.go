@@ -122,7 +122,8 @@ func (t *Turn[S]) Message(ctx context.Context) (hawser.Message, error) {
 }
 
 // Send sends a message to another agent with the next save: both happen or neither. A
-// step sends hawser.MaxEmitted messages at most, of hawser.MaxEmittedBytes together.
+// step sends hawser.MaxEmitted messages at most, of hawser.MaxEmittedBytes together. If the
+// other agent has not started yet, the save waits for it, and an event [Stalled] names it.
 func (t *Turn[S]) Send(to string, payload []byte, opts ...client.MessageOption) {
 	t.load = t.load.add(load{emitted: 1, bytes: len(payload)})
 	t.opts = append(t.opts, client.Emit(to, slices.Clone(payload), opts...))

@@ -1,0 +1,225 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/client/call"
+	"github.com/hawserdb/hawser/hawsertest"
+)
+
+var errModelAway = call.Transient(errors.New("the model is away"))
+
+// longTTL has an agent keep its claim on a busy machine.
+func longTTL(c *agent.Config[tally]) { c.TTL = time.Minute }
+
+// transactWith has a transaction note something in the state of an agent that [hears].
+func transactWith(ctx context.Context, c *client.Client, name, what string) error {
+	_, err := c.Transact(ctx, client.Txn{Participants: ask(name, what), Timeout: time.Minute})
+	return err
+}
+
+// saveFirst gives agents a first version.
+func saveFirst(t *testing.T, c *client.Client, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if _, err := client.SaveJSON(t.Context(), c.Agent(name), tally{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// waitingFor returns what waits for an agent.
+func waitingFor(t *testing.T, c *client.Client, name string) (payloads []string) {
+	t.Helper()
+	for m, err := range c.Agent(name).Messages(t.Context()) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		payloads = append(payloads, string(m.Payload))
+	}
+	return payloads
+}
+
+// Claim: a transaction within Wait saves nothing of the step. If the step then fails or is
+// stopped, it runs again with its message, and its changes and messages count once.
+func TestTurn_WaitIsAtomic(t *testing.T) {
+	t.Parallel()
+	for name, failure := range map[string]error{"outage": errModelAway, "another run": errors.New("broken")} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := hawsertest.Start(t)
+			saveFirst(t, c, "a", "shop")
+			if _, err := c.Send(t.Context(), "a", []byte("job")); err != nil {
+				t.Fatal(err)
+			}
+			cfg, _ := config("a", hears, longTTL)
+			attempts := 0
+			step := func(ctx context.Context, turn *agent.Turn[tally]) error {
+				if attempts++; len(waitingFor(t, c, "a")) == 0 {
+					return errors.New("the job is lost")
+				}
+				m, err := turn.Message(ctx)
+				if err != nil {
+					return err
+				}
+				turn.State.N++
+				turn.Send("shop", m.Payload)
+				if err := turn.Wait(ctx, func(ctx context.Context) error { return transactWith(ctx, c, "a", fmt.Sprint("paid ", attempts)) }); err != nil {
+					return err
+				}
+				if attempts == 1 {
+					return failure
+				}
+				return agent.Done
+			}
+			err := agent.Run(t.Context(), c, cfg, step)
+			if errors.Is(err, failure) {
+				err = agent.Run(t.Context(), c, cfg, step)
+			}
+			if state, _ := head(t, c, "a"); err != nil || state.N != 1 || !slices.Equal(state.Heard, []string{"paid 1", "paid 2"}) {
+				t.Errorf("the state is %+v; %v", state, err)
+			}
+			if orders := waitingFor(t, c, "shop"); len(orders) != 1 {
+				t.Errorf("the shop has got %q", orders)
+			}
+			empty(t, c, "a")
+		})
+	}
+}
+
+// Claim: a transaction must fit both the saved state and that of the step that waits. What the
+// first Prepare has done elsewhere is rolled back if the second one votes no.
+func TestTurn_WaitVotesForBothStates(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.Start(t)
+	var prepared atomic.Bool
+	cfg, _ := config("a", longTTL, func(cfg *agent.Config[tally]) {
+		cfg.Participant.Prepare = func(_ context.Context, state *tally, _ client.TxnRequest) (*tally, error) {
+			if state.N--; state.N < 0 {
+				return nil, client.VoteNo("no funds")
+			}
+			prepared.Store(true)
+			return state, nil
+		}
+		cfg.Participant.Rollback = func(context.Context, hawser.TxnID) error {
+			prepared.Store(false)
+			return nil
+		}
+	})
+	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+		pay := func(ctx context.Context) error { return transactWith(ctx, c, "a", "") }
+		turn.State.N = 1
+		if err := turn.Wait(ctx, pay); !errors.Is(err, hawser.ErrTxnAborted) {
+			t.Errorf("paid with what is not saved: %v", err)
+		}
+		if _, err := turn.Save(ctx); err != nil {
+			return err
+		}
+		turn.State.N = 0
+		if err := turn.Wait(ctx, pay); !errors.Is(err, hawser.ErrTxnAborted) || prepared.Load() {
+			t.Errorf("paid with what the step has spent: %v; still prepared: %t", err, prepared.Load())
+		}
+		turn.State.N = 5
+		return errors.Join(turn.Wait(ctx, pay), agent.Done)
+	})
+	if state, _ := head(t, c, "a"); err != nil || state.N != 4 {
+		t.Errorf("the state is %+v; %v", state, err)
+	}
+}
+
+// Claim: a question is asked once though transactions make versions before the step is done
+// again, and equal questions on both sides of a transaction are two.
+func TestTurn_AskAcrossTransactions(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.Start(t)
+	saveFirst(t, c, "answerer")
+	answerer, _ := config("answerer", longTTL)
+	start(t, c, answerer, echo)
+	cfg, _ := config("a", hears, longTTL)
+	broken := errors.New("broken")
+	for _, end := range []error{broken, broken, agent.Done} {
+		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			for range 2 {
+				err := turn.Wait(ctx, func(ctx context.Context) error {
+					_, err := turn.Ask(ctx, "answerer", []byte("why?"))
+					return errors.Join(err, transactWith(ctx, c, "a", "paid"))
+				})
+				if err != nil {
+					return err
+				}
+			}
+			return end
+		})
+		if err != nil && !errors.Is(err, broken) {
+			t.Fatal(err)
+		}
+	}
+	if state, _ := head(t, c, "answerer"); len(state.Heard) != 2 {
+		t.Errorf("it was asked %q", state.Heard)
+	}
+	empty(t, c, "a")
+}
+
+// Claim: the answer to a question of an agent's very first step waits for it while nobody runs it.
+func TestTurn_AskInFirstStep(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.Start(t)
+	saveFirst(t, c, "answerer")
+	cfg, _ := config("a", longTTL)
+	stop := start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+		turn.State.N++
+		_, err := turn.Ask(ctx, "answerer", []byte("why?"))
+		return err
+	})
+	eventually(t, "it has asked", func() bool { return len(waitingFor(t, c, "answerer")) == 1 })
+	if err := stop(); err != nil {
+		t.Fatal(err)
+	}
+	answerer, _ := config("answerer", longTTL)
+	start(t, c, answerer, echo)
+	eventually(t, "it is answered", func() bool { return len(waitingFor(t, c, "answerer")) == 0 })
+	if answers := waitingFor(t, c, "a"); !slices.Equal(answers, []string{"re: why?"}) {
+		t.Fatalf("the answers are %q", answers)
+	}
+	if state, _ := head(t, c, "a"); state.N != 0 {
+		t.Errorf("a part of the step is saved: %+v", state)
+	}
+}
+
+// Claim: a step may begin a transaction with its own agent, and sees what that has changed.
+// A transaction of another goroutine waits for the step, which may be changing the state.
+func TestRun_TransactionWithItself(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.Start(t)
+	cfg, _ := config("a", hears, longTTL)
+	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+		turn.State.N++
+		if err := transactWith(ctx, c, "a", "paid"); err != nil || len(turn.State.Heard) != 1 {
+			t.Errorf("the step has %+v; %v", turn.State, err)
+		}
+		other := make(chan error)
+		go func() {
+			_, err := c.Transact(ctx, client.Txn{Participants: ask("a", "beside"), Timeout: 300 * time.Millisecond})
+			other <- err
+		}()
+		if err := <-other; err == nil {
+			t.Errorf("beside the step: %v", err)
+		}
+		return agent.Done
+	})
+	if state, _ := head(t, c, "a"); err != nil || state.N != 1 || !slices.Equal(state.Heard, []string{"paid"}) {
+		t.Errorf("the state is %+v; %v", state, err)
+	}
+}

@@ -1,0 +1,60 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package stepping lets Client.Transact find out that its caller is the step of an agent. A step
+// holds its agent's state, so a transaction with that agent would wait for the step, and the step
+// for the transaction.
+//
+// The step is recognised by its goroutine, not by its context. A context is handed to other
+// goroutines, and while one of them transacts the step may still change the state.
+package stepping
+
+import (
+	"bytes"
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/hawserdb/hawser"
+)
+
+type stepper struct {
+	agent hawser.AgentID
+	aside func(wait func()) error
+}
+
+// steppers has a stepper for each goroutine that does steps.
+var steppers sync.Map
+
+// Enter notes that the calling goroutine does the steps of an agent, until leave is called.
+// Aside must call wait and let transactions change the agent meanwhile. It returns an error if
+// the step cannot go on.
+func Enter(agent hawser.AgentID, aside func(wait func()) error) (leave func()) {
+	id := goroutine()
+	outer, isNested := steppers.Swap(id, stepper{agent, aside})
+	return func() {
+		if isNested {
+			steppers.Store(id, outer)
+		} else {
+			steppers.Delete(id)
+		}
+	}
+}
+
+// Wait calls wait. If the caller is a step of one of the agents, transactions may change that
+// agent meanwhile, and an error says that the step cannot go on.
+func Wait(agents []hawser.AgentID, wait func()) error {
+	found, _ := steppers.Load(goroutine())
+	if s, ok := found.(stepper); ok && slices.Contains(agents, s.agent) {
+		return s.aside(wait)
+	}
+	wait()
+	return nil
+}
+
+// goroutine returns the number of the calling goroutine. A stack trace begins with it:
+// "goroutine 18 [running]:".
+func goroutine() string {
+	var trace [32]byte
+	return string(bytes.Fields(trace[:runtime.Stack(trace[:], false)])[1])
+}
