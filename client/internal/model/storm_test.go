@@ -1,0 +1,471 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build unix
+
+package model_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/procs"
+)
+
+var modelTime = flag.Duration("model.time", 8*time.Second, "for how long TestRun_Model begins new crews")
+
+const (
+	// stormFile exists while steps stumble. bankFile has a line for each call to the outside.
+	stormFile, bankFile = "storm", "bank"
+	// calmLimit is how long a crew may take to finish once nothing goes wrong any more.
+	calmLimit = 3 * time.Minute
+)
+
+// TestMain runs a member of a crew instead, in a process that the test has started for that.
+func TestMain(m *testing.M) {
+	endpoints := os.Getenv(crewEndpoints)
+	if endpoints == "" {
+		os.Exit(m.Run())
+	}
+	if err := runCrewMember(strings.Split(endpoints, ",")); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+// Claim: whatever interrupts its steps, a crew does each job once. No message, question, payment
+// or change of a state is lost or doubled, no effect runs more often than its policy allows,
+// credits are conserved, and no Run ends.
+//
+// Method: random crews (crew_test.go) start in random order, as processes, on three nodes
+// that are processes too. During a storm all of them are killed, stopped and frozen, steps fail
+// and hang, and transactions arrive from outside. The seed (HAWSER_SEED) fixes the programs and
+// the draws of faults, but not their timing.
+func TestRun_Model(t *testing.T) {
+	long.Test(t)
+	seed := uint64(1)
+	if text := os.Getenv("HAWSER_SEED"); text != "" {
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			t.Fatalf("HAWSER_SEED: %v", err)
+		}
+		seed = uint64(n)
+	}
+	t.Logf("HAWSER_SEED=%d", int64(seed))
+	logs := keptIfFailed(t)
+	nodes := startNodes(t, logs)
+	c, err := client.Dial(client.Config{Endpoints: nodes.Endpoints()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	for round, end := uint64(1), time.Now().Add(*modelTime); !t.Failed() && (round == 1 || time.Now().Before(end)); round++ {
+		s := &storm{
+			t: t, crew: newCrew(seed, round), nodes: nodes, client: c, dir: filepath.Join(logs, "crew"),
+			rng: rand.New(rand.NewPCG(seed, ^round)), faults: map[string]int{}, transfers: map[string]transfer{},
+		}
+		s.try(min(*modelTime, 30*time.Second))
+	}
+}
+
+// keptIfFailed returns a directory that is removed only if the test passes.
+func keptIfFailed(t *testing.T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "hawser-model-") //nolint:usetesting // it may outlive the test
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the logs of the nodes and of the last crew are in %s", dir)
+		} else if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
+}
+
+// startNodes starts three nodes of the program that HAWSER_BINARY names, or of this tree.
+func startNodes(t *testing.T, logs string) *procs.Cluster {
+	t.Helper()
+	run := func(name string, args ...string) {
+		if out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", name, err, out)
+		}
+	}
+	dir, program := t.TempDir(), os.Getenv("HAWSER_BINARY")
+	if program == "" {
+		program = filepath.Join(dir, "hawser")
+		run("go", "build", "-o", program, "github.com/hawserdb/hawser/cmd/hawser")
+	}
+	secret := filepath.Join(dir, "secret")
+	run(program, "secret", "generate", "-f", secret)
+	plan, err := procs.PlanFree(dir, 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range plan {
+		plan[i].Log = filepath.Join(logs, plan[i].Name+".log")
+	}
+	nodes := procs.NewCluster(procs.Config{Path: program, Nodes: plan, SecretFile: secret})
+	t.Cleanup(func() { _ = nodes.KillAll() })
+	ctx, cancel := context.WithTimeout(t.Context(), calmLimit)
+	defer cancel()
+	if err := errors.Join(nodes.StartAll(), nodes.ReadyAll(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	return nodes
+}
+
+// victim is a node, or a process of a crew. It is started again when it has ended.
+type victim struct {
+	name    string
+	start   func() (*procs.Process, error)
+	process *procs.Process // nil while none runs
+	// until is when it starts or thaws.
+	until    time.Time
+	isFrozen bool
+}
+
+func (v *victim) isAway() bool { return v.process == nil || v.isFrozen }
+
+// transfer is a transaction from outside the crew, and what its initiator was told.
+type transfer struct {
+	from, to string
+	err      error
+}
+
+// storm is the trial of one crew.
+type storm struct {
+	*crew
+
+	t      *testing.T
+	nodes  *procs.Cluster
+	client *client.Client
+	dir    string
+	rng    *rand.Rand
+	// victims are the nodes, and then the processes of the crew.
+	victims []*victim
+	lives   uint64 // processes of the crew that were started
+	faults  map[string]int
+	// transfers belongs to the goroutine that makes them, until that has ended.
+	transfers map[string]transfer
+}
+
+// try runs the crew in a storm that lasts until the crew is finished, or for some time at most.
+// Then it lets the crew finish, and judges what happened.
+func (s *storm) try(most time.Duration) {
+	began := time.Now()
+	s.check(errors.Join(os.RemoveAll(s.dir), os.Mkdir(s.dir, 0o700)))
+	s.check(os.WriteFile(filepath.Join(s.dir, stormFile), nil, 0o600))
+	s.check(os.WriteFile(filepath.Join(s.dir, bankFile), nil, 0o600))
+	s.cast()
+	defer s.dismiss()
+	ctx, calm := context.WithTimeout(s.t.Context(), most)
+	var outside sync.WaitGroup
+	defer outside.Wait()
+	defer calm()
+	outside.Go(func() { s.transact(ctx) })
+	outside.Go(func() {
+		for ctx.Err() == nil && !s.isFinished(ctx) {
+			time.Sleep(500 * time.Millisecond)
+		}
+		calm()
+	})
+	for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
+		if s.tend(); s.rng.IntN(20) == 0 {
+			s.strike()
+		}
+	}
+	s.check(os.Remove(filepath.Join(s.dir, stormFile)))
+	for _, v := range s.victims {
+		v.until = time.Time{}
+	}
+	s.settle()
+	outside.Wait()
+	s.judge()
+	s.t.Logf("crew %d: %d jobs in %v, pool %t; %v", s.round, len(s.jobs), time.Since(began).Round(time.Second), s.isPooled, s.faults)
+}
+
+func (s *storm) check(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// cast lists the victims. The processes of the crew start in random order, some agents in two.
+func (s *storm) cast() {
+	for i, node := range s.nodes.Nodes() {
+		s.victims = append(s.victims, &victim{name: node.Name, process: s.nodes.Process(i), start: func() (*procs.Process, error) {
+			err := s.nodes.Start(i)
+			return s.nodes.Process(i), err
+		}})
+	}
+	names := slices.Clone(s.agents)
+	if s.isPooled {
+		for i, worker := range names[3:] {
+			s.check(retry(s.t.Context(), func(ctx context.Context) error { // a pool runs agents that have a version
+				_, err := client.SaveJSON(ctx, s.client.Agent(s.name(worker)), newLedger(), client.Overwrite())
+				return err
+			}))
+			names[3+i] = pool
+		}
+	}
+	for i, name := range append(names, names[s.rng.IntN(len(names))]) {
+		late := time.Duration(s.rng.IntN(1500)) * time.Millisecond
+		s.victims = append(s.victims, &victim{name: name, until: time.Now().Add(late), start: func() (*procs.Process, error) {
+			s.lives++
+			return procs.Start(procs.Command{
+				Path: os.Args[0], Log: filepath.Join(s.dir, fmt.Sprintf("%d-%s.log", i, filepath.Base(name))),
+				Env: append(os.Environ(), crewEndpoints+"="+strings.Join(s.nodes.Endpoints(), ","),
+					fmt.Sprintf("%s=%d %d %s %d %q", crewTask, s.seed, s.round, name, s.lives, s.dir)),
+			})
+		}})
+	}
+}
+
+// retry calls f until it succeeds, for calmLimit at most.
+func retry(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, calmLimit)
+	defer cancel()
+	for ; ; time.Sleep(100 * time.Millisecond) {
+		if err := f(ctx); err == nil || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
+// dismiss ends the processes of the crew.
+func (s *storm) dismiss() {
+	for _, v := range s.victims[len(s.nodes.Nodes()):] {
+		if v.process == nil {
+			continue
+		}
+		if err := v.process.Kill(); err != nil {
+			s.t.Error(err)
+		}
+	}
+}
+
+// tend starts and thaws the victims whose time has come. A process must not end by itself.
+func (s *storm) tend() {
+	for _, v := range s.victims {
+		if v.process != nil && hasEnded(v.process) {
+			if v.process.ExitCode() != -1 && !v.process.AskedToEnd() {
+				s.t.Errorf("%s has ended by itself with code %d:\n%s", v.name, v.process.ExitCode(), v.process.Tail(600))
+			}
+			v.process = nil
+		}
+		var err error
+		switch {
+		case time.Now().Before(v.until):
+		case v.process == nil:
+			v.process, err = v.start()
+			v.isFrozen = false
+		case v.isFrozen:
+			err, v.isFrozen = v.process.Signal(syscall.SIGCONT), false
+		}
+		s.check(err)
+	}
+}
+
+func hasEnded(p *procs.Process) bool {
+	select {
+	case <-p.Done():
+		return true
+	default:
+		return false
+	}
+}
+
+// strike kills, stops or freezes a victim: mostly for about a TTL, rarely for long.
+func (s *storm) strike() {
+	i, how, away := s.rng.IntN(len(s.victims)), s.rng.IntN(5), time.Duration(s.rng.Int64N(int64(2*crewTTL)))
+	if s.rng.IntN(25) == 0 {
+		away = 12 * time.Second
+	}
+	v, whom := s.victims[i], "agents"
+	if i < len(s.nodes.Nodes()) {
+		whom = "nodes"
+	}
+	// Without a majority no step runs that could go wrong, so a second node is mostly spared.
+	isSpared := whom == "nodes" && s.rng.IntN(4) > 0 && slices.ContainsFunc(s.victims[:len(s.nodes.Nodes())], (*victim).isAway)
+	if v.isAway() || isSpared {
+		return
+	}
+	switch {
+	case how < 2:
+		s.faults[whom+" frozen"]++
+		s.check(v.process.Signal(syscall.SIGSTOP))
+		v.isFrozen = true
+	case how == 2:
+		s.faults[whom+" stopped"]++
+		ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
+		defer cancel()
+		_ = v.process.Stop(ctx) // one that takes longer is killed
+	default:
+		s.faults[whom+" killed"]++
+		s.check(v.process.Kill())
+	}
+	v.until = time.Now().Add(away)
+}
+
+// transact moves credits between the agents of the crew, until ctx ends.
+func (s *storm) transact(ctx context.Context) {
+	rng := rand.New(rand.NewPCG(^s.seed, s.round))
+	for n := 0; ctx.Err() == nil; n++ {
+		id, pair := fmt.Sprint("gift", n), rng.Perm(len(s.agents))
+		t := transfer{from: s.agents[pair[0]], to: s.agents[pair[1]]}
+		txn := s.transfer(id, t.from, t.to)
+		txn.Timeout = crewPatience / 4
+		_, t.err = s.client.Transact(s.t.Context(), txn)
+		s.transfers[id] = t
+		time.Sleep(time.Duration(rng.IntN(80)) * time.Millisecond)
+	}
+}
+
+// settle waits until the crew is finished. It gives up early if the test has failed anyway.
+func (s *storm) settle() {
+	for began := time.Now(); time.Since(began) < calmLimit; time.Sleep(200 * time.Millisecond) {
+		if s.tend(); s.isFinished(s.t.Context()) || s.t.Failed() && time.Since(began) > calmLimit/6 {
+			return
+		}
+	}
+	s.t.Errorf("crew %d has not finished", s.round)
+	for _, name := range s.agents {
+		health, err := s.client.Agent(s.name(name)).Health(s.t.Context())
+		for _, h := range health {
+			s.t.Logf("%s waits for %q", name, h.Report.WaitsFor)
+		}
+		s.check(err)
+	}
+	for _, v := range s.victims[len(s.nodes.Nodes()):] {
+		if v.process != nil { // it writes the stacks of its goroutines into its log
+			s.check(v.process.Signal(syscall.SIGQUIT))
+			<-v.process.Done()
+		}
+	}
+}
+
+// isFinished reports whether each agent has all that it is to have.
+func (s *storm) isFinished(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, crewPatience)
+	defer cancel()
+	for name, entries := range s.expected() {
+		l, err := client.RestoreJSON[ledger](ctx, s.client.Agent(s.name(name)))
+		if err != nil || slices.ContainsFunc(entries, func(entry string) bool { return l.Entries[entry] == 0 }) {
+			return false
+		}
+	}
+	return true
+}
+
+// outcome returns the ledgers and the messages that are left, once no transaction is undecided.
+func (s *storm) outcome(ctx context.Context) (ledgers map[string]*ledger, left []string, err error) {
+	for txn, err := range s.client.Txns(ctx) {
+		if err != nil || !txn.State.Decided() {
+			return nil, nil, errors.Join(err, fmt.Errorf("transaction %s is not decided", txn.ID))
+		}
+	}
+	ledgers = map[string]*ledger{}
+	for _, name := range s.agents {
+		a := s.client.Agent(s.name(name))
+		l, err := client.RestoreJSON[ledger](ctx, a)
+		if errors.Is(err, hawser.ErrNotFound) { // nothing has happened to it
+			l, err = *newLedger(), nil
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		ledgers[name] = &l
+		for m, err := range a.Messages(ctx) {
+			if err != nil {
+				return nil, nil, err
+			}
+			left = append(left, fmt.Sprintf("%s: %s", name, m.Payload))
+		}
+	}
+	return ledgers, left, nil
+}
+
+// judge compares the ledgers with the program and with what the outside world has seen.
+func (s *storm) judge() {
+	var ledgers map[string]*ledger
+	var left []string
+	s.check(retry(s.t.Context(), func(ctx context.Context) (err error) {
+		ledgers, left, err = s.outcome(ctx)
+		return err
+	}))
+	if len(left) > 0 {
+		s.t.Errorf("messages are left: %q", left)
+	}
+	want := s.expected()
+	for id, t := range s.transfers {
+		if t.err == nil || errors.Is(t.err, hawser.ErrOutcomeUnknown) && ledgers[t.from].Entries["moved "+id] > 0 {
+			s.faults["transactions from outside"]++
+			want[t.from], want[t.to] = append(want[t.from], "moved "+id), append(want[t.to], "moved "+id)
+		}
+	}
+	credits := 0
+	for name, l := range ledgers {
+		credits += l.Credits
+		others := maps.Clone(l.Entries)
+		for _, entry := range want[name] {
+			if delete(others, entry); l.Entries[entry] != 1 {
+				s.t.Errorf("%s has %q %d times", name, entry, l.Entries[entry])
+			}
+		}
+		if len(others) > 0 {
+			s.t.Errorf("%s has what never happened: %v", name, others)
+		}
+	}
+	if want := crewCredits * len(s.agents); credits != want {
+		s.t.Errorf("the crew has %d credits of %d", credits, want)
+	}
+	s.judgeEffects(ledgers)
+}
+
+// judgeEffects compares the calls that the bank has seen with the policies and the receipts.
+func (s *storm) judgeEffects(ledgers map[string]*ledger) {
+	bank, err := os.ReadFile(filepath.Join(s.dir, bankFile))
+	s.check(err)
+	calls := map[string][]string{}
+	for line := range strings.Lines(string(bank)) {
+		id, key, _ := strings.Cut(strings.TrimSpace(line), " ")
+		calls[id] = append(calls[id], key)
+	}
+	for _, j := range s.jobs {
+		for _, a := range j.actions {
+			if a.deed != charge {
+				continue
+			}
+			keys := calls[a.id]
+			if a.policy == hawser.OnUnknownRetry {
+				keys = slices.Compact(keys) // the bank knows a repeat by its key
+			}
+			receipt, ok := ledgers[j.worker].Receipts[a.id]
+			isInDoubt := ok && receipt == "" && a.policy != hawser.OnUnknownRetry && len(keys) <= 1
+			if !isInDoubt && !slices.Equal(keys, []string{receipt}) {
+				s.t.Errorf("%s, with the policy %v, was charged with the keys %q and has the receipt %q", a.id, a.policy, keys, receipt)
+			}
+		}
+	}
+}
