@@ -93,12 +93,18 @@ func newCrew(seed, round uint64) *crew {
 		c.agents = append(c.agents, fmt.Sprint(pool, "/", i))
 	}
 	policies := []hawser.EffectPolicy{hawser.OnUnknownRetry, hawser.OnUnknownAsk, hawser.OnUnknownSkip}
+	var deck []int // each deed comes up within Turn.Wait and outside, before any comes again
 	for n := range crewJobs {
 		worker := 3 + rng.IntN(len(c.agents)-3)
 		j := job{id: fmt.Sprint("job", n), worker: c.agents[worker]}
 		for i := range 2 + rng.IntN(5) {
+			if len(deck) == 0 {
+				deck = rng.Perm(2 * int(deeds))
+			}
+			card := deck[0]
+			deck = deck[1:]
 			j.actions = append(j.actions, action{
-				id: fmt.Sprint(j.id, ".", i), deed: deed(rng.IntN(int(deeds))), waits: rng.IntN(3) > 0,
+				id: fmt.Sprint(j.id, ".", i), deed: deed(card / 2), waits: card%2 == 0,
 				policy: policies[rng.IntN(len(policies))], payee: c.agents[(worker+1+rng.IntN(len(c.agents)-1))%len(c.agents)],
 			})
 		}
@@ -238,20 +244,18 @@ func (m *crewMember) run(ctx context.Context, name string) error {
 	return agent.Run(ctx, m.client, cfg, m.work)
 }
 
-// stumble is called between any two things that a step does. During the storm the step may fail
-// there, hang, or die with its process.
+// stumble is called between any two things that a step does. The step may fail there. During
+// the storm it may also hang, or die with its process.
 func (m *crewMember) stumble(ctx context.Context) error {
 	luck := m.draw(200)
 	if luck >= 20 {
 		return nil
 	}
-	if _, err := os.Stat(filepath.Join(m.dir, stormFile)); err != nil {
-		return nil //nolint:nilerr // the storm is over
-	}
-	switch luck {
-	case 0:
+	_, calm := os.Stat(filepath.Join(m.dir, stormFile))
+	switch {
+	case luck == 0 && calm == nil:
 		return syscall.Kill(os.Getpid(), syscall.SIGKILL)
-	case 1:
+	case luck == 1 && calm == nil:
 		ctx, cancel := context.WithTimeout(ctx, crewPatience)
 		defer cancel()
 		<-ctx.Done()

@@ -32,9 +32,9 @@ import (
 var modelTime = flag.Duration("model.time", 8*time.Second, "for how long TestRun_Model begins new crews")
 
 const (
-	// stormFile exists while steps stumble. bankFile has a line for each call to the outside.
+	// stormFile exists while steps hang and die. bankFile has a line for each call to the outside.
 	stormFile, bankFile = "storm", "bank"
-	// calmLimit is how long a crew may take to finish once nothing goes wrong any more.
+	// calmLimit is how long a crew may take to finish after the storm.
 	calmLimit = 3 * time.Minute
 )
 
@@ -55,8 +55,8 @@ func TestMain(m *testing.M) {
 // credits are conserved, and no Run ends.
 //
 // Method: random crews (crew_test.go) start in random order, as processes, on three nodes
-// that are processes too. During a storm all of them are killed, stopped and frozen, steps fail
-// and hang, and transactions arrive from outside. The seed (HAWSER_SEED) fixes the programs and
+// that are processes too. During a storm all of them are killed, stopped and frozen, and steps
+// hang. All the time steps fail, and transactions arrive from outside. The seed (HAWSER_SEED) fixes the programs and
 // the draws of faults, but not their timing.
 func TestRun_Model(t *testing.T) {
 	long.Test(t)
@@ -179,10 +179,12 @@ func (s *storm) try(most time.Duration) {
 	s.cast()
 	defer s.dismiss()
 	ctx, calm := context.WithTimeout(s.t.Context(), most)
+	giving, stop := context.WithCancel(s.t.Context())
 	var outside sync.WaitGroup
 	defer outside.Wait()
+	defer stop()
 	defer calm()
-	outside.Go(func() { s.transact(ctx) })
+	outside.Go(func() { s.transact(giving) })
 	outside.Go(func() {
 		for ctx.Err() == nil && !s.isFinished(ctx) {
 			time.Sleep(500 * time.Millisecond)
@@ -199,6 +201,7 @@ func (s *storm) try(most time.Duration) {
 		v.until = time.Time{}
 	}
 	s.settle()
+	stop()
 	outside.Wait()
 	s.judge()
 	s.t.Logf("crew %d: %d jobs in %v, pool %t; %v", s.round, len(s.jobs), time.Since(began).Round(time.Second), s.isPooled, s.faults)
@@ -336,7 +339,9 @@ func (s *storm) transact(ctx context.Context) {
 		t := transfer{from: s.agents[pair[0]], to: s.agents[pair[1]]}
 		txn := s.transfer(id, t.from, t.to)
 		txn.Timeout = crewPatience / 4
-		_, t.err = s.client.Transact(s.t.Context(), txn)
+		patience, cancel := context.WithTimeout(s.t.Context(), crewPatience)
+		_, t.err = s.client.Transact(patience, txn)
+		cancel()
 		s.transfers[id] = t
 		time.Sleep(time.Duration(rng.IntN(80)) * time.Millisecond)
 	}
