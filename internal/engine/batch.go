@@ -16,6 +16,8 @@ type Batch struct {
 }
 
 // NewBatch returns an empty batch. It must be committed or closed.
+//
+//go:noinline
 func (d *DB) NewBatch() *Batch { return &Batch{d: d, b: pebbleDB(d).NewBatch()} }
 
 // Set sets key to the parts of value, one after the other.

@@ -96,6 +96,8 @@ func get(d *DB, r pebble.Reader, key []byte) (out []byte, ok bool, err error) {
 }
 
 // Iter iterates over the keys in [lower, upper) of the newest state.
+//
+//go:noinline
 func (d *DB) Iter(lower, upper []byte) (*Iterator, error) { return iter(d, pebbleDB(d), lower, upper) }
 
 // Durable returns copies of the values of keys as a power cut now would leave
@@ -129,6 +131,8 @@ func (d *DB) Durable(keys ...[]byte) ([][]byte, error) {
 }
 
 // Flush returns when all that was committed before is durable.
+//
+//go:noinline
 func (d *DB) Flush() error { return d.do("flush", pebbleDB(d).Flush) }
 
 // Checkpoint makes a durable copy of the store in dir, which must not exist,
