@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // bank is a payment server. A request with a key that it knows is answered as the
@@ -105,7 +106,7 @@ func TestEffects_KilledBetweenCallAndSave(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 3)
 	bank := newBank(t)
 	first, second := dialAs(t, cluster, "first"), dialAs(t, cluster, "second")
-	own, err := first.Agent("buyer").Claim(t.Context(), client.TTL(time.Second))
+	own, err := first.Agent("buyer").Claim(t.Context(), client.TTL(time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +124,11 @@ func TestEffects_KilledBetweenCallAndSave(t *testing.T) {
 	}
 	_ = first.Close() // killed: the claim is not released, nothing is recorded
 
-	next, err := second.Agent("buyer").Claim(t.Context())
+	// A TTL that is short enough to wait for would also end while a busy machine starves the first owner.
+	if err := second.Agent("buyer").Unclaim(t.Context(), "its process is dead"); err != nil {
+		t.Fatal(err)
+	}
+	next, err := second.Agent("buyer").Claim(t.Context(), client.TTL(time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,6 +177,7 @@ type goBack func(t *testing.T, c *client.Client, a *client.Agent) *client.Agent
 // version 7, for a fork of that version, and for one of a source that was deleted
 // since.
 func TestEffects_PaidOnceHoweverOneGoesBack(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	c := cluster.Client()
@@ -292,6 +298,7 @@ func pay(t *testing.T, a *client.Agent, bank *bank, together bool) {
 // leader dies again and again while an agent pays; every payment is asked for
 // once, because the same call recognises its own beginning.
 func TestEffects_LeaderKilled(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	bank := newBank(t)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/salvage"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
@@ -138,6 +139,16 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 	c.StartNode(2)
 	c.AwaitReady(1)
 	c.AwaitReady(2)
+	// The history of the older term gives way. On a busy machine the lost one has seen many elections.
+	_, lostTerm := consensus.ReadFloor(c.Config(0).DataDir)
+	c.Eventually("the cluster is in a newer term than the lost saves", func() error {
+		status, err := c.Client().Cluster().Status(t.Context())
+		if err == nil && status.Term <= lostTerm {
+			err = c.Client().Cluster().TransferLeadership(t.Context(), "")
+			err = errors.Join(fmt.Errorf("term %d, not after %d", status.Term, lostTerm), err)
+		}
+		return err
+	})
 	saveStates(t, c, "later", 30)
 
 	c.StartNode(0)

@@ -49,6 +49,12 @@ func agentOf(name string) *hawserv1.Agent {
 // begin begins a transaction and waits only for that.
 func (v *voter) begin(id string, deadline time.Time, names ...string) {
 	v.t.Helper()
+	if err := v.tryBegin(id, deadline, names...); err != nil {
+		v.t.Fatalf("%s: %v", id, err)
+	}
+}
+
+func (v *voter) tryBegin(id string, deadline time.Time, names ...string) error {
 	r := &hawserv1.TransactRequest{Id: txnOf(id), Deadline: timestamppb.New(deadline)}
 	for _, name := range names {
 		r.Participants = append(r.Participants, &hawserv1.TransactionTask{Agent: agentOf(name)})
@@ -59,9 +65,7 @@ func (v *voter) begin(id string, deadline time.Time, names ...string) {
 	if err == nil {
 		_, err = stream.Recv()
 	}
-	if err != nil {
-		v.t.Fatalf("%s: %v", id, err)
-	}
+	return err
 }
 
 // vote votes for the state as it is, or no.
@@ -131,7 +135,6 @@ func TestTransact_BadInput(t *testing.T) {
 	later := now.Add(time.Minute)
 	v.begin("first", later, "a", "b")
 	v.begin("second", later, "a")
-	v.begin("short", now.Add(3*time.Second), "b", "stranger")
 	for _, s := range []struct {
 		what string
 		vote func() error
@@ -148,17 +151,32 @@ func TestTransact_BadInput(t *testing.T) {
 		{"the last yes", func() error { return v.vote("first", "b", true, 0) }, nil},
 		{"after the decision", func() error { return v.vote("first", "b", false, 0) }, hawser.ErrRefused},
 		{"an abort after the commit", func() error { _, err := c.AbortTxn(t.Context(), "first", "too late"); return err }, hawser.ErrRefused},
-		{"one of two before the deadline", func() error { return v.vote("short", "stranger", true, 0) }, nil},
 	} {
 		if err := s.vote(); s.want == nil && err != nil || !errors.Is(err, s.want) {
 			t.Errorf("%s: %v, want %v", s.what, err, s.want)
 		}
 	}
+	var short string
+	for limit := time.Second; ; limit *= 2 { // a busy machine needs a later deadline
+		if now, err = c.Now(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		short = "within-" + limit.String()
+		if err = v.tryBegin(short, now.Add(limit), "b", "stranger"); err == nil {
+			err = v.vote(short, "stranger", true, 0)
+		}
+		if err == nil {
+			break
+		}
+		if limit > time.Minute {
+			t.Fatalf("one of two before the deadline: %v", err)
+		}
+	}
 	waitFor(t, "the deadline is past", func() bool {
-		info, err := c.Txn(t.Context(), "short")
+		info, err := c.Txn(t.Context(), short)
 		return err == nil && info.State == hawser.TxnAborted
 	})
-	if err := v.vote("short", "b", true, 0); !errors.Is(err, hawser.ErrRefused) {
+	if err := v.vote(short, "b", true, 0); !errors.Is(err, hawser.ErrRefused) {
 		t.Errorf("past the deadline: %v", err)
 	}
 

@@ -242,9 +242,21 @@ func TestClient_Ask(t *testing.T) {
 		answer, err := c.Ask(t.Context(), "answerer", []byte("a"))
 		return err == nil && string(answer.Payload) == "re: a" && answer.Sender() == "answerer"
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if _, err := c.Ask(ctx, "answerer", []byte("b")); !errors.Is(err, context.DeadlineExceeded) {
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	gaveUp := make(chan error, 1)
+	go func() {
+		_, err := c.Ask(ctx, "answerer", []byte("b"))
+		gaveUp <- err
+	}()
+	eventually(t, "the second question waits", func() bool {
+		for m, err := range c.Agent("answerer").Messages(t.Context()) {
+			return err == nil && string(m.Payload) == "b"
+		}
+		return false
+	})
+	giveUp()
+	if err := <-gaveUp; !errors.Is(err, context.Canceled) {
 		t.Errorf("gave up with %v", err)
 	}
 	if _, err := c.Send(t.Context(), "answerer", []byte("no question")); err != nil {

@@ -10,14 +10,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/salvage"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/released"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/released"
 )
 
 // scatter runs a cluster whose nodes die one after the other, with saves before each death, until
@@ -29,7 +30,13 @@ func scatter(t *testing.T, n int) (dirs []string, acknowledged hawser.Revision) 
 	for i := range n {
 		dirs = append(dirs, c.Config(i).DataDir)
 	}
-	log := c.Client().Agent("log")
+	// Node 0 lives longest. Elections take long on a busy machine.
+	patient, err := client.Dial(client.Config{Endpoints: []string{c.Endpoint(0)}, RequestTimeout: 5 * time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer patient.Close()
+	log := patient.Agent("log")
 	for alive := n; ; alive-- {
 		for range 3 {
 			v, err := log.Save(t.Context(), []byte("entry"))

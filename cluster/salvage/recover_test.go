@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/salvage"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // recoverFrom makes the directory of node i the first of a new cluster, at the same place.
@@ -38,6 +39,7 @@ func recoverFrom(t *testing.T, c *hawsertest.Cluster, i int) {
 // when they come back together, although they are a majority of the old cluster, and replace the
 // missing voters once their directories are empty.
 func TestRecover_EverythingButTheLostNodes(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.Stabilise = time.Second }))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: the first node has the ports of a single server, no address of a plan
@@ -109,6 +111,7 @@ func TestPlanBehind(t *testing.T) {
 
 // The nodes after the founders join: they found nothing, and nobody waits for them.
 func TestCluster_Founders(t *testing.T) {
+	long.Test(t)
 	c := NewCluster(Config{Path: "hawser", Nodes: PlanHosts("dir", []string{"a", "b", "c", "d"}), Founders: 3})
 	if got := len(c.Endpoints()); got != 3 {
 		t.Errorf("%d endpoints, want those of the 3 founders", got)

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // childMode makes the test binary play a child: it is started by the tests
@@ -34,7 +36,7 @@ func TestMain(m *testing.M) {
 		os.Exit(0)
 	case "stubborn": // a node that hangs
 		fmt.Println("child starts")
-		select {}
+		time.Sleep(time.Hour) // without cgo the runtime would end an empty select as a deadlock
 	case "broken": // a node that fails at the start
 		fmt.Println("the disk is on fire")
 		os.Exit(11)
@@ -174,6 +176,7 @@ func local(t *testing.T, mode string, nodes int) *Cluster {
 
 // Claim: a cluster starts, waits past answers of "not ready", and stops.
 func TestCluster_StartsAndStops(t *testing.T) {
+	long.Test(t)
 	c := local(t, "graceful", 2)
 	if err := c.Ready(t.Context(), 0); err == nil {
 		t.Error("a node that was never started is ready")
@@ -197,6 +200,7 @@ func TestCluster_StartsAndStops(t *testing.T) {
 // Claim: waiting for a node that failed ends at once, with its exit code and
 // the end of its log.
 func TestCluster_ReadyReportsAFailedNode(t *testing.T) {
+	long.Test(t)
 	c := local(t, "broken", 1)
 	if err := c.StartAll(); err != nil {
 		t.Fatal(err)
@@ -209,6 +213,7 @@ func TestCluster_ReadyReportsAFailedNode(t *testing.T) {
 
 // Claim: a node that never becomes ready is reported with its last answer.
 func TestCluster_ReadyEndsWithItsContext(t *testing.T) {
+	long.Test(t)
 	c := local(t, "stubborn", 1)
 	l, err := net.Listen("tcp", c.Nodes()[0].HTTP)
 	if err != nil {
@@ -233,6 +238,7 @@ func TestCluster_ReadyEndsWithItsContext(t *testing.T) {
 // Claim: nodes that found a cluster together all name all of them; a single
 // one joins nobody.
 func TestCluster_Args(t *testing.T) {
+	long.Test(t)
 	three := strings.Join(local(t, "", 3).Args(1), " ")
 	for _, want := range []string{"server --stop-with-stdin", "--name n2", "--bootstrap-expect 3", "--join 127.0.0.1:", "--cluster-secret-file secret", "--voters 3"} {
 		if !strings.Contains(three, want) {

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"time"
 )
 
 // Claim: a process is found with its parent, its arguments and its environment, alone and
@@ -23,6 +24,10 @@ func TestFind(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := child.Process.Pid
+	// Start returns before the kernel has set up the arguments and the environment of the new program.
+	for deadline := time.Now().Add(time.Minute); len(Environ(id)) == 0 && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond)
+	}
 	p, found := Find(id)
 	if !found || p.ID != id || p.Parent != os.Getpid() || !p.Runs() || p.Started == "" {
 		t.Errorf("%+v, %t", p, found)
