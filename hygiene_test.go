@@ -163,7 +163,7 @@ var (
 // Claim: what the documents tell people to type with make and go run exists.
 func TestHygiene_DocumentedCommands(t *testing.T) {
 	var targets []string
-	for _, match := range makeTarget.FindAllStringSubmatch(read(t, "Makefile"), -1) {
+	for _, match := range makeTarget.FindAllStringSubmatch(read(t, "Makefile")+read(t, "trials.mk"), -1) {
 		targets = append(targets, match[1])
 	}
 	checked := 0

@@ -11,10 +11,12 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/fakecluster"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Status and members arrive as plain values.
 func TestCluster_StatusAndMembers(t *testing.T) {
+	long.Test(t)
 	cluster, c := start(t, 3)
 	cluster.Lead(1)
 	status, err := c.Cluster().Status(t.Context())
@@ -38,6 +40,7 @@ func TestCluster_StatusAndMembers(t *testing.T) {
 
 // Changes are sent, refused and repeated as they should be.
 func TestCluster_Changes(t *testing.T) {
+	long.Test(t)
 	_, c := start(t, 3)
 	admin := c.Cluster()
 	if err := admin.Promote(t.Context(), "n2"); err != nil {
@@ -59,6 +62,7 @@ func TestCluster_Changes(t *testing.T) {
 // A transfer to whomever is not repeated once it may have happened, for it
 // would move the leadership on; one to a named node is.
 func TestCluster_TransferIsNotRepeatedBlindly(t *testing.T) {
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		cluster.SetFault(fakecluster.Always("TransferLeadership", fakecluster.BreakAfter))
@@ -83,6 +87,7 @@ func TestCluster_TransferIsNotRepeatedBlindly(t *testing.T) {
 // A removal by name whose answer was lost, and whose repetition finds no such
 // node, is not reported as a failure: it may have been the first attempt.
 func TestCluster_RefusedRepetitionIsNoFailure(t *testing.T) {
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		cluster.SetFault(fakecluster.Script("Remove", fakecluster.BreakAfter, fakecluster.Refuse(hawser.CodeNotFound)))

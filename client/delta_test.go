@@ -12,13 +12,13 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/fakecluster"
 	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/testseed"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -76,8 +76,7 @@ func edit(rng *rand.Rand, state []byte) []byte {
 // the handle that saved it, from one that follows it, and from one that sees it
 // for the first time; most of it went as deltas.
 func TestDelta_HistoryRestores(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	cluster, c := start(t, 3)
 	var saves recorder[sent]

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/fakecluster"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // two returns a cluster of n nodes whose last addresses belong to another one by now, as
@@ -33,6 +34,7 @@ func two(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster) {
 // one: nothing is executed there, nobody takes its "not found" for an answer, and the log
 // and the error name the address.
 func TestIdentity_StaysWithItsCluster(t *testing.T) {
+	long.Test(t)
 	bubble(t, func(t *testing.T) {
 		own, other := two(t, 4, 1)
 		var log bytes.Buffer
@@ -69,6 +71,7 @@ func TestIdentity_StaysWithItsCluster(t *testing.T) {
 // An address that is given away while the client is connected is noticed with the next
 // connection, before anything is sent there.
 func TestIdentity_AddressIsGivenAway(t *testing.T) {
+	long.Test(t)
 	bubble(t, func(t *testing.T) {
 		own, other := two(t, 1, 0)
 		c := dial(t, own)
@@ -92,6 +95,7 @@ func TestIdentity_AddressIsGivenAway(t *testing.T) {
 
 // Clients go over to a cluster that continues theirs, and not back.
 func TestIdentity_FollowsItsSuccessor(t *testing.T) {
+	long.Test(t)
 	bubble(t, func(t *testing.T) {
 		own, next := two(t, 2, 0)
 		c := dial(t, own)
@@ -117,6 +121,7 @@ func TestIdentity_FollowsItsSuccessor(t *testing.T) {
 // At the first contact the cluster of most endpoints counts, whichever answers first. A
 // tie is an error that names them all.
 func TestIdentity_FirstContact(t *testing.T) {
+	long.Test(t)
 	for name, test := range map[string]struct {
 		foreign, down int
 		want          error
@@ -152,6 +157,7 @@ func TestIdentity_FirstContact(t *testing.T) {
 
 // Dead addresses in the list cost the first call a moment, and no more.
 func TestIdentity_FewEndpointsAnswer(t *testing.T) {
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		cluster.StopNode(1)

@@ -21,6 +21,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/fakecluster"
+	"github.com/hawserdb/hawser/internal/testseed"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -167,8 +168,7 @@ func TestSave_RepeatOfAnEarlierRequest(t *testing.T) {
 // save ends as success, as a failure that was not executed, or as unknown, is
 // executed at most once, and the handle can go on.
 func TestSave_EveryEndIsTrue(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		cluster, c := start(t, 3)

@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/lossy"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: what only listens ends when its client is closed.
@@ -105,6 +106,7 @@ func TestSave_BesideManyStreams(t *testing.T) {
 // Claim: who only listens notices a node that stands still or is gone, though nobody
 // closes the connection, and goes on at another one.
 func TestObserve_SilentNode(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	cable := lossy.NewCable(t, cluster.Endpoint(0))

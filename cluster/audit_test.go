@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/engine"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // schema is what the records of the test's versions hold, and what is altered.
@@ -92,6 +93,7 @@ func alterAndSave(t *testing.T, c *hawsertest.Cluster, altered map[int]string) {
 // the first command that depends on them, and its directory is closed. The
 // others go on without it, with a new leader if it led.
 func TestCluster_ReplicaThatDiffersStops(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	alterAndSave(t, c, map[int]string{1: "schema-of-the-tesT"})
@@ -126,6 +128,7 @@ func TestCluster_ReplicaThatDiffersStops(t *testing.T) {
 
 // When no two nodes agree none of them is right, and no save is taken.
 func TestCluster_NoMajorityAgreesNoWrites(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	alterAndSave(t, c, map[int]string{1: "schema-of-the-tesT", 2: "schema-of-the-teST"})

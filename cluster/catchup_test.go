@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // A node that was wiped joins while saves go on, and the log does not reach
@@ -22,6 +23,7 @@ import (
 // back; it is killed in the middle itself and comes back; and it ends with the
 // state of the others, without an install by raft.
 func TestCluster_FetchSurvivesKillsOfBothSides(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Tuning.FetchBytesPerSecond = 1 << 20

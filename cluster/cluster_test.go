@@ -23,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // writer saves to one agent again and again until stop, and fails the test if
@@ -93,6 +94,7 @@ func dial(t *testing.T, endpoints ...string) *client.Client {
 // Each node in turn is stopped gracefully and started again while a client
 // writes: no request of the client is lost, none is executed twice.
 func TestCluster_RollingRestartLosesNothing(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	stop := writer(t, cluster.Client(), "steady")
@@ -109,6 +111,7 @@ func TestCluster_RollingRestartLosesNothing(t *testing.T) {
 // Leaders are killed one after the other while a client writes: nothing that
 // was acknowledged is lost, nothing is executed twice.
 func TestCluster_KilledLeadersLoseNothing(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	stop := writer(t, cluster.Client(), "steady")
@@ -124,6 +127,7 @@ func TestCluster_KilledLeadersLoseNothing(t *testing.T) {
 // All nodes are killed at once and started again: everything that was
 // acknowledged is there.
 func TestCluster_AllKilledAtOnce(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	stop := writer(t, cluster.Client(), "steady")
@@ -149,6 +153,7 @@ func TestCluster_AllKilledAtOnce(t *testing.T) {
 // Each node takes each request: with only a follower's address a client saves,
 // restores, lists and deletes.
 func TestCluster_AnyNodeTakesAnyRequest(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	for i := range 3 {
@@ -182,6 +187,7 @@ func TestCluster_AnyNodeTakesAnyRequest(t *testing.T) {
 // A node whose disk is lost comes back under its name: it joins as a standby,
 // is promoted, and its old self is removed, all by itself.
 func TestCluster_ReplacesAWipedNode(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Tuning.Stabilise = 2 * time.Second
@@ -224,6 +230,7 @@ func TestCluster_ReplacesAWipedNode(t *testing.T) {
 // A voter whose machine takes long to restart gives its vote to a standby, and returns as one with all
 // that it had.
 func TestCluster_VoterReturnsLate(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Tuning.Stabilise = 2 * time.Second
@@ -262,6 +269,7 @@ func TestCluster_VoterReturnsLate(t *testing.T) {
 // A node joins as a standby and can be promoted and removed by hand; a removed
 // node stops itself and says why.
 func TestCluster_JoinPromoteRemove(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	joined := c.Join()
@@ -304,6 +312,7 @@ func TestCluster_JoinPromoteRemove(t *testing.T) {
 
 // A transfer moves the leadership to the node that was named, and writes go on.
 func TestCluster_TransferLeadership(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	target := (c.Leader() + 1) % 3
@@ -323,6 +332,7 @@ func TestCluster_TransferLeadership(t *testing.T) {
 // A node that was away for longer than the log lasts is brought back by a
 // checkpoint of the state.
 func TestCluster_CatchesUpByCheckpoint(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Tuning.Retention = consensus.Retention{

@@ -24,6 +24,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -109,6 +110,7 @@ func (told *told) follow(t *testing.T, board *condition.Board, status *service.S
 // Each condition is told once it has held for as long as the table says: by a line of the
 // log, a note of the status and a metric. It is told no more once it has gone.
 func TestConditions_EachComesAndGoes(t *testing.T) {
+	long.Test(t)
 	machine, err := fsm.Open(t.TempDir(), fsm.Options{})
 	if err != nil {
 		t.Fatal(err)

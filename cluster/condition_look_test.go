@@ -11,11 +11,13 @@ import (
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/policy"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Conditions begin and end where the table says, and a node of which nothing is known
 // hurts nobody.
 func TestConditions_AtTheirBounds(t *testing.T) {
+	long.Test(t)
 	const day = 24 * time.Hour
 	ending := func(in time.Duration) func(*sight) {
 		return func(s *sight) { s.certificate = time.Now().Add(in) }

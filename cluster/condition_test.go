@@ -24,6 +24,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 )
 
@@ -65,6 +66,7 @@ func conditionsAt(ctx context.Context, n *cluster.Node, alone bool) ([]*hawserv1
 // What hurts one node is told by every node: by name, with the node that it is
 // about. The node itself logs it and has a metric of it.
 func TestConditions_EveryNodeTells(t *testing.T) {
+	long.Test(t)
 	var log lines
 	c := hawsertest.StartCluster(t, 3)
 	c.Stop(1)
@@ -113,6 +115,7 @@ func TestConditions_EveryNodeTells(t *testing.T) {
 
 // A leader tells which member is gone and that no further one may fail.
 func TestConditions_OneVoterIsGone(t *testing.T) {
+	long.Test(t)
 	c := hawsertest.StartCluster(t, 3)
 	gone := (c.Leader() + 1) % 3
 	id := c.Node(gone).ID()
@@ -132,6 +135,7 @@ func TestConditions_OneVoterIsGone(t *testing.T) {
 
 // A node reads from its certificate for clients when that ends, and has a metric of it.
 func TestConditions_CertificateEnds(t *testing.T) {
+	long.Test(t)
 	certFile, keyFile, _ := selfSigned(t, t.TempDir()) // for an hour
 	c := hawsertest.PrepareCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.TLSCert, cfg.TLSKey = certFile, keyFile
@@ -148,6 +152,7 @@ func TestConditions_CertificateEnds(t *testing.T) {
 // A disk on which each sync takes 300 ms is told of, while saves only take
 // longer. It needs root and FUSE.
 func TestConditions_SlowDisk(t *testing.T) {
+	long.Test(t)
 	disk, err := faultfs.Mount(t.TempDir())
 	if err != nil {
 		t.Skipf("SKIPPED: nothing can be mounted here: %v", err)
@@ -182,6 +187,7 @@ func TestConditions_SlowDisk(t *testing.T) {
 
 // A node without a leader names the voters that it misses, with their last addresses.
 func TestConditions_NamesMissingVoters(t *testing.T) {
+	long.Test(t)
 	c := hawsertest.StartCluster(t, 3)
 	if found := cluster.WithoutLeader(c.Node(0)); len(found) > 0 {
 		t.Errorf("with a leader it finds %v", found)

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: a crew is rolled back at one revision while its owners save and a
@@ -23,6 +24,7 @@ import (
 // and the next owners find the agents as they were. Method: three owners save
 // without end, each noting the versions that were acknowledged.
 func TestRollbackTo_WhileAgentsSave(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	c := cluster.Client()

@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/freeport"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // addresses returns n free loopback addresses.
@@ -59,6 +60,7 @@ func wantKept(t *testing.T, c *hawsertest.Cluster) {
 // Nodes that all start again at other addresses find each other by the addresses of
 // their start lines: new ones, or each other's old ones.
 func TestCluster_AllAddressesChange(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for name, next := range map[string]func(old, free []string) []string{
 		"new":     func(_, free []string) []string { return free },
@@ -89,6 +91,7 @@ func TestCluster_AllAddressesChange(t *testing.T) {
 
 // A member that moves needs no new start line: the others are where it knows them.
 func TestCluster_MemberMovesWithItsOldStartLine(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {
@@ -104,6 +107,7 @@ func TestCluster_MemberMovesWithItsOldStartLine(t *testing.T) {
 // meanwhile finds them again. At an old address there is a node of another cluster
 // then, with the same secret: neither takes the other for its own.
 func TestCluster_AddressesChangeWhileItWorks(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {

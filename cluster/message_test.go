@@ -23,6 +23,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 var (
@@ -34,6 +36,7 @@ var (
 // Claim: messages wait in order, come with the restore, and go with the save that
 // consumes them, which sends others: all or nothing, once.
 func TestMessages_MoveWithASave(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3).Client()
 	a, b := c.Agent("a"), c.Agent("b")
@@ -112,6 +115,7 @@ func collectMessages(t *testing.T, a *client.Agent) (messages []hawser.Message) 
 
 // What makes no sense is refused with a word that says why, and changes nothing.
 func TestMessages_BadInput(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.Start(t)
 	a := c.Agent("a")
@@ -194,6 +198,7 @@ func TestMessages_BadInput(t *testing.T) {
 
 // A full inbox pushes back, and takes more once something is consumed.
 func TestMessages_FullInbox(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.Start(t)
 	a := c.Agent("a")
@@ -237,6 +242,7 @@ func TestMessages_FullInbox(t *testing.T) {
 
 // An inbox waits, goes on at another node, and begins anew for who asks again.
 func TestMessages_InboxGoesOn(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	nodes := hawsertest.StartCluster(t, 3)
 	c := nodes.Client()
@@ -345,6 +351,7 @@ func (w *worker) process(ctx context.Context) error {
 
 // TestMessages_Worker is the other processes of TestMessages_Pipeline.
 func TestMessages_Worker(t *testing.T) {
+	long.Test(t)
 	if *pipelineWorker == "" {
 		t.Skip("a process of TestMessages_Pipeline, which starts it")
 	}
@@ -433,6 +440,7 @@ func (w *worker) step(ctx context.Context, own *client.Claim) error {
 // state of every one of them exactly once. "make messages" sends 10,000, and kills
 // the owners' processes.
 func TestMessages_Pipeline(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	n := *pipelineMessages
 	nodes := hawsertest.StartCluster(t, 3)
@@ -448,8 +456,7 @@ func TestMessages_Pipeline(t *testing.T) {
 	work, stop := context.WithCancel(ctx)
 	defer stop()
 	var group sync.WaitGroup
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	var workers []*worker
 	var endpoints []string
 	for i := range nodes.Size() {
@@ -544,6 +551,7 @@ func seenBy(ctx context.Context, t *testing.T, c *client.Client, name string) ma
 // Claim: a save under a claim carries its fence, consumes and sends however large
 // it is.
 func TestMessages_LargeSaveUnderAClaim(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.Start(t)
 	own, err := c.Agent("a").Claim(t.Context())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Two of three nodes promised themselves to a cluster whose coordinator then
@@ -16,6 +17,7 @@ import (
 // replace the promise, under raft that is really stopped and started again,
 // and found exactly one cluster.
 func TestCluster_FoundsOverAnOldPromise(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.PrepareCluster(t, 3)
 	line := []string{c.Config(0).PeerAddr, c.Config(1).PeerAddr, c.Config(2).PeerAddr}

@@ -19,6 +19,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // attend has a participant take part for an agent that it claims, until the test
@@ -220,6 +221,7 @@ func TestTransact_ManualLocksUntilDecided(t *testing.T) {
 // it has staged. Method: the answers to votes are held back until the client gives
 // them up.
 func TestTransact_DecisionBeforeTheAnswerToTheVote(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	late := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {

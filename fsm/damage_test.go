@@ -10,13 +10,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 // rewrite changes the bytes of one file.
@@ -79,8 +79,7 @@ func damages(rng *rand.Rand) map[string]func([]byte) []byte {
 // TestMachine_DamagedFiles: with any file of the state directory damaged or
 // missing, the machine either says so or shows exactly a state that it had.
 func TestMachine_DamagedFiles(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	log := randomLog(t, rng, 200)
 	digests := prefixes(t, log)

@@ -20,6 +20,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 // effectModel is what the journals should say: for each agent its effects, shared
@@ -59,6 +61,7 @@ func (a *effectAgent) write(id string, e modelEffect) {
 // the same; and whoever restores a version is told of all that is open and all
 // that ended and is not in it. Method: a model with a map for each agent.
 func TestEffects_Model(t *testing.T) {
+	long.Test(t)
 	names := []hawser.AgentID{agentID("a"), agentID("b"), agentID("c"), agentID("d")}
 	t.Run("four agents", func(t *testing.T) {
 		testEffectModel(t, names, "begun", "known", "retried", "finished", "saved", "committed", "aborted", "rollback", "fork", "delete", "mismatch")
@@ -69,8 +72,7 @@ func TestEffects_Model(t *testing.T) {
 
 func testEffectModel(t *testing.T, names []hawser.AgentID, wanted ...string) {
 	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	model := &effectModel{agents: map[hawser.AgentID]*effectAgent{}, heads: map[hawser.AgentID]uint64{}}

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/testseed"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -146,7 +147,7 @@ func materialiseAll(t *testing.T, m *fsm.Machine, items [][]byte) {
 // Claim: that of FuzzImport. Method: random edits of random histories, and those
 // that once broke it: a segment that an agent has twice, and an item of an unknown type.
 func TestImport_Mangled(t *testing.T) {
-	for _, seed := range []uint64{rand.Uint64(), 18323725650863098409, 14685386920476969023} {
+	for _, seed := range []uint64{testseed.Of(t), 18323725650863098409, 14685386920476969023} {
 		testMangled(t, seed)
 	}
 }

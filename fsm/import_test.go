@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/archive"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/testseed"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -142,8 +143,7 @@ func (i *importer) end(items [][]byte) *history.ImportEnd {
 // right, and goes on as the first one would: deltas, forks, prunes, deletes.
 // Method: random histories and the model that they are compared with.
 func TestImport_IsWhatWasExported(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	for round := range uint64(3) {
 		rng := rand.New(rand.NewPCG(seed, round))
 		g := newGenerator(t, rng)
@@ -403,8 +403,7 @@ func TestExport_Stops(t *testing.T) {
 // are grouped into deliveries. Method: the same entries one at a time and in
 // random groups, compared by answers and digest.
 func TestImport_AbortWithinADelivery(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	rng := rand.New(rand.NewPCG(seed, 5))
 	g := newGenerator(t, rng)
 	g.run(0, 60)

@@ -18,7 +18,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 // messageModel is what inboxes and sessions should be, told in the simplest way.
@@ -108,8 +110,10 @@ func (m *messageModel) save(c *history.Save) hawser.Code {
 // Sends, saves that consume and emit, deletes and repeats leave what the model
 // has, however the commands were grouped and whatever restarts lay between.
 func TestMessages_Model(t *testing.T) {
-	for range 4 {
-		seed := rand.Uint64()
+	long.Test(t)
+	first := testseed.Of(t)
+	for seed := range uint64(4) {
+		seed += first
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { messageRun(t, rand.New(rand.NewPCG(seed, 1))) })
 	}
 }
@@ -258,6 +262,7 @@ func messageSave(rng *rand.Rand, model *messageModel, name string, names []strin
 // An agent that has voted in a transaction gets messages, and consumes none; a
 // vote does not either. What a save sends counts against the inbox as a whole.
 func TestMessages_BesideATransaction(t *testing.T) {
+	long.Test(t)
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	index := uint64(0)
 	apply := func(c fsm.Command, want hawser.Code) {

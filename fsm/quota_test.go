@@ -9,13 +9,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
-	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 func saveOf(a *table.Agent, state []byte) *history.Save {
@@ -41,8 +41,7 @@ func (d *driver) agent(id hawser.AgentID) (a *table.Agent) {
 // Method: 2,300 agents are made at level 1; then there are random changes among the steps of the
 // count. CheckStore counts anew.
 func TestQuota_CountsExactly(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	one, many := newDriver(t), newDriver(t)
 	one.now, many.now = 1e18, 1e18

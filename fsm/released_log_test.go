@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/released"
 )
 
@@ -59,7 +60,8 @@ func TestReleased_Logs(t *testing.T) {
 // Claim: whoever raises a limit of the public packages changes no rule of the machine.
 // Method: the tests of the rules and logs, with all of those limits twice as high.
 func TestReleased_LimitsMayRise(t *testing.T) {
-	if released.Writing() || testing.Short() {
+	long.Test(t)
+	if released.Writing() {
 		t.Skip("it runs the other tests again")
 	}
 	overlay, dir := map[string]string{}, t.TempDir()

@@ -96,7 +96,7 @@ func TestReleased_Commands(t *testing.T) {
 	for _, file := range released.Files(t, "commands.txt") {
 		commit := released.Commit(file)
 		known, ok := releasedLevels[commit]
-		if !ok {
+		if !ok && !released.Writing() {
 			t.Fatalf("add commit %s to releasedLevels", commit)
 		}
 		for _, line := range released.Missing([]byte(strings.Join(lines, "\n")), strings.Split(string(released.Read(t, file)), "\n")) {

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 // driver applies commands to a machine, an entry each.
@@ -105,8 +106,7 @@ func inDefault(name string) hawser.AgentID {
 // with pins, bad versions, gaps, and saves after a delete, against a plain
 // reading of the rules.
 func TestView_PrunableIsWhatRulesDoNotKeep(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	rng := rand.New(rand.NewPCG(seed, 2))
 	due := 0
 	for round := range 12 {

@@ -9,12 +9,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
-	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 // Claim: no number of a namespace is given twice to one name and no request is
@@ -23,8 +23,7 @@ import (
 // deletes, reclaims, removals and late repeats, applied one at a time by one
 // machine and in random groups by another.
 func TestPruneTombs_NothingHappensTwice(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	rng := rand.New(rand.NewPCG(seed, 3))
 	removed := 0
 	for range 4 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/testseed"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -153,8 +154,7 @@ func parsedItem(t *testing.T, encoded []byte) snapshot.Item {
 
 // Claim: agents can be taken out of an archive of random histories, with forks of each other.
 func TestWithout_RandomHistories(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	for round := range uint64(4) {
 		g := newGenerator(t, rand.New(rand.NewPCG(seed, round)))
 		g.newer = true

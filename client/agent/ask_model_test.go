@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/call"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 var (
@@ -102,7 +103,7 @@ func TestTurn_AskModel(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1)
 	seed := *askSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = testseed.Of(t)
 	}
 	t.Logf("-ask.seed=%d", seed)
 	r := &trouble{rng: rand.New(rand.NewPCG(seed, 0))}

@@ -18,12 +18,14 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: an agent whose process reaches only an address of another cluster does not begin anew
 // there: it waits, as in an outage, and goes on from its state when its own cluster is back.
 // One that exists in the other cluster too is run there meanwhile, and then in its own.
 func TestRun_OnlyAnotherClusterAnswers(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	own, other := hawsertest.StartCluster(t, 1), hawsertest.StartCluster(t, 1)
 	for _, name := range []string{"planner", "copied"} {

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // tell returns a step that sends a message and is the agent's last.
@@ -139,6 +140,7 @@ func claimant(t *testing.T, cluster *hawsertest.Cluster, name string) string {
 // as long as the pool has members: also by one that knows those that were there only from
 // others.
 func TestRunPool_DoneStaysDone(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	if _, err := cluster.Client().Agent("crew/a").Save(t.Context(), []byte("{}")); err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/client/internal/lossy"
 	"github.com/hawserdb/hawser/client/internal/shed"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 var (
@@ -192,6 +193,7 @@ func TestRunPool(t *testing.T) {
 // Claim: an agent that fails is run again by the process that has it, and one that is
 // done is not; neither goes to another process that has room.
 func TestRunPool_FailedAndDoneStay(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	for _, name := range []string{"crew/fails", "crew/done"} {
@@ -243,6 +245,7 @@ func TestRunPool_FailedAndDoneStay(t *testing.T) {
 }
 
 func TestRunPool_Refuses(t *testing.T) {
+	long.Test(t)
 	if err := agent.RunPool(t.Context(), nil, agent.Pool[tally]{Prefix: "crew"}); !errors.Is(err, hawser.ErrInvalid) {
 		t.Errorf("without New: %v", err)
 	}
@@ -251,6 +254,7 @@ func TestRunPool_Refuses(t *testing.T) {
 // Claim: a process that its supervisor has told to do less runs half of its part, and the
 // others the rest, which is all when it ends.
 func TestRunPool_DoesLess(t *testing.T) {
+	long.Test(t)
 	cluster := hawsertest.StartCluster(t, 1)
 	const agents = 16
 	for i := range agents {

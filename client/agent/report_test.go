@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // instance is a process that runs agents.
@@ -92,6 +93,7 @@ func ownerOf(t *testing.T, c *client.Client, name string) string {
 // Claim: instances report with their signs of life, the leader judges them, the log is
 // told of a change, and after a change of the leader all is unknown first.
 func TestReport_JudgedByTheLeader(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	c := cluster.Client()
@@ -145,6 +147,7 @@ func TestReport_JudgedByTheLeader(t *testing.T) {
 // Claim: of two instances that wait the one that does better gets the agent, though the
 // other has waited for longer; and an unhealthy owner that has asked for it is relieved.
 func TestReport_PromotesTheHealthiest(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	c := cluster.Client()
@@ -180,6 +183,7 @@ func TestReport_PromotesTheHealthiest(t *testing.T) {
 // Claim: with Failover an owner whose step hangs is relieved by an instance that waits; one
 // whose step works for long, and shows it, is not.
 func TestReport_FailsOver(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	c := cluster.Client()
@@ -211,6 +215,7 @@ func TestReport_FailsOver(t *testing.T) {
 // Claim: a metric that cannot be reported, such as a mean of nothing, is left out: it costs
 // neither the other metrics nor the ownership.
 func TestReport_BadMetrics(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	cfg, events := config("a", func(cfg *agent.Config[tally]) {

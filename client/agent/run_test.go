@@ -23,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/internal/lossy"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -622,6 +623,7 @@ func TestRun_SaveWithoutAnswer(t *testing.T) {
 
 // Claim: an agent ends when it is told to, also while the store refuses its saves.
 func TestRun_StopsWhileSavesAreRefused(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	c, err := client.Dial(client.Config{

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // apiServer is a fake one: it answers from its texts, and notes what changes things.
@@ -170,6 +171,7 @@ func TestKubernetes_Act(t *testing.T) {
 // Claim: a build that crashes is left once, although its pod is there for a while after
 // that; when the one before crashes, too, the deployment goes to an older one, not back.
 func TestKubernetes_RedeploysTheLastGood(t *testing.T) {
+	long.Test(t)
 	const crashes = `{"restartCount":3,"state":{"waiting":{"reason":"CrashLoopBackOff"}},"lastState":{"terminated":{"exitCode":1}}}`
 	a := &apiServer{
 		pods:        podOf("pod-43", "2026-01-01T10:00:00Z", crashes),

@@ -14,11 +14,13 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: an agent that was told to end, by a liveness probe for example, ends with exit code 0
 // and is not done: its deployment keeps its replicas until the agent's last step.
 func TestKubernetes_ToldToEnd(t *testing.T) {
+	long.Test(t)
 	const created = "2026-01-01T10:00:00Z"
 	runs := podOf("new", created, `{"name":"reader","ready":true,"state":{"running":{}}}`)
 	ended := podOf("new", created, `{"name":"reader","state":{"terminated":{"exitCode":0}}}`)

@@ -10,9 +10,10 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 var (
@@ -289,9 +290,10 @@ func TestFounding_TwoFaultsAnywhere(t *testing.T) {
 // Random schedules of many faults, with nodes whose start lines differ: never
 // two clusters, no promise goes back, nobody waits in silence.
 func TestFounding_RandomFaults(t *testing.T) {
+	long.Test(t)
 	seed := *simSeed
 	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
+		seed = testseed.Of(t)
 	}
 	runs := *simRuns
 	if raceEnabled {

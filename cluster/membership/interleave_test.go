@@ -7,16 +7,19 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
+
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 // Random interleavings: several processes, two at one address among them, are
 // stopped and resumed at every call and write, while disks are lost, swapped
 // back and addresses change hands. Never two clusters, no promise goes back.
 func TestFounding_RandomInterleavings(t *testing.T) {
+	long.Test(t)
 	seed := *simSeed
 	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
+		seed = testseed.Of(t)
 	}
 	runs := *simRuns
 	if raceEnabled {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 // log stands for the machine: all events, of which the oldest may be trimmed.
@@ -96,10 +97,10 @@ func subscribe(t *testing.T, h *Hub, f Filter, after hawser.Revision) *Subscript
 // those of one revision come together. Method: random commits beside readers of
 // every kind of filter, compared with the log.
 func TestHub_EveryEventOnce(t *testing.T) {
-	l := &log{}
+	l, rng := &log{}, rand.New(rand.NewPCG(testseed.Of(t), 0))
 	names := []string{"a", "b", "crew", "crew/a", "crew/b", "crewman"}
 	for range 200 {
-		l.commit(nil, names[rand.N(len(names))], rand.N(3))
+		l.commit(nil, names[rng.IntN(len(names))], rng.IntN(3))
 	}
 	h := start(t, l, Config{Events: 50, Behind: 1 << 30})
 	const commits = 3000
@@ -107,7 +108,7 @@ func TestHub_EveryEventOnce(t *testing.T) {
 	defer cancel()
 	var wg sync.WaitGroup
 	for i, f := range []Filter{{}, {}, {Name: "a"}, {Prefix: "crew"}, {Prefix: "crew/"}, {Kinds: []hawser.EventKind{hawser.EventAgentDeleted}}, {Name: "crewman"}} {
-		after := hawser.Revision(rand.N(200))
+		after := hawser.Revision(rng.IntN(200))
 		s := subscribe(t, h, f, after)
 		wg.Go(func() {
 			got, err := read(ctx, s, 200+commits, i%2 == 0)
@@ -124,7 +125,7 @@ func TestHub_EveryEventOnce(t *testing.T) {
 		})
 	}
 	for range commits {
-		l.commit(h, names[rand.N(len(names))], rand.N(3))
+		l.commit(h, names[rng.IntN(len(names))], rng.IntN(3))
 	}
 	l.commit(h, "a", 0)
 	wg.Wait()

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 var (
@@ -47,6 +48,7 @@ type balance struct{ Balance int }
 // judge reads all balances of one revision again and again. `make bank` takes its
 // time, with 64 transfers under way at once and hundreds that are committed.
 func TestBank(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	judge := f.dial(t, "judge")
@@ -237,6 +239,7 @@ func kills(crew map[string][]*bankProcess) (n int) {
 
 // TestBank_Process is the other processes of TestBank.
 func TestBank_Process(t *testing.T) {
+	long.Test(t)
 	if *bankRole == "" {
 		t.Skip("a process of TestBank, which starts it")
 	}

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
 )
 
@@ -27,6 +28,7 @@ var calmDuration = flag.Duration("calm.duration", 4*time.Second, "how long TestC
 // Method: the term after each is the one before, the leader is the same.
 // `make calm` looks on for ten minutes each.
 func TestCalm(t *testing.T) {
+	long.Test(t)
 	starved := min(*calmDuration, time.Minute)
 	f, disks := startOnDisks(t, 3)
 	steps := []struct {

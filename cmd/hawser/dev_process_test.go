@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
 )
 
@@ -223,6 +224,7 @@ func TestDev_LeavesANodeThatRunsItsFiles(t *testing.T) {
 
 // Claim: the demonstration loses nothing, and removes its directory.
 func TestDemo_Runs(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	tmp := t.TempDir()
 	got := execute(t, builtBinary(t), "", []string{"TMPDIR=" + tmp}, "demo", "--steps", "10")

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
 	"github.com/hawserdb/hawser/internal/proctable"
 )
@@ -48,6 +49,7 @@ func (f *fleet) runWriter(t *testing.T, name string) {
 // Claim: a drill kills and freezes commands of "hawser agent run" that own agents below the
 // prefix, and tells that they went on; it touches nothing else, and nothing without a yes.
 func TestDrill_StrikesTheCrewAlone(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	f := startFleet(t, 1)
 	f.runWriter(t, "crew/a")
@@ -85,6 +87,7 @@ func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 
 // Claim: what a drill has frozen goes on when it is interrupted.
 func TestDrill_Interrupted(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	f := startFleet(t, 1)
 	f.runWriter(t, "crew/a")

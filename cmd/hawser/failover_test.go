@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
 )
 
@@ -29,6 +30,7 @@ var failoverTrials = flag.Int("failover.trials", 1, "kills of the leader in Test
 // own timeout alone is above the limit; `make failover` prints and judges the
 // distribution of many.
 func TestFailover_Trials(t *testing.T) {
+	long.Test(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("a process cannot be frozen here")
 	}
@@ -68,6 +70,7 @@ func TestFailover_Trials(t *testing.T) {
 // Claim: a leader whose cable is pulled is replaced soon, though nothing tells
 // anybody that it is gone. Method: as above, each node in a network namespace.
 func TestFailover_Cut(t *testing.T) {
+	long.Test(t)
 	network := newNetwork(t, 3)
 	dir := t.TempDir()
 	f := startFleetOf(t, dir, procs.PlanHosts(dir, network.Hosts()), network.Within, "--insecure")
@@ -139,6 +142,7 @@ func (f *fleet) failover(t *testing.T, strike, recovery func(int) error) time.Du
 // paused or moved, go on: their disks did not hang. Method: they are stopped while they
 // write, when some wait for their disk.
 func TestServer_MachineStoodStill(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	load := exec.CommandContext(t.Context(), f.bin, "bench", "save", "--clients", "32", "--duration", "15s")

@@ -21,6 +21,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/histogram"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 var (
@@ -45,6 +46,7 @@ type growing struct {
 // clients save and restore some by chance; in the end all nodes are killed, and start again.
 // `make growth` goes up to a million agents, and prints what it measures.
 func TestGrowth(t *testing.T) {
+	long.Test(t)
 	g := &growing{fleet: startFleet(t, 3)}
 	for range 4 {
 		g.conns = append(g.conns, g.dial(t, "growth"))

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/histogram"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
 )
 
@@ -75,6 +76,7 @@ var works = []work{
 // and beside each kind of work by turns. `make neighbours` does it for longer, and prints
 // by how much the slowest hundredth becomes slower.
 func TestNeighbours(t *testing.T) {
+	long.Test(t)
 	n := startNeighbourhood(t)
 	usual := &histogram.Histogram{}
 	beside := make([]histogram.Histogram, len(works))

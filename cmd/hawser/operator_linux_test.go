@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
 )
 
@@ -68,6 +69,7 @@ var chores = []struct {
 // repeats calls for a minute. `make operator` begins with nodes of the released version and goes
 // on for an hour.
 func TestOperator(t *testing.T) {
+	long.Test(t)
 	dir := t.TempDir()
 	plan, err := procs.PlanFree(dir, 3)
 	if err != nil {

@@ -25,7 +25,9 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 var (
@@ -320,9 +322,10 @@ func (o *ordeal) awaitAll(ctx context.Context, what string, then time.Time) {
 // is lost or comes twice, and each goes on soon after its service. Method: agents as in the
 // manual, with no setting of their own but a name; services that know repeated calls by their key.
 func TestOutages(t *testing.T) {
+	long.Test(t)
 	seed := *outagesSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = testseed.Of(t)
 	}
 	t.Logf("seed %d", seed)
 	started := time.Now()

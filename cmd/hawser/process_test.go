@@ -33,7 +33,7 @@ var build = sync.OnceValues(func() (string, error) {
 	if runtime.GOOS == "windows" {
 		path += ".exe"
 	}
-	if out, err := exec.Command("go", "build", "-o", path, ".").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", path, ".").CombinedOutput(); err != nil {
 		return "", errors.Join(err, errors.New(string(out)), os.RemoveAll(dir))
 	}
 	built = dir
@@ -63,7 +63,7 @@ func TestMain(m *testing.M) {
 func builtBinary(t *testing.T) string {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("starts real processes")
+		t.Skip("builds a program")
 	}
 	path, err := build()
 	if err != nil {

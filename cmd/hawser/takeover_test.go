@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 var (
@@ -94,6 +95,7 @@ func owner(t *testing.T, c *client.Client, agent, not string) string {
 // waits has saved under its own fence? The time to live is 1 s: p50 1.1 s and
 // p99 1.3 s at most over 50 trials (make takeover).
 func TestTakeover_Trials(t *testing.T) {
+	long.Test(t)
 	f := startFleet(t, 3)
 	passive := f.dial(t, "passive")
 	var took []time.Duration
@@ -129,6 +131,7 @@ func TestTakeover_Trials(t *testing.T) {
 // again. A judge reads the log of events: no save is there but under the fence
 // of the claim that was live at that point, and fences only grow.
 func TestClaims_Judge(t *testing.T) {
+	long.Test(t)
 	f := startFleet(t, 3)
 	judge := f.dial(t, "judge")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -369,6 +372,7 @@ func waitForFile(t *testing.T, file string, is func(text string) bool) {
 // longer than its claim lasts, whether or not calls end meanwhile; one that is started
 // in an outage waits for the end of it.
 func TestHolding_Outage(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	f := startFleet(t, 1)
 	dir := t.TempDir()

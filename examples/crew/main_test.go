@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
@@ -46,11 +47,8 @@ func (m *slowModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // The report is what an undisturbed crew writes, and each question has one key at the
 // model, though processes of the crew are killed all the time.
 func TestCrew_SurvivesKills(t *testing.T) {
+	program := build.Program(t, ".")
 	cluster := hawsertest.StartCluster(t, 1)
-	program := filepath.Join(t.TempDir(), "crew")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, ".").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
 	model := &slowModel{keys: map[string]int{}, asked: map[string]map[string]bool{}}
 	server := httptest.NewServer(model)
 	defer server.Close()

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/examples/internal/fleet"
 	"github.com/hawserdb/hawser/hawsertest"
 )
@@ -33,7 +34,7 @@ func TestOrder_AllOrNone(t *testing.T) {
 	b.takes = 100 * time.Millisecond
 	server := httptest.NewServer(b)
 	defer server.Close()
-	p := f.Run([]string{"BANK_URL=" + server.URL}, fleet.Build(t, "."))
+	p := f.Run([]string{"BANK_URL=" + server.URL}, build.Program(t, "."))
 	kills, killed, cuts, turn := map[string]int{}, 0, 0, rand.IntN(len(shop))
 	limit := time.After(2 * time.Minute)
 	for over := false; !over; {

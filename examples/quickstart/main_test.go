@@ -8,20 +8,17 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 
+	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
 // The agent is killed with SIGKILL in the middle, twice, and goes on each time
 // at the step after the last one that it printed.
 func TestQuickstart_GoesOnAfterKill(t *testing.T) {
+	program := build.Program(t, ".")
 	cluster := hawsertest.StartCluster(t, 1)
-	program := filepath.Join(t.TempDir(), "quickstart")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, ".").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
 	next := 1
 	for range 3 {
 		next = runAndKill(t, program, cluster.Endpoint(0), next)

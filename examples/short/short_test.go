@@ -24,6 +24,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
@@ -48,10 +49,7 @@ func TestPrograms(t *testing.T) {
 	if len(order) != len(programs) {
 		t.Errorf("%d programs are tested, there are %d", len(order), len(programs))
 	}
-	program := filepath.Join(t.TempDir(), "short")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, ".").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	program := build.Program(t, ".")
 	for _, p := range order {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()

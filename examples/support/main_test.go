@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/examples/internal/fleet"
 )
 
@@ -46,7 +47,7 @@ type arrival struct {
 func TestSupport_GoesOnAfterKills(t *testing.T) {
 	f := fleet.Start(t, 3)
 	d := &desks{
-		Fleet: f, t: t, c: f.Client(), program: fleet.Build(t, "."), serving: map[string]*fleet.Process{},
+		Fleet: f, t: t, c: f.Client(), program: build.Program(t, "."), serving: map[string]*fleet.Process{},
 		answered: make(chan arrival, people*questions),
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

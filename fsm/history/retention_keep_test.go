@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 // keptOf shows the versions, oldest first, to a keeper and returns the numbers it keeps.
@@ -107,8 +108,7 @@ func TestKeeper_PeriodsAreOfTheCalendar(t *testing.T) {
 // stay; the union of rules keeps the union of what each keeps; and a second
 // look at what was kept removes nothing more, so that a pass comes to an end.
 func TestKeeper_Properties(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for range 2_000 {
 		versions := randomCandidates(rng)

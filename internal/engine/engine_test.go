@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 func small(fs vfs.FS) Options {
@@ -173,8 +174,7 @@ func TestDB_DurableAfterFlushOnly(t *testing.T) {
 // power cut, "last" names exactly the batches that are there, and is not less
 // than Durable had said.
 func TestDB_PowerCutKeepsPrefix(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	lost := 0
 	for round := range uint64(30) {
 		rng := rand.New(rand.NewPCG(seed, round))
@@ -455,8 +455,7 @@ func remove(t *testing.T, fs vfs.FS, path string) {
 // TestHome_CreateIsAtomic: after a power cut at any write of the first open,
 // the next open works.
 func TestHome_CreateIsAtomic(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
+	seed := testseed.Of(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for n := int64(0); ; n++ {
 		var count atomic.Int64

@@ -20,12 +20,13 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/internal/procs"
 	"github.com/hawserdb/hawser/internal/proctable"
 )
 
 // readyTime bounds the start of a cluster.
-const readyTime = 30 * time.Second
+const readyTime = 2 * time.Minute
 
 // endTime is what a program has to end by itself at the end of a test.
 const endTime = 5 * time.Second
@@ -43,7 +44,7 @@ type Fleet struct {
 func Start(t testing.TB, nodes int) *Fleet {
 	t.Helper()
 	dir := t.TempDir()
-	f := &Fleet{t: t, Hawser: Build(t, "github.com/hawserdb/hawser/cmd/hawser")}
+	f := &Fleet{t: t, Hawser: build.Program(t, "github.com/hawserdb/hawser/cmd/hawser")}
 	secret := filepath.Join(dir, "secret")
 	if out, err := exec.CommandContext(t.Context(), f.Hawser, "secret", "generate", "-f", secret).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -73,16 +74,6 @@ func Start(t testing.TB, nodes int) *Fleet {
 	}
 	f.Endpoints = strings.Join(cluster.Endpoints(), ",")
 	return f
-}
-
-// Build builds a program and returns where it is.
-func Build(t testing.TB, pkg string) string {
-	t.Helper()
-	program := filepath.Join(t.TempDir(), "program")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, pkg).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return program
 }
 
 // Client returns a client of the cluster.

@@ -10,6 +10,7 @@ import random
 
 import pytest
 from relay import Relay
+from seed import chosen_seed
 
 from hawserdb import Agent, Hawser, testing
 from hawserdb._delta import CONTENT_TYPE, apply, encode
@@ -56,7 +57,7 @@ def test_a_node_makes_the_state_of_a_delta(agent: Agent, name: str) -> None:
 
 def test_a_node_makes_the_state_of_any_delta(hawser: testing.Server, agent: Agent) -> None:
     """Cut a state into pieces and put some of them together again, with others between them."""
-    seed = random.randrange(1 << 32)
+    seed = chosen_seed()
     rng = random.Random(seed)
     found = 0
     for _ in range(40):

@@ -14,6 +14,7 @@ from a2a.server.tasks import InMemoryTaskStore, TaskStore
 from a2a.types.a2a_pb2 import ListTasksRequest, Task
 from a2a.utils.errors import InvalidParamsError
 from outages import check_in_outages
+from seed import chosen_seed
 
 from hawserdb import testing
 from hawserdb.a2a import HawserTaskStore
@@ -82,7 +83,7 @@ def test_tells_what_the_store_in_memory_tells(hawser: testing.Server) -> None:
         with pytest.raises(InvalidParamsError):
             await mine.list(ListTasksRequest(page_token="?"), CALLERS[0])
 
-    asyncio.run(run(random.randrange(1 << 32)))
+    asyncio.run(run(chosen_seed()))
 
 
 def test_tells_the_same_while_leaders_are_killed() -> None:

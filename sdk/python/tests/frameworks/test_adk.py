@@ -24,6 +24,7 @@ from google.adk.sessions.base_session_service import GetSessionConfig
 from google.adk.sessions.sqlite_session_service import SqliteSessionService
 from google.genai.types import Blob, Content, Part
 from outages import Outages
+from seed import chosen_seed
 
 from hawserdb import testing
 from hawserdb.adk import HawserSessionService
@@ -221,7 +222,7 @@ def test_tells_what_the_service_in_memory_tells(hawser: testing.Server) -> None:
                     await service.append_event(session, event(number, state=dict(state)))
                 assert before[0].model_dump() == before[1].model_dump()
 
-    seed = random.randrange(1 << 32)
+    seed = chosen_seed()
     print(f"seed {seed}")  # noqa: T201
     asyncio.run(run(random.Random(seed)))
 
