@@ -1,0 +1,91 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+#
+# Trials and measurements, which `make trials` lists. They take minutes to hours, and CI runs none of them.
+
+BENCH ?= .
+PROMETHEUS ?= prometheus
+# The release from which `make operator` upgrades.
+RELEASED ?= bc06c10a
+
+.PHONY: demo jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
+.PHONY: bench bench-peers frameworks-bench neighbours growth console-large
+
+demo: ## three nodes, kill -9 of the leader, every version verified (STATES=dir for real states)
+	$(GO) run ./cmd/hawser demo $(if $(STATES),--states '$(STATES)')
+
+jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a new /tmp/hawser-soak-TIME)
+	$(GO) run ./jepsen -duration 1m -soak $(or $(DURATION),8h) -out $(or $(OUT),/tmp/hawser-soak-$$(date +%Y%m%d-%H%M%S))
+
+jepsen-liveness: ## lasting faults that leave a majority in touch, 8 s each: clients must go on saving
+	$(GO) run ./jepsen -liveness
+
+jepsen-mutants: ## build programs with known defects, and have each found
+	$(GO) run ./jepsen -mutants all -duration 40s
+
+drill: ## 20 agents under supervision, with faults of all kinds, for DURATION (3m)
+	$(GO) test -count=1 -v -timeout 40m -run '^TestDrill$$' ./client/recovery -args -drill.agents=20 -drill.duration=$(or $(DURATION),3m)
+
+outages: ## 20 agents while services, processes and nodes fail, for DURATION (10m); writes docs/outages.md
+	$(GO) test -count=1 -v -timeout 60m -run '^TestOutages$$' ./cmd/hawser -args -outages.agents=20 -outages.duration=$(or $(DURATION),10m) -outages.report=$(CURDIR)/docs/outages.md
+
+pool: ## cut off one of 5 processes that run 1,000 agents, and judge how soon they go on
+	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool$$' ./client/agent -args -pool.agents=1000 -pool.members=5 -pool.nodes=3
+
+fleet: ## kill one of MEMBERS (20) processes that run AGENTS (10000) agents, and judge how soon they go on
+	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool_Processes$$' ./client/agent -args -fleet.agents=$(or $(AGENTS),10000) -fleet.members=$(or $(MEMBERS),20) -fleet.nodes=3
+
+takeover: ## kill the owner of an agent TRIALS (50) times, and judge how soon its successor saves, or does the next step
+	$(GO) test -count=1 -v -timeout 60m -run '^TestTakeover_Trials$$' ./cmd/hawser -args -takeover.trials=$(or $(TRIALS),50)
+	$(GO) test -count=1 -v -timeout 60m -run '^TestRun_CrashToNextStep$$' ./client/agent -args -crash.trials=$(or $(TRIALS),50)
+
+claims-judge: ## kill and freeze the active of three instances FAULTS (40) times, while a judge reads who has saved
+	$(GO) test -count=1 -v -timeout 60m -run '^TestClaims_Judge$$' ./cmd/hawser -args -judge.faults=$(or $(FAULTS),40)
+
+bank: ## move money between agents while processes and nodes are killed, for DURATION (2m)
+	$(GO) test -count=1 -v -timeout 60m -run '^TestBank$$' ./cmd/hawser -args -bank.duration=$(or $(DURATION),2m) -bank.clients=32 -bank.transfers=300
+
+messages: ## send COUNT (10000) messages through three agents whose processes are killed at random, each once
+	$(GO) test -count=1 -v -timeout 60m -run '^TestMessages_Pipeline$$' ./cluster -args -pipeline.processes -pipeline.messages=$(or $(COUNT),10000)
+
+examples-soak: ## move money between agents and PostgreSQL while everything is killed, for DURATION (60s)
+	$(GO) -C examples/postgres test -count=1 -v -timeout 60m -run '^TestSoak$$' . -args -soak.duration=$(or $(DURATION),60s)
+
+failover: ## kill, freeze, stop and cut off the leader TRIALS (30) times each, and judge the gaps in writes
+	$(GO) test -count=1 -v -timeout 60m -run '^TestFailover_' ./cmd/hawser -args -failover.trials=$(or $(TRIALS),30)
+
+calm: ## an idle, a loaded and a starved cluster for DURATION (10m) each, without an election
+	$(GO) test -count=1 -v -timeout 90m -run '^TestCalm$$' ./cmd/hawser -args -calm.duration=$(or $(DURATION),10m)
+
+alerts-live: build ## cause alerts on a cluster that Prometheus watches: a minute (needs Debian's package prometheus)
+	$(GO) build -o bin/badsave ./packaging/prometheus/badsave
+	$(PYTHON) packaging/prometheus/try_alerts.py '$(CURDIR)/bin/hawser' '$(CURDIR)/bin/badsave' '$(PROMETHEUS)'
+
+operator: ## upgrade, restart, replace, back up, restore, rotate and recover under load, for DURATION (1h)
+	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
+	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
+	$(GO) test -count=1 -v -timeout 3h -run '^TestOperator$$' ./cmd/hawser -args -operator.duration=$(or $(DURATION),1h) -operator.previous="$$old/hawser"
+
+bench: ## run the benchmarks (BENCH=regexp)
+	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 30m ./...
+
+# Takes some 15 minutes, and wants an idle machine with PostgreSQL and strace.
+bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; writes docs/peers.md
+	$(GO) -C bench run . -hawser '$(CURDIR)/bin/hawser' -out '$(abspath $(or $(OUT),docs))' -rounds $(or $(ROUNDS),3) \
+		-duration $(or $(DURATION),5s) $(if $(SYSTEMS),-systems $(SYSTEMS)) $(if $(WORKS),-works $(WORKS))
+
+frameworks-bench: ## compare LangGraph's checkpointers for TURNS (500) of an agent (needs a PostgreSQL)
+	bash .ci/frameworks '$(PYTHON_DIR)' bench $(or $(TURNS),500)
+
+neighbours: ## small saves of CLIENTS (1) alone and beside large saves, archives and other work: how much slower they are
+	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./cmd/hawser -args -neighbours.clients=$(or $(CLIENTS),1) \
+		-neighbours.duration=$(or $(DURATION),10s) -neighbours.rounds=$(or $(ROUNDS),3) -neighbours.large=104857600 -neighbours.old=40000
+
+# With VERSIONS=1 it takes four minutes and 6 GB of disk, with more of them much longer.
+growth: ## save and restore while agents grow tenfold, up to AGENTS (1000000) with VERSIONS (10) each; RESTORED=1 begins with all
+	$(GO) test -count=1 -v -timeout 90m -run '^TestGrowth$$' ./cmd/hawser -args -growth.agents=$(or $(AGENTS),1000000) \
+		-growth.versions=$(or $(VERSIONS),10) -growth.clients=$(or $(CLIENTS),64) -growth.duration=$(or $(DURATION),10s) $(if $(RESTORED),-growth.restored)
+
+console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
+	$(GO) build -o bin/ ./cmd/hawser
+	cd console && npm ci --no-audit --no-fund && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/large.run.js
