@@ -65,7 +65,7 @@ var roles = map[string]func() error{
 			Agent: os.Getenv(recovery.EnvAgent), Client: c, Builds: []recovery.Build{{Name: "1", Command: []string{"sh", "-c", script}}},
 		})
 		if err == nil {
-			select {}
+			time.Sleep(time.Hour) // until the test kills it
 		}
 		return err
 	},
