@@ -45,7 +45,7 @@ def page() -> str:
                 continue
             if isinstance(node, ast.ClassDef):
                 parts += of_class(node, "###", f"{module}.")
-            elif not node.name.startswith("_") and node.name != "main":
+            elif not node.name.startswith("_") and node.name != "main" and not is_marked(node, "overload"):
                 parts.append(f"### {module}.{node.name}\n\n{of_function(node)}")
     return link("\n".join(parts))
 

@@ -133,7 +133,6 @@ def test_a_changed_program_asks(hawser: testing.Server) -> None:
     def asked(**change: str) -> str:
         """Run the program until it asks something."""
         plan.update(change)
-        build._code = str(plan)
         with pytest.raises(Stopped), hawser.agent("runs/build").claim() as own:
             build._continue(own)
         return questions(hawser, "build")[-1]
@@ -212,7 +211,7 @@ def test_steps_run_beside_each_other(hawser: testing.Server) -> None:
     assert sorted(made) == ["0", "1"]
 
 
-def test_refuses_what_it_cannot_keep(hawser: testing.Server) -> None:
+def test_refuses_what_it_cannot_do(hawser: testing.Server) -> None:
     @durable.workflow
     def twice(run: durable.Run) -> None:
         run.step("same", str, 1)
@@ -221,15 +220,6 @@ def test_refuses_what_it_cannot_keep(hawser: testing.Server) -> None:
 
     with pytest.raises(Invalid, match="two steps 'same'; give each a key of its own"):
         twice.run("twice", hawser=hawser)
-
-    @durable.workflow
-    def odd(run: durable.Run) -> None:
-        with pytest.raises(Invalid, match="the result of step 'odd': bytes has no JSON form; write it as text with base64"):
-            run.step("odd", bytes)
-        run.step("odd", set)
-
-    with pytest.raises(Invalid, match="the result of step 'odd': set has no JSON form; use a sorted list"):
-        odd.run("odd", hawser=hawser)
 
     @durable.workflow
     async def crew(run: durable.AsyncRun) -> None:

@@ -54,7 +54,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
 
     def wrap_tool_call(self, request: ToolCallRequest, handler: Callable[..., Result]) -> Result:
         """Return the recorded result, or call the tool."""
-        if request.tool_call["name"] in self._ask and self._sync.ask(_question(request), choices=["yes", "no"]) == "no":
+        if request.tool_call["name"] in self._ask and not self._sync._allows(_question(request)):
             return _refusal(request)
         return _result(self._sync.step(_key(request), lambda _: _plain(handler(request)), request.tool_call["args"]))
 
@@ -64,7 +64,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         async def call(_: Any) -> Any:
             return _plain(await handler(request))
 
-        if request.tool_call["name"] in self._ask and await self._async.ask(_question(request), choices=["yes", "no"]) == "no":
+        if request.tool_call["name"] in self._ask and not self._async.sync._allows(_question(request)):
             return _refusal(request)
         return _result(await self._async.step(_key(request), call, request.tool_call["args"]))
 
@@ -87,7 +87,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         """Return a recorded answer as the model gave it."""
         self._answers += 1
         value, wanted = found["structured"], request.response_format
-        if value is not None and wanted is not None:
+        if isinstance(value, dict) and wanted is not None:  # runs of release 0.1 keep it as JSON
             value = _state.convert(value, wanted.schema)
         return ModelResponse(messages_from_dict(found["messages"]), value)
 

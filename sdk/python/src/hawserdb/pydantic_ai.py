@@ -9,6 +9,7 @@ from typing import Any
 
 from ._extra import extra
 from .durable import AsyncRun
+from .durable.step import Policy
 
 with extra("pydantic-ai"):
     from pydantic import TypeAdapter
@@ -29,6 +30,7 @@ with extra("pydantic-ai"):
 
 MESSAGES, ANSWER = TypeAdapter(list[ModelMessage]), TypeAdapter(ModelResponse)
 RETURNED: TypeAdapter[ToolReturn[Any]] = TypeAdapter(ToolReturn)  # without a parameter it knows images and files
+HANDLER = Policy(replays=True)  # Pydantic AI refuses a second call of a handler
 ERRORS = {"retry": ModelRetry, "failed": ToolFailed}  # what a tool may tell the model instead of a result
 
 
@@ -50,7 +52,7 @@ class HawserDurability(AbstractCapability[Any]):
             return ANSWER.dump_python(await handler(request_context), mode="json")
 
         name = self._key or (ctx.agent and ctx.agent.name) or "agent"
-        found = await self._run.step(f"{name}: answer {self._answers + 1}", ask, _steady(request_context.messages))
+        found = await self._run._step(f"{name}: answer {self._answers + 1}", ask, [_steady(request_context.messages)], HANDLER)
         self._answers += 1
         return ANSWER.validate_python(found)
 
@@ -70,7 +72,7 @@ class HawserDurability(AbstractCapability[Any]):
             returned = result if isinstance(result, ToolReturn) else ToolReturn(result)
             return RETURNED.dump_python(returned, mode="json")
 
-        found = await self._run.step(f"{call.tool_name} {call.tool_call_id}", run, call.args_as_dict())
+        found = await self._run._step(f"{call.tool_name} {call.tool_call_id}", run, [call.args_as_dict()], HANDLER)
         for kind, error in ERRORS.items():
             if kind in found:
                 raise error(found[kind])
@@ -83,7 +85,7 @@ class HawserDurability(AbstractCapability[Any]):
         results = DeferredToolResults()
         for call in requests.approvals:
             question = f"The agent wants to call {call.tool_name} with {call.args_as_json_str()} ({call.tool_call_id}). Allow it?"
-            results.approvals[call.tool_call_id] = await self._run.ask(question, choices=["yes", "no"]) == "yes"
+            results.approvals[call.tool_call_id] = self._run.sync._allows(question)
         return results
 
 

@@ -47,12 +47,14 @@ def calls(**arguments: dict[str, Any]) -> AIMessage:
 
 
 def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
-    """A tool changes the agent's state, a person refuses another one, and the answer has a structure."""
+    """The model is away once, a tool changes the agent's state, a person refuses another one, and the answer has a structure."""
     made: list[str] = []
 
     def answer(messages: list[BaseMessage]) -> AIMessage:
         found = [message.content for message in messages if isinstance(message, ToolMessage)]
         made.append(f"answer {found}")
+        if len(made) == 1:
+            raise ConnectionResetError
         return calls(Rope={"length": 7}) if found else calls(move={"to": "port"}, sink={})
 
     @tool
@@ -85,4 +87,4 @@ def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
         durable.answer("harbour", reply, question=question, hawser=hawser)
     with hawser.agent("runs/harbour").claim() as own:
         assert sail._continue(own) == ["port", 7, "yes"]
-    assert made == ["answer []", "move", "answer ['moved', 'A person has refused this call.']"]
+    assert made == ["answer []", "answer []", "move", "answer ['moved', 'A person has refused this call.']"]

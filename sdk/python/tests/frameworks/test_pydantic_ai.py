@@ -10,10 +10,13 @@ import pytest
 from pydantic import BaseModel
 from pydantic_ai import (
     Agent,
+    ApprovalRequired,
     BinaryContent,
+    ModelHTTPError,
     ModelMessage,
     ModelResponse,
     ModelRetry,
+    RunContext,
     TextPart,
     ToolCallPart,
     ToolFailed,
@@ -132,3 +135,42 @@ def test_a_person_refuses_and_two_calls_have_keys(hawser: testing.Server) -> Non
     assert sailed("sail", "", "second") == ["The tool call was denied."] * 2
     with pytest.raises(Invalid, match="two steps 'captain: answer 1'; give each a key of its own"):
         sailed("sail-2", "", "")
+
+
+def test_errors_are_outcomes(hawser: testing.Server) -> None:
+    """The model is away once, a tool raises to get an approval, and another one fails. No continued run calls any of them again."""
+    made: list[str] = []
+
+    async def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
+        made.append("answer")
+        if len(made) == 1:
+            raise ModelHTTPError(503, "small")
+        return calls("pay" if len(messages) == 1 else "ship")
+
+    agent: Agent[None, str] = Agent(FunctionModel(answer), name="buyer")
+
+    @agent.tool
+    def pay(context: RunContext[None]) -> str:
+        made.append(f"pay {context.tool_call_approved}")
+        if not context.tool_call_approved:
+            raise ApprovalRequired
+        return "paid"
+
+    @agent.tool_plain
+    def ship() -> str:
+        made.append("ship")
+        raise LookupError("no ship")
+
+    @durable.workflow
+    async def buy(run: durable.AsyncRun) -> list[str]:
+        with pytest.raises(LookupError, match="no ship"):
+            await agent.run("Buy!", capabilities=[HawserDurability(run)])
+        return [await run.ask("Give up?")]
+
+    buy.start("buy", hawser=hawser)
+    for question in ("The agent wants to call pay", "Give up?"):
+        with pytest.raises(Stopped), hawser.agent("runs/buy").claim() as own:
+            buy._continue(own)
+        durable.answer("buy", "yes", question=question, hawser=hawser)
+    assert buy.run("buy", hawser=hawser) == ["yes"]
+    assert made == ["answer", "answer", "pay False", "pay True", "answer", "ship"]

@@ -57,7 +57,10 @@ def work(module: str, threads: int, ttl: float) -> None:
         if not error.name or not f"{module}.".startswith(f"{error.name}."):
             raise  # the module is there, and imports one that is not
         sys.exit(f"there is no module {module!r} in this folder or among the installed ones; for orders.py write orders")
-    found = {item.name: item for item in names.values() if isinstance(item, WorkflowFunction)}
+    found: dict[str, WorkflowFunction] = {}
+    for item in names.values():
+        if isinstance(item, WorkflowFunction) and found.setdefault(item.full_name, item) is not item:
+            sys.exit(f"module {module!r} has two workflows {item.full_name!r}; give one of them another name=")
     if not found:
         sys.exit(f"module {module!r} has no function that is marked with @durable.workflow")
     worker = Worker(Hawser(), found, threads, ttl)
@@ -81,7 +84,8 @@ def show() -> None:
         labels = agent.version.labels if agent.version else {}
         if labels.get(STATUS, DONE) == DONE:
             continue
-        sys.stdout.write(f"{agent.name.removeprefix(PREFIX)}\t{labels[WORKFLOW]}\t{labels[STATUS]}\t{agent.owner}\n")
+        workflow = labels[WORKFLOW].rpartition(":")[2]
+        sys.stdout.write(f"{agent.name.removeprefix(PREFIX)}\t{workflow}\t{labels[STATUS]}\t{agent.owner}\n")
         for text, question in hawser.agent(agent.name).load()["questions"].items():
             if "answer" not in question:
                 choices = ", ".join(map(str, question.get("choices", ())))

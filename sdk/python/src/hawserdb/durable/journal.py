@@ -1,29 +1,25 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What is known of a run: its input, the results of its steps, and what it asks people."""
+"""What is known of a run: its input, the records of its steps, and what it asks people."""
 
 from __future__ import annotations
 
 import json
-import logging
-import random
 import threading
-import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from .. import _state
+from .._values import Values
 from ..agent import Owned
 from ..client import Hawser, client_of
-from ..errors import Fenced, HawserError, Invalid, NotFound, OwnershipLost
-from ..run import FIRST_PAUSE, LAST_PAUSE
+from ..errors import Invalid, NotFound
 from ..version import FINISHED
+from .claim import Claim
 
 PREFIX = "runs/"
 STATUS, WORKFLOW = "run", "workflow"  # labels of each version
 OPEN, WAITING, DONE = "open", "waiting", "done"
-log = logging.getLogger("hawserdb")
 
 
 def labels_of(workflow: str, status: str) -> dict[str, str]:
@@ -31,50 +27,64 @@ def labels_of(workflow: str, status: str) -> dict[str, str]:
     return {STATUS: status, WORKFLOW: workflow, **({FINISHED: "true"} if status == DONE else {})}
 
 
+def is_old(workflow: str) -> bool:
+    """Report whether release 0.1 has started a run. It knew workflows by bare names, and its workers take no others."""
+    return ":" not in workflow
+
+
 class Journal:
     """The state of a run that this process owns, for all threads.
 
-    It is one JSON object. Each change is saved before the call returns; changes that come while
-    another one is being saved go together.
+    It is one JSON object. Changes are kept by the next save; saves that come while another one
+    is under way go together. Nodes and older clients answer questions in it, so ``questions`` keeps its form.
     """
 
     def __init__(self, own: Owned) -> None:
-        self._own = own
-        own._is_frequent = True
+        self.claim = Claim(own)
         found = own.load()
         if not isinstance(found, dict) or not {"workflow", "input", "steps", "questions"} <= found.keys():
             raise Invalid(f"agent {own.name!r} is no durable run")
-        self._steps = {key: _encode(step) for key, step in found.pop("steps").items()}
+        self._steps = {key: (step, _encode(key) + b":" + _encode(step)) for key, step in found.pop("steps").items()}
         self.questions: dict[str, dict[str, Any]] = found.pop("questions")
         self.about: dict[str, Any] = found
-        """The workflow's name, its input and its code, and at the end its result."""
+        """The workflow's name, its input, how its executions ended, and at the end its result."""
+        self.is_old = is_old(found["workflow"])
         self._changing, self._saving = threading.Lock(), threading.Lock()
         self._changes = self._saved = 0
+        self._status = OPEN
 
     def step(self, key: str) -> dict[str, Any] | None:
-        """Return what is known of a step."""
+        """Return the record of a step. Do not change it."""
         found = self._steps.get(key)
-        return None if found is None else json.loads(found)
+        return found[0] if found else None
 
-    def steps(self) -> set[str]:
-        """Return the keys of all steps."""
+    def steps(self) -> dict[str, dict[str, Any]]:
+        """Return all records, in the order in which the steps ended."""
         with self._changing:
-            return set(self._steps)
+            return {key: step for key, (step, _) in self._steps.items()}
 
-    def record(self, key: str, step: Mapping[str, Any]) -> None:
-        """Save what is known of a step."""
-        data = _encode(step)
+    def put(self, key: str, step: dict[str, Any], *, last: bool = False) -> None:
+        """Replace the record of a step. With ``last`` it moves to the end."""
+        data = _encode(key) + b":" + _encode(step)
         with self._changing:
-            self._steps[key] = data
-        self.save()
+            if last:
+                self._steps.pop(key, None)
+            self._steps[key] = (step, data)
+
+    def expect(self, key: str, is_expected: bool) -> None:
+        """Note whether a replay has to come to a recorded step."""
+        step = self.step(key)
+        if step is not None and ("optional" in step) == is_expected:
+            rest = {name: part for name, part in step.items() if name != "optional"}
+            self.put(key, rest if is_expected else {**rest, "optional": True})
 
     def ask(self, question: str, choices: Sequence[Any]) -> dict[str, Any]:
-        """Return what is known of a question. A new one is saved with the next change."""
+        """Return what is known of a question, and add it if it is new."""
         with self._changing:
             return self.questions.setdefault(question, {"choices": list(choices)} if choices else {})
 
     def forget(self, question: str) -> None:
-        """Have a question come up again, from the next change on."""
+        """Have a question come up again."""
         with self._changing:
             self.questions.pop(question, None)
 
@@ -82,52 +92,26 @@ class Journal:
         """Return the questions that have no answer, with the answers from which to choose."""
         return {text: asked.get("choices", ()) for text, asked in self.questions.items() if "answer" not in asked}
 
-    def save(self, status: str = OPEN) -> None:
-        """Save all changes so far. It ends when that succeeds or this process does not own the run any more."""
+    def save(self, status: str = "") -> None:
+        """Save all changes so far, and a new status. It ends when that succeeds or this process has lost the run."""
         with self._changing:
             self._changes += 1
-            change = self._changes
+            change, self._status = self._changes, status or self._status
         with self._saving:
             if self._saved >= change:
                 return
             with self._changing:
-                change, data = self._changes, self._data()
-            self._write(data, labels_of(self.about["workflow"], status))
+                change, data, status = self._changes, self._data(), self._status
+            self.claim.save(data, labels_of(self.about["workflow"], status))
             self._saved = change
 
     def _data(self) -> bytes:
         head = _encode({**self.about, "questions": self.questions})
-        steps = b",".join(b"\n" + _encode(key) + b":" + step for key, step in self._steps.items())
-        return head[:-1] + b',"steps":{' + steps + b"}}"
-
-    def _write(self, data: bytes, labels: Mapping[str, str]) -> None:
-        pause = FIRST_PAUSE
-        while True:
-            try:
-                self._own._save_encoded(data, _state.JSON, labels=labels)
-            except (Fenced, OwnershipLost) as lost:
-                raise OwnershipLost(lost.detail) from lost
-            except HawserError as error:
-                self._own.check()
-                if error.retry == "never":
-                    raise
-                log.warning("run %r is saved again in a moment: %s", self._own.name, error)
-            else:
-                return
-            time.sleep(pause * random.uniform(0.5, 1))  # noqa: S311
-            pause = min(2 * pause, LAST_PAUSE)
+        return head[:-1] + b',"steps":{' + b",".join(b"\n" + data for _, data in self._steps.values()) + b"}}"
 
 
-def plain(value: Any, what: str) -> Any:
-    """Return a value as it comes back from a run's state, or raise Invalid."""
-    data, content_type = _state.encode(value, what)
-    if content_type != _state.JSON:
-        raise Invalid(f"{what}: {type(value).__name__} has no JSON form; write it as text with base64")
-    return _state.decode(data, content_type)
-
-
-def _encode(value: Any) -> bytes:
-    return _state.encode(value)[0]
+def _encode(value: Mapping[str, Any] | str) -> bytes:
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
 
 
 def answer(id: str, value: Any, *, question: str = "", hawser: Hawser | None = None) -> None:  # noqa: A002
@@ -142,12 +126,16 @@ def answer(id: str, value: Any, *, question: str = "", hawser: Hawser | None = N
         is_open = journal.open_questions()
         if not is_open:
             raise Invalid(f"run {id!r} asks nothing now")
-        found = [text for text in is_open if text.startswith(question)]
+        found = [question] if question in is_open else [text for text in is_open if text.startswith(question)]
         if len(found) != 1:
             asked = " | ".join(is_open)
             raise Invalid(f"{len(found)} questions of run {id!r} begin with {question!r}; name one of: {asked}")
-        choices = is_open[found[0]]
-        if choices and value not in choices:
+        choices, kept = is_open[found[0]], Values(as_json=journal.is_old).pack("answer", value, "the answer")
+        if choices and kept["answer"] not in choices:
             raise Invalid(f"{value!r} is no answer to {found[0]!r}; choose one of: {', '.join(map(str, choices))}")
-        journal.questions[found[0]] = {"answer": value}
-        journal.save()
+        journal.questions[found[0]] = kept
+        journal.claim.linger = 10  # the caller hears of an outage
+        try:
+            journal.save()
+        finally:
+            journal.claim.close()

@@ -6,135 +6,88 @@
 from __future__ import annotations
 
 import asyncio
-import hashlib
 import inspect
-import threading
-from collections.abc import Callable, Sequence
-from typing import Any
+from collections.abc import Callable, Coroutine, Sequence
+from typing import Any, TypeVar, cast
 
-from .. import _state
-from ..agent import Owned
-from ..aio import _call
-from ..errors import HawserError, Invalid, OwnershipLost
-from .journal import Journal, plain
+from .execution import TICK, Execution, Stopped
+from .step import PAUSE, AsyncStep, Policy, Step
 
-SHOWN = 3  # keys in a question
+__all__ = ["AsyncRun", "Run", "Stopped"]
 
-
-class Stopped(BaseException):
-    """Ends a workflow in this process: it waits for a person, or belongs to another process. No program catches it."""
+T = TypeVar("T")
 
 
 class Run:
     """One run of a workflow. Its steps may run on several threads."""
 
-    def __init__(self, own: Owned, journal: Journal, code: str) -> None:
-        self.id = own.name.partition("/")[2]
+    def __init__(self, execution: Execution) -> None:
+        self.id = execution.id
         """The id with which it was started."""
-        self._own, self._journal, self._code = own, journal, code
-        self._old = journal.steps()  # recorded before this process continued, and not come up since
-        self._keys: dict[str, str] = {}  # the arguments with which a step has come up
-        self._running: set[str] = set()
-        self._lock = threading.Lock()
-        self._closed = False
+        self._execution = execution
 
-    def step(self, key: str, call: Callable[..., Any], *args: Any, once: bool = False) -> Any:
-        """Return what a call returns, and never make it again once that is recorded.
+    def step(
+        self,
+        key: str,
+        call: Callable[..., Any],
+        *args: Any,
+        once: bool = False,
+        retries: int | None = None,
+        pause: float = PAUSE,
+        timeout: float | None = None,
+    ) -> Any:
+        """Return what a call returns, or raise its error. Once that outcome is recorded, the call is not made again.
 
-        ``key`` names the step within the run, in any order, such as ``f"search {topic}"``. The
-        result is kept as JSON, so a tuple comes back as a list. A call that raises is not recorded.
+        ``key`` names the step within the run, such as ``f"search {topic}"``. A key that comes up
+        again with the same arguments is a new step: ``"status"``, ``"status #2"``. Most values come
+        back with their types; a tuple comes back as a list.
 
-        If the process dies during the call, it is made again. With ``once`` a person is asked
-        instead, because nobody knows whether it happened.
+        After a broken connection, a timeout or an HTTP status such as 503 the call is repeated up
+        to 5 times. With ``retries`` it is repeated that often after any error. The first pause has
+        ``pause`` seconds, and each further one twice as many, up to a minute.
+
+        After ``timeout`` seconds an attempt fails with TimeoutError. A coroutine is cancelled then.
+        Any other function with a timeout runs on a thread of its own, which is left behind. A step
+        without a timeout asks a person after an hour, unless the timeout is ``math.inf``.
+
+        If the process dies during the call, it is made again. With ``once`` the call is never
+        repeated without a person's answer: after a death or a timeout the run asks what happened.
         """
         if inspect.iscoroutinefunction(call):
             raise TypeError(f"the function of step {key!r} is a coroutine function; make the workflow one too")
-        found = self._begin(key, args, once)
-        if found is not None:
-            return found["result"]
+        step = Step(self._execution, key, call, args, Policy(once, retries, pause, timeout))
         try:
-            return self._end(key, args, call(*args))
+            if _complete(step.admit()):
+                _complete(step.work())
         finally:
-            self._running.discard(key)
+            step.leave()
+        return step.outcome()
 
     def ask(self, question: str, *, choices: Sequence[Any] = ()) -> Any:
         """Return the answer of a person, now or in days: until then the run needs no process.
 
-        The question is known by its text. People answer with ``python -m hawserdb.durable
-        answer``, programs with :func:`durable.answer`.
+        The question is known by its text. A text that comes up again is a new question, which ends
+        with ``#2``. People answer with ``python -m hawserdb.durable answer``, programs with
+        :func:`durable.answer`.
         """
-        found = self._journal.ask(question, choices)
-        if "answer" not in found:
-            raise Stopped(question)
-        return found["answer"]
+        replay, _ = self._execution.scope()
+        with self._execution.lock:
+            replay.asked[question] += not (replay.asked[question] and replay.is_in_old_part())
+            count = replay.asked[question]
+        return self._execution.ask(f"{question} #{count}" if count > 1 else question, choices)
 
-    def _decide(self, question: str, choices: Sequence[str] = ()) -> Any:
-        """Return what a person has decided. The question can come up again."""
-        decision = self.ask(question, choices=choices)
-        self._journal.forget(question)
-        return decision
+    def _allows(self, question: str) -> bool:
+        """Report whether a person allows the call of a tool. The question names the call, so a repeat gets the same answer."""
+        return bool(self._execution.ask(question, ["yes", "no"]) == "yes")
 
-    def _begin(self, key: str, args: Sequence[Any], once: bool) -> dict[str, Any] | None:
-        """Return the record of a step, or None if it is to run now."""
-        digest = _digest(args)
-        with self._lock:
-            if key in self._running or self._keys.get(key, digest) != digest:
-                raise Invalid(f"run {self.id!r} has two steps {key!r}; give each a key of its own")
-            self._keys[key] = digest
-            self._old.discard(key)
-            found = self._journal.step(key)
-            if found and "result" in found and found["args"] == digest:
-                return found
-            if found and "result" in found:
-                found = self._changed(key, found, digest)
-            elif found:
-                found = self._unknown(key, digest)
-            else:
-                self._check_code(key)
-            if found:
-                self._journal.record(key, found)
-                return found
-            self._check()
-            self._running.add(key)
-        if once:
-            self._journal.record(key, {"args": digest, "began": True})
-        return None
 
-    def _end(self, key: str, args: Sequence[Any], result: Any) -> Any:
-        """Record the result of a step, and return it as every process will find it."""
-        result = plain(result, f"the result of step {key!r}")
-        try:
-            self._journal.record(key, {"args": _digest(args), "result": result})
-        except OwnershipLost as lost:
-            raise Stopped from lost
-        return result
-
-    def _check(self) -> None:
-        """Raise Stopped if this process is to begin no more steps."""
-        if self._closed:
-            raise Stopped
-        try:
-            self._own.check()
-        except HawserError as lost:
-            raise Stopped from lost
-
-    def _changed(self, key: str, found: dict[str, Any], digest: str) -> dict[str, Any] | None:
-        question = f"Step {key!r} was recorded with other arguments. Keep its result, or run it again?"
-        return {**found, "args": digest} if self._decide(question, ["keep", "again"]) == "keep" else None
-
-    def _unknown(self, key: str, digest: str) -> dict[str, Any] | None:
-        question = f"Step {key!r} began, and nobody knows whether it happened. Answer with its result, or: again"
-        result = self._decide(question)
-        return None if result == "again" else {"args": digest, "result": result}
-
-    def _check_code(self, key: str) -> None:
-        """Ask a person if changed code runs a step that may have had another key before."""
-        if self._journal.about["code"] == self._code:
-            return
-        if self._old:
-            keys = ", ".join(map(repr, sorted(self._old)[:SHOWN]))
-            self._decide(f"The program has changed: it runs step {key!r}, and has not come to {keys}. Continue?", ["continue"])
-        self._journal.about["code"] = self._code
+def _complete(coroutine: Coroutine[Any, Any, T]) -> T:
+    """Return the result of a coroutine that never suspends."""
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        return cast("T", end.value)
+    raise AssertionError("a blocking step has suspended")
 
 
 class AsyncRun:
@@ -144,48 +97,50 @@ class AsyncRun:
         self.sync = sync
         self.id = sync.id
         """The id with which it was started."""
-        self._tasks: set[asyncio.Task[Any]] = set()
+        self._tasks: dict[asyncio.Task[None], Step] = {}
 
-    async def step(self, key: str, call: Callable[..., Any], *args: Any, once: bool = False) -> Any:
+    async def step(
+        self,
+        key: str,
+        call: Callable[..., Any],
+        *args: Any,
+        once: bool = False,
+        retries: int | None = None,
+        pause: float = PAUSE,
+        timeout: float | None = None,
+    ) -> Any:
         """Return what a call returns. See :meth:`durable.Run.step`; a function that is no coroutine runs on a thread."""
-        found = await _call(self.sync._begin, key, args, once)
-        if found is not None:
-            return found["result"]
-        task = asyncio.ensure_future(self._do(key, call, args))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-        return await asyncio.shield(task)
+        return await self._step(key, call, args, Policy(once, retries, pause, timeout))
 
-    async def _do(self, key: str, call: Callable[..., Any], args: Sequence[Any]) -> Any:
+    async def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
+        step = AsyncStep(self.sync._execution, key, call, args, policy)
+        task = None
         try:
-            result = call(*args) if inspect.iscoroutinefunction(call) else await asyncio.to_thread(call, *args)
-            return await _call(self.sync._end, key, args, await result if inspect.isawaitable(result) else result)
+            if await step.admit():
+                task = asyncio.ensure_future(step.work())
         finally:
-            self.sync._running.discard(key)
+            if not task:
+                step.leave()
+        if task:
+            self._tasks[task] = step
+            task.add_done_callback(self._forget)
+            await asyncio.shield(task)  # the outcome is recorded even if the caller is cancelled
+        return step.outcome()
+
+    def _forget(self, task: asyncio.Task[None]) -> None:
+        self._tasks.pop(task).leave()
+        task.cancelled() or task.exception()  # the workflow may not look any more
 
     async def ask(self, question: str, *, choices: Sequence[Any] = ()) -> Any:
         """Return the answer of a person. See :meth:`durable.Run.ask`."""
         return self.sync.ask(question, choices=choices)
 
-    async def _close(self) -> None:
-        """Begin no more steps, and wait until those that run are recorded."""
-        self.sync._closed = True
+    async def _drain(self) -> None:
+        """Wait until the steps that run are recorded. If another process has the run, cancel those that it will repeat."""
+        execution = self.sync._execution
         while self._tasks:
-            if self.sync._own.hold.left <= 0:  # what they return cannot be recorded
-                for task in self._tasks:
-                    task.cancel()
-            done, _ = await asyncio.wait(self._tasks)
-            for task in done:
-                task.cancelled() or task.exception()  # the workflow does not look any more
-
-
-def _digest(args: Sequence[Any]) -> str:
-    """Return what tells arguments from others. Those that JSON cannot hold count by their class."""
-    digest = hashlib.sha256()
-    for arg in args:
-        try:
-            data = _state.encode(arg)[0]
-        except Invalid:
-            data = type(arg).__qualname__.encode()
-        digest.update(b"%d:%s" % (len(data), data))
-    return digest.hexdigest()[:16]
+            if execution.journal.claim.over.done() and not execution.is_hung:
+                for task, step in self._tasks.items():
+                    if not step.policy.once:
+                        task.cancel()
+            await asyncio.wait(self._tasks, timeout=TICK)

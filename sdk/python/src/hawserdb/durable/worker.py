@@ -5,33 +5,42 @@
 
 from __future__ import annotations
 
-import asyncio
+import concurrent.futures
 import contextlib
 import queue
 import threading
 from collections.abc import Mapping
+from concurrent.futures import Future
 
+from ..agent import Agent
 from ..client import Hawser
 from ..errors import Busy, HawserError, NotFound, OwnershipLost
-from ..hold import TTL
+from ..hold import TTL, now
 from ..watch import Watch
-from .journal import OPEN, PREFIX, STATUS, WORKFLOW, log
-from .run import Run, Stopped
+from .claim import fire, log
+from .execution import Execution, Stopped
+from .journal import OPEN, PREFIX, STATUS, WAITING, WORKFLOW, is_old
+from .step import spawn
 from .workflow import WorkflowFunction
 
 MOST_FOUND = 1000  # runs that wait for a thread; more are found later
 PAUSE = 1.0  # seconds until the next connection
+LINGER = 30.0  # seconds that a stopped worker waits for the cluster to record its outcomes
+YIELD = 3.0  # seconds for which a run of release 0.1 is left to a worker with the very file that started it
 
 
 class Worker:
     """Does runs of some workflows on some threads, until it is stopped."""
 
     def __init__(self, hawser: Hawser, workflows: Mapping[str, WorkflowFunction], threads: int, ttl: float = TTL) -> None:
-        self._hawser, self._workflows, self._ttl = hawser, workflows, ttl
-        self._found: queue.Queue[str | None] = queue.Queue(MOST_FOUND)
+        self._hawser, self._workflows, self._ttl = hawser, list(workflows.values()), ttl
+        self._found: queue.Queue[tuple[str, float] | None] = queue.Queue(MOST_FOUND)  # runs, and when they were found
         self._threads = [threading.Thread(target=self._work, name=f"run {i}") for i in range(threads)]
         self._stopped = threading.Event()
-        self._runs: dict[threading.Thread, Run] = {}
+        self._lock = threading.Lock()  # guards _busy
+        self._busy: dict[str, bool] = {}  # the runs that threads have, and whether they were found again meanwhile
+        self._executions: dict[str, Execution] = {}
+        self._strangers: set[str] = set()  # workflows that the log has named
         self._events: Watch | None = None
 
     def run(self) -> None:
@@ -55,8 +64,8 @@ class Worker:
     def stop(self) -> None:
         """End after the steps that run now. Their runs are continued elsewhere, or later."""
         self._stopped.set()
-        for run in list(self._runs.values()):
-            run._closed = True
+        for execution in list(self._executions.values()):
+            _close(execution)
         if self._events:
             self._events.close()
 
@@ -65,7 +74,8 @@ class Worker:
         with self._hawser.watch(PREFIX[:-1], kinds=["VERSION_SAVED", "CLAIM_ENDED"]) as events:
             self._events = events
             for agent in self._hawser.agents(PREFIX[:-1]):
-                if agent.version and agent.version.labels.get(STATUS) == OPEN and not agent.owner:
+                labels = agent.version.labels if agent.version and not agent.owner else {}
+                if labels.get(STATUS) == OPEN or (labels.get(STATUS) == WAITING and is_old(labels.get(WORKFLOW, ":"))):
                     self._put(agent.name)
             while not self._stopped.is_set():
                 event = next(events, None)
@@ -75,40 +85,85 @@ class Worker:
     def _put(self, name: str) -> None:
         while not self._stopped.is_set():
             with contextlib.suppress(queue.Full):
-                self._found.put(name, timeout=PAUSE)
+                self._found.put((name, now()), timeout=PAUSE)
                 return
 
     def _work(self) -> None:
-        """Do one run after the other."""
-        while (name := self._found.get()) is not None:
-            while not self._stopped.is_set():
-                try:
-                    self._do(name)
-                except (Busy, NotFound, OwnershipLost, Stopped):
-                    pass
-                except (Exception, SystemExit, asyncio.CancelledError) as error:
-                    if isinstance(error, HawserError) and error.retry != "never":
-                        log.warning("run %r is tried again in a moment: %s", name, error)
-                        self._stopped.wait(PAUSE)
-                        continue
-                    log.exception("run %r has failed", name)
-                break
+        """Do one run after the other. No two threads have the same run, or one would take it from the other after an outage."""
+        while (found := self._found.get()) is not None:
+            name = found[0]
+            with self._lock:
+                self._busy[name] = name in self._busy
+                if self._busy[name]:
+                    continue
+            while True:
+                is_due = self._try(*found)
+                with self._lock:
+                    self._executions.pop(name, None)
+                    if not (self._busy.pop(name) or is_due) or self._stopped.is_set():
+                        break
+                    self._busy[name] = False
 
-    def _do(self, name: str) -> None:
+    def _try(self, name: str, since: float) -> bool:
+        """Do a run, and report whether to try it again."""
+        try:
+            if not self._stopped.is_set():
+                self._do(self._hawser.agent(name), since)
+        except (Busy, NotFound, OwnershipLost, Stopped):
+            pass
+        except BaseException as error:  # of the workflow
+            is_outage = isinstance(error, HawserError) and error.retry != "never"
+            if is_outage:
+                log.warning("run %r is tried again in a moment: %s", name, error)
+            else:
+                log.exception("run %r has failed", name)
+            if isinstance(error, HawserError):
+                self._stopped.wait(PAUSE)  # so that a run that cannot even be saved is not tried all the time
+            return is_outage
+        return False
+
+    def _do(self, agent: Agent, since: float) -> None:
         """Do a run, unless it is done, waits for a person, or belongs to somebody."""
-        agent = self._hawser.agent(name)
         version = agent.show().version
-        if not version or version.labels.get(STATUS) != OPEN or version.labels.get(WORKFLOW) not in self._workflows:
+        workflow = self._choose(agent, version.labels, since) if version else None
+        if not version or not workflow:
             return
         with agent.claim(ttl=self._ttl, timeout=0) as own:
             if own.head != version.number:
                 return  # the end of this claim tells of the run again
-            try:
-                self._workflows[version.labels[WORKFLOW]]._continue(own, self._note)
-            except (Exception, SystemExit, asyncio.CancelledError):
-                self._stopped.wait(PAUSE)  # so that a run that cannot even be saved is not tried all the time
-                raise
+            left: Future[None] = Future()
 
-    def _note(self, run: Run) -> None:
-        self._runs[threading.current_thread()] = run
-        run._closed = self._stopped.is_set()
+            def note(execution: Execution) -> None:
+                self._executions[agent.name] = execution
+                execution.journal.claim.over.add_done_callback(lambda _: fire(left) if execution.is_hung else None)
+                if self._stopped.is_set():
+                    _close(execution)
+
+            # On a thread of its own, which a step that hangs may keep for ever.
+            ended = spawn(workflow._continue, own, note)
+            concurrent.futures.wait([ended, left], return_when=concurrent.futures.FIRST_COMPLETED)
+            if ended.done():
+                ended.result()
+
+    def _choose(self, agent: Agent, labels: Mapping[str, str], since: float) -> WorkflowFunction | None:
+        """Return the workflow with which to continue a run now."""
+        name, status = labels.get(WORKFLOW, ":"), labels.get(STATUS)
+        found = [workflow for workflow in self._workflows if name in workflow._names]
+        if not found and status == OPEN and name not in self._strangers and len(self._strangers) < MOST_FOUND:
+            self._strangers.add(name)
+            log.info("run %r is left to other workers, as are all runs of the workflow %r", agent.name, name)
+        if not found or not is_old(name) or status not in (OPEN, WAITING):
+            return found[0] if found and status == OPEN else None
+        state = agent.load()
+        was_misjudged = "starts" not in state and any(text.startswith("The program has changed") for text in state["questions"])
+        if status == WAITING and not was_misjudged:
+            return None
+        same = [workflow for workflow in found if workflow._code == state.get("code")]
+        if not same:
+            self._stopped.wait(since + YIELD - now())
+        return (same or found)[0]
+
+
+def _close(execution: Execution) -> None:
+    fire(execution.closed)
+    execution.journal.claim.linger = LINGER

@@ -57,7 +57,7 @@ async def _ask(run: AsyncRun, result: RunResult) -> RunState[Any]:
     state = result.to_state()
     for item in result.interruptions:
         question = f"Agent {item.agent.name!r} wants to call {item.name} with {item.arguments} ({item.call_id}). Allow it?"
-        if await run.ask(question, choices=["yes", "no"]) == "yes":
+        if run.sync._allows(question):
             state.approve(item)
         else:
             state.reject(item)

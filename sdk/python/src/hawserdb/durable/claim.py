@@ -1,0 +1,121 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The ownership of a run, which outlasts an outage of the cluster."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import logging
+import math
+import random
+import threading
+from collections.abc import Mapping
+from concurrent.futures import Future, InvalidStateError, wait
+
+from .. import _state
+from ..agent import Owned
+from ..errors import Busy, Conflict, Fenced, HawserError, OwnershipLost
+from ..hold import Hold, now
+from ..version import Version
+
+FIRST_PAUSE, LAST_PAUSE = 0.05, 0.5
+log = logging.getLogger("hawserdb")
+
+
+def fire(event: Future[None]) -> None:
+    """Complete a future that serves as an event, for threads and event loops alike."""
+    with contextlib.suppress(InvalidStateError):
+        event.set_result(None)
+
+
+class Claim:
+    """Saves a run. When the claim lapses, it claims the run again, and goes on if nobody has saved meanwhile.
+
+    That is safe because every execution saves before it calls anything.
+    """
+
+    def __init__(self, own: Owned) -> None:
+        self.own = own
+        own._is_frequent = True
+        self.over: Future[None] = Future()
+        """Done when this process has given up the run."""
+        self.linger = math.inf
+        """Seconds for which a save waits for the cluster."""
+        self._lock = threading.Lock()  # one save or new claim at a time
+        self._sent = ""  # the SHA-256 of the last state that was sent
+        self._due = math.inf
+
+    def save(self, data: bytes, labels: Mapping[str, str]) -> None:
+        """Save a state, however long the cluster is away. Raise OwnershipLost if another process has taken the run."""
+        with self._lock:
+            self._sent = hashlib.sha256(data).hexdigest()
+            self._insist(data, labels)
+
+    def confirm(self) -> None:
+        """Return when this process surely owns the run, or raise OwnershipLost."""
+        if self.over.done() or self.own.hold.left <= 0:
+            with self._lock:
+                self._insist(None, {})
+
+    def limit(self, due: float) -> None:
+        """Have the claim end at a time, even if this process then hangs with the interpreter lock."""
+        self._due = due
+        self.own.hold.progress(None if due == math.inf else max(due - now(), 0) + self.own.hold.ttl)
+
+    def close(self) -> None:
+        """Give up the run."""
+        fire(self.over)
+        self.own.hold.release()
+
+    def _insist(self, data: bytes | None, labels: Mapping[str, str]) -> None:
+        pause, is_fenced, began = FIRST_PAUSE, False, now()
+        while not self.over.done():
+            try:
+                if is_fenced or self.own.hold.left <= 0:
+                    self._regain()
+                    is_fenced = False
+                if data is not None and not self.over.done():
+                    self.own._save_encoded(data, _state.JSON, labels=labels)
+                    return
+                if self.own.hold.left > 0:
+                    return
+            except (Fenced, OwnershipLost, Conflict):
+                is_fenced = True
+            except HawserError as error:
+                if (error.retry == "never" and error.code not in ("storage_full", "busy")) or now() >= began + self.linger:
+                    raise
+                log.warning("run %r is saved again in a moment: %s", self.own.name, error)
+            wait([self.over], pause * random.uniform(0.5, 1))  # noqa: S311
+            pause = min(2 * pause, LAST_PAUSE)
+        raise OwnershipLost(f"{self.own.name!r} is not owned by this process any more")
+
+    def _regain(self) -> None:
+        """Claim the run again if it is as this process left it, else give it up.
+
+        Busy proves nothing: the owner may be an earlier lease of this process, or a worker that only looks.
+        """
+        old = self.own
+        hold = Hold(old._db, "claims", old.name, old.hold.ttl, {"priority": 1})
+        try:
+            try:
+                hold._wait(now())  # which keeps its place in the queue
+            except Busy:  # mostly by the old claim, which passes to this place before any worker sees it end
+                old.hold.release()
+                if not self._is_untouched(old.show().version):
+                    return self.close()
+                hold._acquire(hold.ttl)
+            version = hold._grant.get("version")
+            if not self._is_untouched(Version.of(version) if version else None):
+                return self.close()
+            self.own = Owned(old._db, hold)
+            self.own._is_frequent = True
+            self.limit(self._due)
+        finally:
+            (hold if self.own is old or self.over.done() else old.hold).release()
+
+    def _is_untouched(self, newest: Version | None) -> bool:
+        """Report whether the newest version is the last one that this process saved, with or without an answer."""
+        head = self.own.head
+        return newest is not None and (newest.number == head or (newest.parent, newest.sha256) == (head, self._sent))

@@ -1,0 +1,219 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""One call of a workflow in this process: what its steps share."""
+
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import threading
+from collections.abc import Iterator, Sequence
+from concurrent.futures import Future
+from dataclasses import dataclass
+from typing import Any, NoReturn
+
+from .._values import Values, printable
+from ..errors import HawserError, Invalid
+from ..hold import now
+from .claim import fire, log
+from .failure import members_of
+from .journal import WAITING, Journal
+from .replay import Replay
+
+TICK = 0.25  # seconds between two looks at the claim and the attempts
+SLOW = 30.0  # seconds after which the log names an attempt
+LIMIT = 3600.0  # seconds for an attempt without a timeout
+OVERDUE = 20  # ticks after an attempt's limit; counted, not timed, because the process may have been suspended
+FAILED = "The run has failed"  # how the question begins
+
+
+class Stopped(BaseException):
+    """Ends a workflow in this process: it waits for a person, or belongs to another process. No program catches it."""
+
+
+def in_doubt(key: str) -> str:
+    """Return the question about a step whose attempt has no known end."""
+    return f"Step {key!r} began, and nobody knows whether it happened. Answer with its result, or: again"
+
+
+@dataclass(eq=False)
+class Attempt:
+    """One call of a step's function."""
+
+    execution: Execution
+    key: str
+    began: float
+    due: float
+    replay: Replay | None = None  # of the steps that it runs itself
+    is_over: bool = False  # it has timed out, or one of its own steps or questions has stopped
+    is_slow: bool = False
+    overdue: int = 0
+
+
+inside: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar("hawserdb attempt", default=None)
+
+
+class Execution:
+    """The state that the steps and questions of one call of a workflow share, on any thread."""
+
+    def __init__(self, journal: Journal) -> None:
+        self.journal, self.id = journal, journal.claim.own.name.partition("/")[2]
+        self.values = Values(as_json=journal.is_old)
+        self.lock = threading.Condition()  # guards the collections below
+        self.running: set[str] = set()
+        self.order: list[str] = []
+        """The steps that have come up."""
+        self.raised: list[tuple[BaseException, str, int]] = []
+        """The errors that steps have raised, each with its step and the length of ``order`` then."""
+        self.closed: Future[None] = Future()
+        """Done when no more steps begin."""
+        self.progressed: Future[None] = Future()
+        """Done when the run has got past the place where its last process died."""
+        self.is_stopped = self.is_waiting = self.is_hung = self.is_to_replay = self.has_ended = False
+        self.error: Exception | None = None
+        """Why it has stopped, if the caller of the run has to hear that."""
+        records = journal.steps()
+        self.cut = {key for key, record in records.items() if "began" in record}
+        """The steps that were running when the last process ended."""
+        self._replay = Replay(records, "")
+        self._attempts: set[Attempt] = set()
+
+    def scope(self) -> tuple[Replay, str]:
+        """Return the replay to which a step or question of the caller belongs, and the key of the step around it."""
+        attempt = inside.get()
+        if not attempt or attempt.execution is not self:
+            return self._replay, ""
+        if attempt.is_over:
+            raise Stopped
+        with self.lock:
+            attempt.replay = attempt.replay or Replay(self.journal.steps(), attempt.key)
+        return attempt.replay, attempt.key
+
+    def stop(self, error: Exception | None = None) -> NoReturn:
+        """End the execution. No more steps begin, even if the program catches this or has a finally block."""
+        if not self.has_ended:  # a step that the workflow has left behind does not change its end
+            self.is_stopped, self.error = True, self.error or error
+        fire(self.closed)
+        if (attempt := inside.get()) and attempt.execution is self:
+            attempt.is_over = True
+        raise Stopped
+
+    def check(self) -> None:
+        """Stop if no more steps are to begin."""
+        if self.closed.done() or self.journal.claim.over.done():
+            self.stop()
+
+    def ask(self, question: str, choices: Sequence[Any] = (), error: Exception | None = None) -> Any:
+        """Return the answer to a question, or stop until there is one."""
+        offered = [self.values.pack("answer", choice, "a choice") for choice in choices]
+        found = self.journal.ask(printable(question), [choice["answer"] for choice in offered])
+        if "answer" not in found:
+            self.is_waiting = True
+            self.stop(error)
+        return self.restore("answer", next((choice for choice in offered if choice["answer"] == found["answer"]), found))
+
+    def decide(self, question: str, choices: Sequence[str] = (), error: Exception | None = None) -> Any:
+        """Return what a person has decided. The question can come up again."""
+        decision = self.ask(question, choices, error)
+        self.journal.forget(question)
+        return decision
+
+    def restore(self, name: str, kept: dict[str, Any]) -> Any:
+        """Return a recorded value. If this program cannot, the run fails without an error that the workflow could catch."""
+        try:
+            return self.values.unpack(name, kept)
+        except Invalid as cause:
+            error = Invalid(f"a recorded {name}{cause.detail}")
+        return self.ask(f"{FAILED}: {error}. Try it again?", ["again"], error)  # an answer never gets here: it begins anew
+
+    def culprits(self, error: BaseException | None, *, is_sure: bool = True, depth: int = 0) -> dict[str, int]:
+        """Return the steps whose error this is, each with the number of steps that had come up when it was raised.
+
+        An error that was only being handled counts if no step has come up since.
+        """
+        if error is None or depth > 20:
+            return {}
+        found = {key: count for raised, key, count in self.raised if raised is error}
+        if found:
+            return found if is_sure or max(found.values()) == len(self.order) else {}
+        for member in members_of(error):
+            found |= self.culprits(member, is_sure=is_sure, depth=depth + 1)
+        return found or self.culprits(
+            error.__cause__ or error.__context__, is_sure=is_sure and error.__cause__ is not None, depth=depth + 1
+        )
+
+    def note_outcome(self, key: str) -> None:
+        """Note that a step has got its outcome. The next save keeps that."""
+        self.cut.discard(key)
+        if not self.cut:
+            self.journal.about["starts"] = 1
+            fire(self.progressed)
+
+    @contextlib.contextmanager
+    def attempt(self, key: str, limit: float) -> Iterator[Attempt]:
+        """Watch an attempt for the time of a block."""
+        attempt = Attempt(self, key, now(), now() + limit)
+        self._toggle(attempt)
+        token = inside.set(attempt)
+        try:
+            yield attempt
+        finally:
+            inside.reset(token)
+            self._toggle(attempt)
+
+    def _toggle(self, attempt: Attempt) -> None:
+        with self.lock:
+            self._attempts ^= {attempt}
+            self._limit()
+
+    def _limit(self) -> None:
+        self.journal.claim.limit(min((attempt.due for attempt in self._attempts), default=now() + LIMIT))
+
+    @contextlib.contextmanager
+    def watched(self) -> Iterator[None]:
+        """Keep the claim and watch the attempts for the time of a block. At its end wait for the steps that still run."""
+        ended = threading.Event()
+        thread = threading.Thread(target=self._watch, args=(ended,), name=f"hawserdb run {self.id}", daemon=True)
+        thread.start()
+        try:
+            yield
+        except KeyboardInterrupt:
+            self.journal.claim.close()
+            raise
+        finally:
+            fire(self.closed)
+            with self.lock:
+                while self.running and not self.journal.claim.over.done():
+                    self.lock.wait(TICK)
+            ended.set()
+            thread.join()
+
+    def _watch(self, ended: threading.Event) -> None:
+        try:
+            while not ended.wait(TICK):
+                self.journal.claim.confirm()
+                with self.lock:
+                    self._limit()
+                    attempts = list(self._attempts)
+                for attempt in attempts:
+                    self._look_at(attempt)
+        except HawserError as error:
+            log.warning("run %r ends in this process: %s", self.id, error)
+            self.journal.claim.close()
+
+    def _look_at(self, attempt: Attempt) -> None:
+        """Name a slow attempt. If an attempt cannot be ended, leave the run to a person."""
+        seconds = now() - attempt.began
+        if seconds > SLOW and not attempt.is_slow:
+            attempt.is_slow = True
+            log.warning("run %r: step %r has been running for %.0f s", self.id, attempt.key, seconds)
+        attempt.overdue += now() > attempt.due
+        if attempt.overdue == OVERDUE:
+            log.warning("run %r waits for a person: step %r has not ended in %.0f s", self.id, attempt.key, seconds)
+            fire(self.closed)
+            self.is_waiting = self.is_hung = True
+            self.journal.ask(in_doubt(attempt.key), ())
+            self.journal.about["starts"] = 0
+            self.journal.save(WAITING)
+            self.journal.claim.close()

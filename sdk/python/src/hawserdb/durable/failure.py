@@ -1,0 +1,149 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Errors as JSON without their secrets, and back."""
+
+from __future__ import annotations
+
+import contextlib
+import enum
+import json
+import os
+import re
+import types
+from collections.abc import Iterator
+from typing import Any, cast
+
+from .._names import find_class, name_of
+from .._values import Values, printable
+from ..errors import Invalid
+
+MOST_TEXT = 16_000  # characters of a message, or of an attribute as JSON
+HIDDEN = "[hidden]"
+NAME = (
+    r"(?:password|passwd|passphrase|pwd|secret|token|credentials?|authorization|cookie|signature"
+    r"|(?:api|access|secret|private|account|subscription)[ _-]?key)"
+)
+SECRET_NAME = re.compile(rf"(?i)(?:{NAME}|_key)$")
+SECRETS = [  # the first group stays
+    re.compile(pattern)
+    for pattern in (
+        r"(?s)()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)",
+        r"(://[^\s/:@]*:)[^\s/]+(?=@)",
+        r"(://)[^\s/:@]{16,}(?=@)",
+        r"(?i)([?&](?:key|sig|code|auth)=)[^\s&'\"]+",
+        r"(?i)(\b(?:bearer|basic) )(?=[a-z]*[^a-z\s]|[a-z]{16})[\w.~+/=-]{6,}",
+        rf"(?i)({NAME}\\?['\"]?\s*[=:]\s*b?\\?(['\"]))(?:(?!\2).)+",
+        r"(?i)((?:authorization|cookie)\s*[=:]\s*)[^\s'\"][^\n'\"]*",
+        rf"(?i)((?:{NAME}|api key provided)['\"]?\s*[=:]\s*)(?!b?\\?['\"])[^\s&,;'\")}}]+",
+        rf"(?i)(--[\w-]{{0,30}}{NAME}(?:['\"], ['\"]| +))[^\s'\"]+",
+        r"()\b(?:hwt_|[sr]k[-_]|gh[pousr]_|github_pat_|glpat-|xox[a-z]-|hf_|whsec_|AKIA|ASIA|AIza)[\w-]{12,}",
+        r"()\beyJ[\w-]{8,}\.[\w-]+\.[\w-]*",
+    )
+]
+
+
+def scrub(text: str) -> str:
+    """Return a text without what looks like a secret, and without the secrets in the environment."""
+    for name, value in os.environ.items():
+        if len(value) >= 8 and SECRET_NAME.search(name) and not name.endswith("PWD"):
+            text = text.replace(value, HIDDEN)
+    text = text[: 2 * MOST_TEXT]
+    for pattern in SECRETS:
+        text = pattern.sub(rf"\1{HIDDEN}", text)
+    return text[:MOST_TEXT]
+
+
+def _scrub_part(name: str, value: Any) -> Any:
+    if isinstance(value, (list, tuple)) and not hasattr(value, "_fields"):  # a command line, or the name and value of a header
+        names = ["", *(item.decode("latin-1") if isinstance(item, bytes) else item for item in value)]
+        hidden = [isinstance(name, str) and " " not in name and SECRET_NAME.search(name) for name in names]
+        items = [HIDDEN if hide and isinstance(item, (str, bytes)) else item for hide, item in zip(hidden, value, strict=False)]
+        value = tuple(items) if isinstance(value, tuple) else items
+    if value is not None and SECRET_NAME.search(name):
+        return HIDDEN
+    if isinstance(value, (bytes, bytearray)):
+        return scrub(value.decode("latin-1")).encode("latin-1")
+    return scrub(value) if isinstance(value, str) and not isinstance(value, enum.Enum) else value
+
+
+def message_of(error: BaseException) -> str:
+    """Return the message of an error, even if its class cannot."""
+    try:
+        return str(error)
+    except Exception:
+        return ""
+
+
+def describe(error: BaseException) -> str:
+    """Return the class and the message of an error for people."""
+    return f"{type(error).__name__}: {printable(scrub(message_of(error)))}"
+
+
+def pack_error(error: BaseException) -> dict[str, Any]:
+    """Return the classes and the message of an error, and those of its attributes that can be kept."""
+    values = Values(edit=_scrub_part)
+    kept: dict[str, Any] = {"classes": [name_of(kind) for kind in type(error).__mro__ if issubclass(kind, BaseException)]}
+    kept |= values.pack("message", message_of(error), "")
+    attributes = {}
+    for name, value in _attributes(error):
+        with contextlib.suppress(Invalid):
+            if len(json.dumps(values.pack("", {name: value}, ""))) <= 2 * MOST_TEXT:
+                attributes[name] = value
+    kept |= values.pack("attributes", attributes, "")
+    with contextlib.suppress(Exception):
+        kept["status"] = int(error.response.status_code)  # type: ignore[attr-defined]
+    if members := members_of(error):
+        kept["members"] = [pack_error(member) for member in members]
+    return kept
+
+
+def _attributes(error: BaseException) -> Iterator[tuple[str, Any]]:
+    yield "args", error.args
+    yield from vars(error).items()
+    for kind in type(error).__mro__:
+        for name, slot in vars(kind).items():  # such as errno
+            if isinstance(slot, types.MemberDescriptorType) and not name.startswith("__"):
+                value = getattr(error, name, None)
+                if value is not None and (name, kind) != ("obj", AttributeError):
+                    yield name, value
+
+
+def members_of(error: BaseException) -> tuple[BaseException, ...]:
+    """Return the errors in an exception group."""
+    is_group = any(kind.__name__ == "BaseExceptionGroup" for kind in type(error).__mro__)
+    return tuple(getattr(error, "exceptions", ())) if is_group else ()
+
+
+def unpack_error(kept: dict[str, Any]) -> BaseException:
+    """Return an error like the recorded one. If this process lacks its class, the error has the nearest base and the same name."""
+    values = Values()
+    message, attributes = values.unpack("message", kept), values.unpack("attributes", kept, strict=False)
+    module, _, name = kept["classes"][0].partition(":")
+    body = {"__module__": module, "__qualname__": name, "__str__": lambda _: message}
+    for recorded in kept["classes"]:
+        kind = find_class(recorded)
+        if not kind or not issubclass(kind, BaseException):
+            continue
+        with contextlib.suppress(Exception):
+            error = _make(kind, kept, attributes)
+            if recorded == kept["classes"][0] and message_of(error) == message:
+                return error
+        with contextlib.suppress(Exception):
+            return _make(type(name.rpartition(".")[2], (kind,), body), kept, attributes)
+    return Exception(message)
+
+
+def _make(kind: Any, kept: dict[str, Any], attributes: dict[str, Any]) -> BaseException:
+    """Return an error of a class without calling its constructor, whose parameters nobody knows."""
+    if "members" in kept:
+        error = kind.__new__(kind, attributes.get("message", ""), [unpack_error(member) for member in kept["members"]])
+    elif hasattr(kind, "from_exception_data"):  # of pydantic
+        error = kind.from_exception_data("", [])
+    else:
+        error = next(base for base in kind.__mro__ if base.__module__ == "builtins").__new__(kind)
+    more = {"response": types.SimpleNamespace(status_code=kept["status"])} if "status" in kept else {}
+    for name, value in {**more, **attributes}.items():
+        with contextlib.suppress(AttributeError, TypeError):
+            object.__setattr__(error, name, value)
+    return cast("BaseException", error)

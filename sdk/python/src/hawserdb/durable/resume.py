@@ -1,0 +1,163 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Continues a run that this process owns, and records how that ends."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import inspect
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from ..errors import HawserError, OwnershipLost, TooLarge
+from .claim import fire, log
+from .execution import FAILED, TICK, Execution, Stopped
+from .failure import describe
+from .journal import DONE, OPEN, WAITING, Journal
+from .run import AsyncRun, Run
+from .step import FAILURES, Policy
+
+MOST_REASON = 500  # characters of an error in a question
+SUSPECT, MOST_DEATHS = 2, 5  # processes that ended in a row while a run did not get on
+DIED = f"The run was set aside: {MOST_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
+BODY = Policy()  # for errors of the workflow outside of its steps
+
+# A process does one suspect run at a time. So a run that kills its process takes others with it only until they are suspects too.
+_suspect = threading.Lock()
+
+
+def resume(function: Callable[..., Any], journal: Journal, on_begin: Callable[[Execution], object], *, retry: bool) -> None:
+    """Call a workflow until it has a result. Raise its error, or Stopped. With ``retry`` a failed run needs no answer."""
+    _reopen(journal, retry)
+    failures = 0
+    while True:
+        execution = Execution(journal)
+        on_begin(execution)
+        try:
+            with _counted(execution), execution.watched():
+                result = _call(function, execution)
+            return _succeed(execution, result)
+        except BaseException as error:
+            if not isinstance(error, KeyboardInterrupt) and (execution.is_stopped or journal.claim.over.done()):
+                if execution.is_to_replay and not (execution.is_waiting or execution.error):
+                    continue
+                break
+            failures += 1
+            if not isinstance(error, FAILURES):
+                raise  # it counts as a death
+            if execution.culprits(error) or not BODY.repeats(error, failures):
+                _fail(execution, error)
+                raise
+            log.warning("run %r goes on in a moment: %s", execution.id, describe(error))
+        concurrent.futures.wait([journal.claim.over], BODY.pause_after(failures))
+    with contextlib.suppress(OwnershipLost):
+        journal.save(WAITING if execution.is_waiting else OPEN)
+        if execution.is_waiting:
+            log.info("run %r waits for a person: %s", execution.id, " | ".join(journal.open_questions()))
+    raise execution.error or Stopped
+
+
+def _reopen(journal: Journal, retry: bool) -> None:
+    """Forget the failure of a run. If it is to be tried again, forget the errors that ended it too."""
+    failures = [text for text in journal.questions if text.startswith(FAILED)]
+    is_answered = any("answer" in journal.questions[text] for text in failures)
+    for text in failures:
+        journal.forget(text)
+    for text in [text for text in journal.open_questions() if text.startswith("The program has changed")]:
+        journal.forget(text)  # this program is judged anew
+    keys = journal.about.pop("failed", [])
+    while keys and (is_answered or retry):
+        record = journal.step(key := keys.pop()) or {}
+        if "error" in record and (is_answered or "once" not in record):
+            journal.put(key, {name: record[name] for name in ("args", "lead", "in") if name in record})
+            keys += record.get("inner", ())
+
+
+@contextlib.contextmanager
+def _counted(execution: Execution) -> Iterator[None]:
+    """Count an execution before it begins. The count stays if the process dies before the run gets on."""
+    journal = execution.journal
+    deaths = journal.about.get("starts", 0)
+    if deaths >= MOST_DEATHS:
+        log.warning("run %r has ended %d processes, and needs a person's answer", execution.id, deaths)
+        execution.decide(DIED, ["again"])
+        deaths = SUSPECT
+    if deaths >= SUSPECT:
+        while not _suspect.acquire(timeout=TICK):
+            execution.check()
+        execution.progressed.add_done_callback(lambda _: _suspect.release())
+        journal.claim.over.add_done_callback(lambda _: fire(execution.progressed))
+    try:
+        journal.about["starts"] = deaths + 1
+        try:
+            journal.save()
+        except HawserError as error:
+            execution.stop(None if isinstance(error, OwnershipLost) else error)
+        yield
+    finally:
+        journal.about["starts"] = 0
+        fire(execution.progressed)
+
+
+def _succeed(execution: Execution, result: Any) -> None:
+    journal = execution.journal
+    kept = execution.values.pack("result", result, "the result of the run")
+    journal.about |= kept
+    try:
+        journal.save(DONE)
+    except TooLarge:
+        journal.about = {name: part for name, part in journal.about.items() if name not in kept}
+        raise
+
+
+def _fail(execution: Execution, error: BaseException) -> None:
+    """Ask whether to try again, and note which steps that repeats."""
+    journal, culprits = execution.journal, execution.culprits(error)
+    journal.about["failed"] = list(culprits)
+    for key in execution.order[min(culprits.values(), default=len(execution.order)) :]:
+        journal.expect(key, False)  # it has handled an error that the next attempt may not have
+    journal.ask(f"{FAILED}: {describe(error)[:MOST_REASON]}. Try it again?", ["again"])
+    journal.save(WAITING)
+
+
+def _call(function: Callable[..., Any], execution: Execution) -> Any:
+    """Call the workflow from its begin."""
+    run, args = Run(execution), execution.restore("input", execution.journal.about)
+    if inspect.iscoroutinefunction(function):
+        return asyncio.run(_await(function, AsyncRun(run), args))
+    with _ending(execution):
+        return function(run, *args)
+
+
+@contextlib.contextmanager
+def _ending(execution: Execution) -> Iterator[None]:
+    """Close an execution when the workflow ends. A workflow that has swallowed Stopped has not ended."""
+    try:
+        yield
+    finally:
+        execution.has_ended = not execution.is_stopped
+        fire(execution.closed)
+    if execution.is_stopped:
+        raise Stopped
+
+
+async def _await(function: Callable[..., Any], run: AsyncRun, args: list[Any]) -> Any:
+    """Await the workflow. It is cancelled when the run is lost."""
+    loop, task, execution = asyncio.get_running_loop(), asyncio.current_task(), run.sync._execution
+    awaited = [task] if task else []
+
+    def cancel(_: object) -> None:
+        with contextlib.suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(lambda: [task.cancel() for task in awaited])
+
+    execution.journal.claim.over.add_done_callback(cancel)
+    try:
+        with _ending(execution):
+            return await function(run, *args)
+    finally:
+        awaited.clear()
+        await run._drain()

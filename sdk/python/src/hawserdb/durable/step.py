@@ -1,0 +1,383 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The state machine of a step. Its record in the journal says where it is.
+
+    state     record            next
+    new       none              ready, after a person's answer if recorded steps are missing
+    ready     args, failures    running, after a pause if an attempt has failed
+    running   began             ready if the attempt may be repeated, else ended or in doubt
+    in doubt  began, and once   ended by a late receipt or a person's result, or ready by "again"
+              or a question
+    ended     result or error   ready only by a person's answer
+
+Each state is saved before the program acts on it. The machine is written once, as coroutines.
+Step waits by blocking, so its coroutines never suspend; AsyncStep waits on the event loop.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import contextvars
+import inspect
+import math
+import random
+import secrets
+import threading
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future
+from dataclasses import dataclass
+from typing import Any
+
+from .._values import printable
+from ..aio import _call
+from ..errors import Busy, HawserError, Invalid, OwnershipLost, TooLarge
+from ..hold import now
+from ..run import is_transient
+from .claim import log
+from .execution import LIMIT, TICK, Execution, Stopped, in_doubt
+from .failure import describe, message_of, pack_error, unpack_error
+from .journal import OPEN, Journal
+from .replay import MOST_LEAD
+
+RETRIES, PAUSE, LAST_PAUSE = 5, 1.0, 60.0
+OFFER = 3600.0  # seconds for which a process tries to record a receipt in a run that it has lost
+SHOWN = 3  # keys in a question
+FAILURES = (Exception, SystemExit, asyncio.CancelledError)  # what can be the outcome of a step or a run
+
+Ended = tuple[Any, BaseException | None]  # what a call has returned, or raised
+
+
+@dataclass(frozen=True)
+class Policy:
+    """How often and how long the function of a step is called."""
+
+    once: bool = False
+    retries: int | None = None
+    pause: float = PAUSE
+    timeout: float | None = None
+    replays: bool = False  # the function can be called only once, so a retry needs a new one from a replay of the workflow
+
+    def __post_init__(self) -> None:
+        if not ((self.retries or 0) >= 0 and self.pause >= 0 and (self.timeout is None or self.timeout > 0)):
+            raise Invalid(f"retries and pause must be 0 or more, and timeout more than 0: {self}")
+
+    def repeats(self, error: BaseException, failures: int) -> bool:
+        """Report whether another attempt follows after so many have failed."""
+        if self.once or not isinstance(error, Exception):
+            return False
+        return is_transient(error) and failures <= RETRIES if self.retries is None else failures <= self.retries
+
+    def pause_after(self, failures: int) -> float:
+        """Return the seconds until the next attempt."""
+        return min(self.pause * 2.0 ** min(failures - 1, 30), max(self.pause, LAST_PAUSE)) * random.uniform(0.75, 1)  # noqa: S311
+
+
+def spawn(function: Callable[..., Any], *args: Any) -> Future[Any]:
+    """Call a function on a thread that does not keep the process alive, because the call may hang."""
+    future: Future[Any] = Future()
+    future.set_running_or_notify_cancel()
+
+    def work() -> None:
+        try:
+            future.set_result(function(*args))
+        except BaseException as error:
+            future.set_exception(error)
+
+    threading.Thread(target=contextvars.copy_context().run, args=(work,), name="hawserdb step", daemon=True).start()
+    return future
+
+
+class Step:
+    """One step of one execution. Call admit, then work if admit says so, then outcome."""
+
+    def __init__(self, execution: Execution, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> None:
+        if not callable(call):
+            raise TypeError(f"step {key!r} needs a function: write step(key, pay, order), not step(key, pay(order))")
+        self._execution, self._journal = execution, execution.journal
+        self._call, self._args, self.policy = call, args, policy
+        self._timeout = None if policy.timeout == math.inf else policy.timeout
+        self._replay, outer = execution.scope()
+        self._base: dict[str, Any] = {
+            "args": execution.values.digest(args),
+            "lead": min(math.ceil(now() - self._replay.began), MOST_LEAD),
+            **({"in": outer} if outer else {}),
+        }
+        self._error: BaseException | None = None  # as the function raised it
+        self._moves = True  # to the end of the journal when it ends
+        self.key = self._enter(printable(str(key)), outer)
+        if "lead" not in (self._journal.step(self.key) or self._base):
+            del self._base["lead"]  # a record of release 0.1 stays one, so that all replays agree on where the old part ends
+
+    def _enter(self, key: str, outer: str) -> str:
+        """Return the key of the record. A key that comes up again with the same arguments counts up."""
+        execution, digest = self._execution, self._base["args"]
+        if outer and "lead" in (self._journal.step(key) or self._base):  # release 0.1 recorded inner steps under their bare keys
+            key = f"{outer} / {key}"
+        with execution.lock:
+            count, first = self._replay.seen.get(key, (0, digest))
+            last = f"{key} #{count}" if count > 1 else key
+            is_old = self._replay.is_in_old_part() or (self._journal.is_old and self.policy.once)
+            if count and is_old and first == digest and last not in execution.running:
+                name = last
+            else:
+                name = f"{key} #{count + 1}" if count else key
+                is_ambiguous = first != digest or execution.running & {last, name} or (count and name in self._replay.seen)
+                if is_ambiguous or (count and self.policy.once):
+                    raise Invalid(f"run {execution.id!r} has two steps {key!r}; give each a key of its own")
+                self._replay.seen |= {name: (1, ""), key: (count + 1, digest)}
+            execution.running.add(name)
+            execution.order.append(name)
+        return name
+
+    def leave(self) -> None:
+        """Note that the step runs no longer."""
+        self._replay.leave(self.key)
+        with self._execution.lock:
+            self._execution.running.discard(self.key)
+            self._execution.lock.notify_all()
+
+    async def admit(self) -> bool:
+        """Wait for the step's turn, settle what needs a person, and report whether the function has to be called."""
+        execution, key = self._execution, self.key
+        execution.check()
+        while turn := self._replay.turn(key):
+            await self._wait(turn, TICK)
+            execution.check()
+        self._journal.expect(key, True)
+        record = self._journal.step(key)
+        if record is None:
+            self._check_program()
+        elif "result" in record or "error" in record:
+            if record["args"] == self._base["args"]:
+                return False
+            self._moves = False
+            question = f"Step {key!r} was recorded with other arguments. Keep its result, or run it again?"
+            if execution.decide(question, ["keep", "again"]) == "keep":
+                self._journal.put(key, {**record, **self._base})
+                return False
+        elif doubt := self._doubt(record):
+            result = execution.decide(doubt, error=Invalid(record["unkept"]) if "unkept" in record else None)
+            if not (isinstance(result, str) and result == "again"):
+                await self._block(self._save, self._ended(result, None, {}))
+                return False
+        return True
+
+    def _check_program(self) -> None:
+        """Ask a person if this new step may be a recorded step under another key."""
+        if missing := sorted(self._replay.missing):
+            keys = ", ".join(map(repr, missing[:SHOWN]))
+            question = f"The program has changed: it runs step {self.key!r}, and has not come to {keys}. Continue?"
+            # Any of several parallel new steps may have been the one that asked.
+            asked = [text for text in list(self._journal.questions) if text.endswith(f", and has not come to {keys}. Continue?")]
+            self._execution.decide(asked[0] if asked else question, ["continue"])
+            for key in missing:
+                self._journal.expect(key, False)
+            self._replay.missing.difference_update(missing)
+
+    def _doubt(self, record: dict[str, Any]) -> str:
+        """Return what to ask before a step without an outcome is called again, empty for nothing."""
+        if "unkept" in record:
+            return f"Step {self.key!r} has happened, but {record['unkept']}. Answer with its result, or: again"
+        is_once = self.policy.once or "once" in record or record.get("began") is True
+        question = in_doubt(self.key)
+        return question if "began" in record and (is_once or question in self._journal.questions) else ""
+
+    async def work(self) -> None:
+        """Make attempts until the step has an outcome, and record it."""
+        execution, policy = self._execution, self.policy
+        failures = (self._journal.step(self.key) or {}).get("failures", 0)
+        while True:
+            if failures:
+                await self._wait(execution.closed, policy.pause_after(failures))
+                execution.check()
+            began = {**self._base, "began": secrets.token_hex(8), "failures": failures, **({"once": True} if policy.once else {})}
+            await self._block(self._save, began)
+            value, error = await self._attempt(began)
+            failures += 1
+            if error is None or execution.culprits(error) or not policy.repeats(error, failures):
+                self._error = error
+                return await self._finish(began, self._ended(value, error, began))
+            log.warning("run %r goes on in a moment: attempt %d of step %r: %s", execution.id, failures, self.key, describe(error))
+            await self._finish(began, {**self._base, "failures": failures, "last": describe(error)})
+            if policy.replays:
+                execution.is_to_replay = True
+                execution.stop()
+
+    async def _attempt(self, began: dict[str, Any]) -> Ended:
+        """Call the function once."""
+        execution = self._execution
+        with execution.attempt(self.key, self.policy.timeout or LIMIT) as attempt:
+            ended = await self._invoke()
+        if isinstance(ended, Future):  # the call has timed out, and may go on
+            attempt.is_over = True
+            if self.policy.once:
+                ended.add_done_callback(lambda late: spawn(self._hand_in_late, began, late.result()))
+                execution.decide(in_doubt(self.key))
+            return None, TimeoutError(f"step {self.key!r} has not ended in {self._timeout:g} s")
+        if ended[1] is not None and not isinstance(ended[1], FAILURES):
+            raise ended[1]
+        if attempt.is_over:  # the function has swallowed Stopped
+            execution.stop()
+        return ended
+
+    def _ended(self, value: Any, error: BaseException | None, began: dict[str, Any]) -> dict[str, Any]:
+        """Return the record of an outcome."""
+        if error is not None:
+            inner = list(self._execution.culprits(error))
+            more = {"once": True} if self.policy.once else {}
+            return {**self._base, **more, "error": pack_error(error), **({"inner": inner} if inner else {})}
+        try:
+            return {**self._base, **self._execution.values.pack("result", value, f"the result of step {self.key!r}")}
+        except Invalid as refusal:
+            return {**began, **self._base, "unkept": printable(refusal.detail)}
+
+    async def _finish(self, began: dict[str, Any], record: dict[str, Any]) -> None:
+        """Save how an attempt has ended."""
+        try:
+            await self._block(self._save, record)
+        except Stopped:
+            if "last" not in record:
+                await self._wait(spawn(self._hand_in, began, record), None)
+            raise
+        if doubt := self._doubt(saved := self._journal.step(self.key) or {}):
+            self._execution.decide(doubt, error=Invalid(saved["unkept"]))
+
+    def _save(self, record: dict[str, Any]) -> None:
+        """Save a record, and return while this process owns the run."""
+        has_ended = "result" in record or "error" in record
+        try:
+            self._journal.put(self.key, record, last=self._moves and has_ended)
+            if has_ended:
+                self._execution.note_outcome(self.key)
+            try:
+                self._journal.save()
+            except TooLarge:
+                if "result" not in record:
+                    raise
+                self._journal.put(self.key, {**self._base, "unkept": f"the result of step {self.key!r} is too large for the run"})
+                self._journal.save()
+            self._journal.claim.confirm()
+        except HawserError as error:
+            self._journal.claim.close()
+            self._execution.stop(None if isinstance(error, OwnershipLost) else error)
+
+    def _hand_in_late(self, began: dict[str, Any], ended: Ended) -> None:
+        if isinstance(ended[1], Exception) or (ended[1] is None and not inspect.isawaitable(ended[0])):
+            self._hand_in(began, self._ended(*ended, began))
+
+    def _hand_in(self, began: dict[str, Any], record: dict[str, Any]) -> None:
+        """Record an outcome in a run that this process has lost, unless the step has gone on since that attempt began."""
+        claim, since = self._journal.claim, now()
+        agent = claim.own._db.agent(claim.own.name)
+
+        def is_wanted(found: dict[str, Any] | None) -> bool:
+            return found is not None and found.get("began") == began["began"]
+
+        while now() < since + min(OFFER, claim.linger):
+            try:
+                state = agent.load()
+                if "result" in state or not is_wanted(state["steps"].get(self.key)):
+                    return
+                with agent.claim(ttl=claim.own.hold.ttl, timeout=1, priority=1) as own:
+                    journal = Journal(own)
+                    if "result" not in journal.about and is_wanted(journal.step(self.key)):
+                        journal.put(self.key, record, last=True)
+                        journal.forget(in_doubt(self.key))
+                        with contextlib.closing(journal.claim):
+                            journal.save(OPEN)
+                    return
+            except (Busy, OwnershipLost):
+                continue
+            except HawserError as error:
+                if error.retry == "never":
+                    break
+                time.sleep(TICK)
+        log.warning("run %r: the outcome of step %r could not be recorded", self._execution.id, self.key)
+
+    def outcome(self) -> Any:
+        """Return the recorded value, or raise the recorded error."""
+        execution, record = self._execution, self._journal.step(self.key) or {}
+        if "result" in record:
+            return execution.restore("result", record)
+        error = self._error
+        if error is None or message_of(error) != execution.values.unpack("message", record["error"]):
+            error = unpack_error(record["error"])  # the program gets the same message now as in every replay
+            if self._error:
+                error.__traceback__ = self._error.__traceback__
+                vars(error).update(vars(self._error))
+        with execution.lock:
+            execution.raised.append((error, self.key, len(execution.order)))
+        raise error
+
+    def _plain_call(self) -> Ended:
+        try:
+            return self._call(*self._args), None
+        except BaseException as error:
+            return None, error
+
+    async def _invoke(self) -> Ended | Future[Ended]:
+        """Return how the call has ended, or at its timeout the future of that."""
+        if self._timeout is None:
+            return self._plain_call()  # on the caller's thread, to which connections and transactions may be bound
+        future: Future[Ended] = spawn(self._plain_call)
+        await self._wait(future, self._timeout)
+        return future.result() if future.done() else future
+
+    async def _wait(self, future: Future[Any], seconds: float | None) -> None:
+        concurrent.futures.wait([future], seconds)
+
+    async def _block(self, function: Callable[..., None], *args: Any) -> None:
+        function(*args)
+
+
+class AsyncStep(Step):
+    """A step of a workflow that is a coroutine."""
+
+    async def _invoke(self) -> Ended | Future[Ended]:
+        late: Future[Ended] = Future()
+        task = asyncio.ensure_future(self._await_call(late))
+        try:
+            await asyncio.wait([task], timeout=self._timeout)
+            return task.result() if task.done() else late
+        finally:
+            task.cancel()
+
+    async def _await_call(self, late: Future[Ended]) -> Ended:
+        """Await the function. If it runs on a thread that may time out, ``late`` gets its end."""
+        if inspect.iscoroutinefunction(self._call):
+            ended = self._plain_call()
+        elif self._timeout is None:
+            ended = await asyncio.to_thread(self._plain_call)
+        else:
+            thread = spawn(self._plain_call)
+            thread.add_done_callback(lambda done: late.set_result(done.result()))
+            await self._wait(thread, None)
+            ended = thread.result()
+        if not inspect.isawaitable(ended[0]):
+            return ended
+        try:
+            return await ended[0], None
+        except BaseException as error:
+            return None, error
+
+    async def _wait(self, future: Future[Any], seconds: float | None) -> None:
+        loop, event = asyncio.get_running_loop(), asyncio.Event()
+
+        def wake(_: object) -> None:
+            with contextlib.suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(event.set)
+
+        future.add_done_callback(wake)
+        timer = None if seconds is None else loop.call_later(seconds, event.set)
+        try:
+            await event.wait()
+        finally:
+            if timer:
+                timer.cancel()
+
+    async def _block(self, function: Callable[..., None], *args: Any) -> None:
+        await _call(function, *args)
