@@ -1,0 +1,64 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Three nodes and three workers, which are killed and frozen."""
+
+from __future__ import annotations
+
+import os
+import pathlib
+import secrets
+import signal
+import subprocess
+import sys
+
+from hawserdb import dev, testing
+
+NODES = ["n1", "n2", "n3"]
+TEAMS = {"w1": "pair", "w2": "pair", "w3": "solo"}  # nobody can take the runs of w3
+
+
+class Processes:
+    def __init__(self, folder: pathlib.Path, world: int) -> None:
+        self.folder, self.running, self.killed = folder, dict[str, subprocess.Popen[bytes]](), set[int]()
+        base = testing._free_base(len(NODES))
+        at = {name: [f"127.0.0.1:{base + testing.STEP * n + i}" for i in (0, 1, 2, testing.PORTS)] for n, name in enumerate(NODES)}
+        self.url = ",".join(f"http://{addresses[3]}" for addresses in at.values())
+        (folder / "secret").touch(0o600)
+        (folder / "secret").write_text(secrets.token_hex(32))
+        self._commands = {
+            name: [
+                *(dev.binary(), "server", "--name", name, "--data-dir", folder / name, "--cluster-secret-file", folder / "secret"),
+                *("--client-addr", client, "--peer-addr", peer, "--gossip-addr", gossip, "--http-addr", http),
+                *("--bootstrap-expect", "3", "--join", ",".join(addresses[1] for addresses in at.values())),
+            ]
+            for name, (client, peer, gossip, http) in at.items()
+        }
+        self._commands |= {name: [sys.executable, "-m", "hawserdb.durable", "work", "programs", "--ttl", "2"] for name in TEAMS}
+        path = os.pathsep.join(str(pathlib.Path(file).parents[up]) for file, up in ((dev.__file__, 1), (__file__, 0)))
+        self._environment = {**os.environ, "WORLD": str(world), "PYTHONPATH": path}
+
+    def start(self, name: str) -> None:
+        more = {"TEAM": TEAMS[name], "HAWSER_URL": self.url} if name in TEAMS else {}
+        with (self.folder / f"{name}.log").open("ab") as log:
+            self.running[name] = subprocess.Popen(self._commands[name], env=self._environment | more, stdout=log, stderr=log)
+
+    def kill(self, name: str) -> None:
+        process = self.running[name]
+        self.killed.add(process.pid)
+        process.kill()
+        process.wait()
+
+    def freeze(self, name: str) -> None:
+        self.running[name].send_signal(signal.SIGSTOP)
+
+    def heal(self, name: str) -> None:
+        process = self.running[name]
+        if process.pid in self.killed and process.poll() is not None:
+            self.start(name)
+        else:
+            process.send_signal(signal.SIGCONT)
+
+    def close(self) -> None:
+        for name in self.running:
+            self.kill(name)
