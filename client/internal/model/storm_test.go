@@ -16,7 +16,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -27,6 +26,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/testseed"
 )
 
 var modelTime = flag.Duration("model.time", 8*time.Second, "for how long TestRun_Model begins new crews")
@@ -56,19 +56,11 @@ func TestMain(m *testing.M) {
 //
 // Method: random crews (crew_test.go) start in random order, as processes, on three nodes
 // that are processes too. During a storm all of them are killed, stopped and frozen, and steps
-// hang. All the time steps fail, and transactions arrive from outside. The seed (HAWSER_SEED) fixes the programs and
+// hang. All the time steps fail, and transactions arrive from outside. The seed (TEST_SEED) fixes the programs and
 // the draws of faults, but not their timing.
 func TestRun_Model(t *testing.T) {
 	long.Test(t)
-	seed := uint64(1)
-	if text := os.Getenv("HAWSER_SEED"); text != "" {
-		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil {
-			t.Fatalf("HAWSER_SEED: %v", err)
-		}
-		seed = uint64(n)
-	}
-	t.Logf("HAWSER_SEED=%d", int64(seed))
+	seed := testseed.Of(t)
 	logs := keptIfFailed(t)
 	nodes := startNodes(t, logs)
 	c, err := client.Dial(client.Config{Endpoints: nodes.Endpoints()})
@@ -238,7 +230,7 @@ func (s *storm) cast() {
 			s.lives++
 			return procs.Start(procs.Command{
 				Path: os.Args[0], Log: filepath.Join(s.dir, fmt.Sprintf("%d-%s.log", i, filepath.Base(name))),
-				Env: append(os.Environ(), crewEndpoints+"="+strings.Join(s.nodes.Endpoints(), ","),
+				Env: append(os.Environ(), "GORACE=halt_on_error=1", crewEndpoints+"="+strings.Join(s.nodes.Endpoints(), ","),
 					fmt.Sprintf("%s=%d %d %s %d %q", crewTask, s.seed, s.round, name, s.lives, s.dir)),
 			})
 		}})
@@ -355,6 +347,11 @@ func (s *storm) settle() {
 		}
 	}
 	s.t.Errorf("crew %d has not finished", s.round)
+	ctx, cancel := context.WithTimeout(s.t.Context(), 10*time.Second)
+	defer cancel()
+	if err := s.nodes.ReadyAll(ctx); err != nil {
+		s.t.Errorf("a node has not recovered: %v", err)
+	}
 	for _, name := range s.agents {
 		health, err := s.client.Agent(s.name(name)).Health(s.t.Context())
 		for _, h := range health {
