@@ -14,7 +14,7 @@ import (
 )
 
 // releasedCommit is the newest released version, from which clusters are upgraded.
-const releasedCommit = "4d792ae0"
+const releasedCommit = "bc06c10a"
 
 // upgrades reports whether a run needs the released program and was given none.
 func (o *orders) upgrades() bool {

@@ -20,7 +20,7 @@ type FinishEffect struct {
 }
 
 // EffectEnd says how an effect ended.
-type EffectEnd struct { //nolint:revive // the name is released: see testdata/released/commands.txt of package fsm
+type EffectEnd struct { //nolint:revive // the name is released: see commands.txt in testdata/released of package fsm
 	ID string
 	// Failed is set if it did not happen, for Reason.
 	Failed bool
