@@ -24,7 +24,7 @@ from typing import Any
 import programs
 from processes import NODES, TEAMS, Processes
 from seed import chosen_seed
-from world import World
+from world import World, judge_so_far
 
 from hawserdb import Hawser, HawserError, durable
 
@@ -101,6 +101,9 @@ class Round:
 
     def attend(self, run: str) -> None:
         """Take the result of a run, or answer a question."""
+        with self.world.lock:
+            for history in self.world.runs[run].values():
+                judge_so_far(history)
         agent = self.hawser.agent(f"runs/{run}")
         found = agent.show()
         if not found.version or found.version.labels["run"] == "open" or found.owner:

@@ -142,18 +142,24 @@ def expected_keys(program: list[dict[str, Any]], final: dict[str, str]) -> list[
     return keys
 
 
+def judge_so_far(history: History) -> set[str]:
+    """Check what has to hold at every moment, and return the outcome that was seen and that no "again" has revoked."""
+    revoked = {again[0] for again in history.agains if isinstance(again, tuple)}
+    outcomes = {seen for seen in history.seen if seen.split(" (")[0] not in revoked}
+    assert len(outcomes) <= 1, f"executions saw different outcomes: {history}"
+    if history.calls and history.node["policy"]["once"]:
+        assert len(history.calls) <= 1 + len(history.agains), f"a step with once was called again without an answer: {history}"
+    return outcomes
+
+
 def judge_step(key: str, history: History, final: str, grants: list[tuple[float, int]]) -> None:
     calls, policy = history.calls, history.node.get("policy", {})
     timed_out = f"TimeoutError: step {key!r} has not ended in {programs.TIMEOUT} s"
     possible = {*history.answers, *(call.outcome() for call in calls if call.end != "unkeepable"), timed_out}
     assert set(history.seen) <= possible, "the program saw what no call returned and no person answered"
-    revoked = {again[0] for again in history.agains if isinstance(again, tuple)}
-    assert {seen for seen in history.seen if seen.split(" (")[0] not in revoked} <= {final}, "executions saw different outcomes"
+    assert judge_so_far(history) <= {final}, "the result has another outcome than the program saw"
     assert len({call.attempt for call in calls} - {None}) == len(calls) or policy["timeout"], "a call was not recorded beforehand"
-    if not calls:
-        return
-    if policy["once"]:
-        assert len(calls) <= 1 + len(history.agains), "a step with once was called again without an answer"
+    if not calls or policy["once"]:
         return
     most = 1 + (5 if policy["retries"] is None else policy["retries"])
     assert max(collections.Counter(call.execution for call in calls).values()) <= most, "there were too many attempts"
