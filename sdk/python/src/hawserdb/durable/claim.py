@@ -100,7 +100,7 @@ class Claim:
         hold = Hold(old._db, "claims", old.name, old.hold.ttl, {"priority": 1})
         try:
             try:
-                hold._wait(now())  # which keeps its place in the queue
+                hold._wait(now() + FIRST_PAUSE)  # a claim that has waited keeps its place in the queue
             except Busy:  # mostly by the old claim, which passes to this place before any worker sees it end
                 old.hold.release()
                 if not self._is_untouched(old.show().version):
