@@ -11,10 +11,10 @@ import (
 )
 
 type accessRule struct {
-	Identity  string `json:"identity"`
-	Role      string `json:"role" enum:"read,write,operate,admin"`
+	Identity  string `json:"identity" required:"true" exact:"true"`
+	Role      string `json:"role" required:"true" enum:"read,write,operate,admin"`
 	Namespace string `json:"namespace" doc:"empty for the whole cluster"`
-	Prefix    string `json:"prefix" doc:"the first segments of the agents' names; empty for all of the namespace"`
+	Prefix    string `json:"prefix" exact:"true" doc:"the first segments of the agents' names; empty for all of the namespace"`
 }
 
 func viewAccessRule(r client.AccessRule) accessRule {
@@ -75,9 +75,9 @@ func (s *Server) ungrant(ctx context.Context, in *ungrantRequest) (*nothing, err
 
 type createTokenRequest struct {
 	Token struct {
-		Identity string `json:"identity"`
+		Identity string `json:"identity" required:"true" exact:"true"`
 		TTL      int64  `json:"ttl_ms" doc:"0 for a token that does not expire"`
-		Admin    bool   `json:"admin" doc:"make the identity an administrator, too"`
+		Admin    bool   `json:"admin,omitempty" doc:"make the identity an administrator, too"`
 	} `body:"json"`
 }
 
@@ -146,7 +146,7 @@ func (s *Server) explain(ctx context.Context, in *explainRequest) (*explainAnswe
 
 type enforceRequest struct {
 	Access struct {
-		Enforced bool `json:"enforced"`
+		Enforced bool `json:"enforced" required:"true"`
 	} `body:"json"`
 }
 

@@ -45,8 +45,8 @@ func viewCut(c hawser.Cut) cut {
 type cutRequest struct {
 	named
 	Of struct {
-		Agents []string `json:"agents,omitempty" doc:"up to 250"`
-		Prefix *string  `json:"prefix,omitempty" doc:"in their place: all agents below it"`
+		Agents []string `json:"agents,omitempty" exact:"true" doc:"up to 250"`
+		Prefix *string  `json:"prefix,omitempty" exact:"true" doc:"in their place: all agents below it"`
 		Label  string   `json:"label,omitempty"`
 	} `body:"json"`
 }
@@ -112,7 +112,7 @@ type rollbackToRequest struct {
 		DryRun   bool   `json:"dry_run,omitempty" doc:"only say what would happen"`
 		LeaveOut bool   `json:"leave_out,omitempty" doc:"roll back the others if some agents cannot be"`
 		Reason   string `json:"reason,omitempty"`
-	} `body:"json"`
+	} `body:"options"`
 }
 
 type rollbackReport struct {

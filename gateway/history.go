@@ -16,7 +16,7 @@ type rollbackRequest struct {
 	writing
 	Instance string `header:"Hawser-Instance" doc:"the process that does it"`
 	To       struct {
-		Version uint64 `json:"version" doc:"the version to go back to"`
+		Version uint64 `json:"version" required:"true" doc:"the version to go back to"`
 		Force   bool   `json:"force,omitempty" doc:"also if a process owns the agent: its claim ends, and the next owner goes on from there"`
 	} `body:"json"`
 }
@@ -48,7 +48,7 @@ type forkRequest struct {
 	Fence    fence  `header:"Hawser-Fence" doc:"that of a claim of the new agent"`
 	Instance string `header:"Hawser-Instance" doc:"the process that does it"`
 	Fork     struct {
-		From ref `json:"from" doc:"the agent, and the version or 0 for the newest"`
+		From ref `json:"from" required:"true" doc:"the agent, and the version or 0 for the newest"`
 	} `body:"json"`
 }
 
@@ -81,8 +81,8 @@ func (s *Server) fork(ctx context.Context, in *forkRequest) (*madeAnswer, error)
 type pinRequest struct {
 	named
 	Pin struct {
-		Version uint64 `json:"version"`
-		Pinned  bool   `json:"pinned" doc:"whether retention leaves it alone"`
+		Version uint64 `json:"version" required:"true"`
+		Pinned  bool   `json:"pinned" required:"true" doc:"whether retention leaves it alone"`
 	} `body:"json"`
 }
 
@@ -103,7 +103,7 @@ func (s *Server) pin(ctx context.Context, in *pinRequest) (*version, error) {
 type removeVersionsRequest struct {
 	named
 	Remove struct {
-		Versions []uint64 `json:"versions" doc:"1 to 512; not the newest, none that is pinned or in a cut"`
+		Versions []uint64 `json:"versions" required:"true" doc:"1 to 512; not the newest, none that is pinned or in a cut"`
 	} `body:"json"`
 }
 

@@ -50,7 +50,7 @@ type renewal struct {
 }
 
 type renewRequest struct {
-	Renewal renewal `body:"json"`
+	Renewal renewal `body:"options"`
 }
 
 type renewAnswer struct {

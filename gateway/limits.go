@@ -44,7 +44,7 @@ func (s *Server) limits(ctx context.Context, _ *struct{}) (*limitsAnswer, error)
 
 type limitsRequest struct {
 	space
-	Identity string `query:"identity" doc:"an identity, in place of the namespace"`
+	Identity *string `query:"identity" doc:"an identity, in place of the namespace"`
 }
 
 type setLimitsRequest struct {
@@ -61,8 +61,11 @@ func (s *Server) removeLimits(ctx context.Context, in *limitsRequest) (*nothing,
 }
 
 func (s *Server) changeLimits(ctx context.Context, of limitsRequest, l hawser.Limits) error {
-	if of.Identity != "" {
-		return s.client.Cluster().LimitIdentity(ctx, of.Identity, l)
+	if of.Identity != nil {
+		if *of.Identity == "" {
+			return invalid("identity", "is empty: name one, or leave it out for the limits of a namespace")
+		}
+		return s.client.Cluster().LimitIdentity(ctx, *of.Identity, l)
 	}
 	namespace := of.Namespace
 	if namespace == "" {

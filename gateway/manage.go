@@ -20,7 +20,7 @@ type reason struct {
 type handoverRequest struct {
 	named
 	Handover struct {
-		To string `json:"to" doc:"the instance that gets the agent; it must wait for it"`
+		To string `json:"to" required:"true" doc:"the instance that gets the agent; it must wait for it"`
 		reason
 	} `body:"json"`
 }
@@ -36,7 +36,7 @@ func (s *Server) handover(ctx context.Context, in *handoverRequest) (*nothing, e
 type reasonRequest struct {
 	named
 	Instance string `header:"Hawser-Instance" doc:"who does it"`
-	Why      reason `body:"json"`
+	Why      reason `body:"options"`
 }
 
 // open lets everybody write to an agent until it is claimed again.

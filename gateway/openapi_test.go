@@ -98,7 +98,7 @@ func (d document) operation(r route) object {
 	if takes.raw {
 		o["requestBody"] = object{"required": true, "content": object{"*/*": object{"schema": object{"description": takes.body.Tag.Get("doc")}}}}
 	} else if takes.body != nil {
-		o["requestBody"] = object{"content": object{"application/json": object{"schema": d.schema(takes.body.Type)}}}
+		o["requestBody"] = object{"required": !takes.isOptional, "content": object{"application/json": object{"schema": d.schema(takes.body.Type)}}}
 	}
 	o["responses"] = d.responses(r)
 	return o

@@ -4,9 +4,7 @@
 package gateway
 
 import (
-	"bytes"
 	"encoding"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,8 +16,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/strictjson"
 )
 
 // parameter is a field of an In that a path, a query or a header fills.
@@ -35,6 +35,8 @@ type parameters struct {
 	body  *reflect.StructField
 	raw   bool
 	limit int
+	// isOptional says that a body of JSON may set nothing.
+	isOptional bool
 }
 
 func parametersOf(t reflect.Type) parameters {
@@ -46,7 +48,7 @@ func parametersOf(t reflect.Type) parameters {
 			}
 		}
 		if kind, ok := field.Tag.Lookup("body"); ok {
-			p.body, p.raw, p.limit = &field, kind != "json", maxJSON
+			p.body, p.raw, p.limit, p.isOptional = &field, kind == "bytes" || kind == "state", maxJSON, kind == "options"
 			if kind == "state" {
 				p.limit = hawser.MaxStateSize
 			}
@@ -111,10 +113,7 @@ func (p parameters) readBody(w http.ResponseWriter, r *http.Request, in reflect.
 		return refuse(hawser.CodeInvalid, r, "send the body without Content-Encoding; the node packs states itself")
 	}
 	if p.body == nil {
-		if r.ContentLength == 0 {
-			_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // it would end the request's context
-		}
-		return nil
+		return checkNoBody(w, r)
 	}
 	body, err := readBody(w, r, held, p.limit)
 	if err != nil {
@@ -125,16 +124,34 @@ func (p parameters) readBody(w http.ResponseWriter, r *http.Request, in reflect.
 		into.SetBytes(body)
 		return nil
 	}
-	decoder := json.NewDecoder(bytes.NewReader(body))
-	decoder.DisallowUnknownFields()
-	err = decoder.Decode(into.Addr().Interface())
-	if err == nil && decoder.More() {
-		err = errors.New("there is more after the value")
+	isSet, err := strictjson.Decode(body, into.Addr().Interface(), strictjson.RefuseUnknown)
+	if err == nil && !isSet && !p.isOptional {
+		err = errors.New("it sets nothing; GET /v1/openapi.json lists the keys")
 	}
-	if err != nil && !errors.Is(err, io.EOF) { // nothing at all is what nothing was said about
-		return refuse(hawser.CodeInvalid, r, "the body is not the JSON that this route takes: "+strings.TrimPrefix(err.Error(), "json: "))
+	if err != nil {
+		return refuse(hawser.CodeInvalid, r, "the body is not the JSON that this route takes: "+err.Error())
 	}
 	return nil
+}
+
+// checkNoBody refuses a DELETE whose body says something that the route would ignore. The body may
+// name less than the route deletes without it.
+func checkNoBody(w http.ResponseWriter, r *http.Request) error {
+	if r.ContentLength == 0 {
+		_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // it would end the request's context
+		return nil
+	}
+	if r.Method != http.MethodDelete {
+		return nil
+	}
+	const longest = 64
+	body, err := io.ReadAll(io.LimitReader(r.Body, longest))
+	if err == nil && len(body) < longest {
+		if _, err := strictjson.Decode(body, &struct{}{}, strictjson.RefuseUnknown); err == nil {
+			return nil
+		}
+	}
+	return refuse(hawser.CodeInvalid, r, "this route takes no body; put its parameters into the query")
 }
 
 // set gives a field the values of its parameter. A field that is a map or slice takes several,
@@ -153,6 +170,9 @@ func (x parameter) set(field reflect.Value, values []string) error {
 	for _, value := range values {
 		if x.in == "header" { // elsewhere a space at the end belongs to a name
 			value = strings.TrimSpace(value)
+		}
+		if !utf8.ValidString(value) {
+			return fmt.Errorf("%.40q is not UTF-8", value)
 		}
 		if err := setOne(field, value); err != nil {
 			return err

@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/strictjson"
 )
 
 // Several states in one body are parts: each is a line of JSON, whose size says how many bytes
@@ -24,8 +24,8 @@ const partsType = "application/vnd.hawser.parts"
 
 // savePart is a save of an agent together with others, and with what happens in the same moment.
 type savePart struct {
-	Agent       string            `json:"agent"`
-	Size        int               `json:"size" doc:"how many bytes of the state follow the line"`
+	Agent       string            `json:"agent" required:"true" exact:"true"`
+	Size        int               `json:"size" required:"true" doc:"how many bytes of the state follow the line"`
 	Match       *uint64           `json:"if_match,omitempty" doc:"the number of the newest version, 0 for none; missing for any"`
 	Seen        *seen             `json:"seen,omitzero" doc:"as Hawser-Seen; with an Idempotency-Key either this or if_match is needed"`
 	Fence       fence             `json:"fence,omitzero"`
@@ -39,7 +39,7 @@ type savePart struct {
 }
 
 type sendPart struct {
-	Agent  string            `json:"agent"`
+	Agent  string            `json:"agent" required:"true" exact:"true"`
 	Labels map[string]string `json:"labels,omitempty"`
 	payload
 }
@@ -106,9 +106,10 @@ func nextPart(body []byte) (p savePart, state, rest []byte, err error) {
 	if !ok {
 		return p, nil, nil, invalid("parts", "a line of JSON does not end")
 	}
-	decoder := json.NewDecoder(bytes.NewReader(line))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&p); err != nil {
+	if bytes.IndexByte(line, 0) >= 0 { // the end of such a line has a byte that would count as state
+		return p, nil, nil, invalid("parts", "the line before a state is not UTF-8; write it as UTF-8")
+	}
+	if _, err := strictjson.Decode(line, &p, strictjson.RefuseUnknown); err != nil {
 		return p, nil, nil, invalid("parts", "the line before a state is not what it should be: "+err.Error())
 	}
 	if p.Size < 0 || p.Size > len(rest) {
@@ -159,7 +160,7 @@ type statesRequest struct {
 	Which struct {
 		Get    []ref `json:"get" doc:"up to 1000 agents, each with a version or 0 for the newest. Versions of one agent take least work together, the oldest first"`
 		Deltas bool  `json:"deltas,omitempty" doc:"sends only the difference to the state before, where that is an earlier version of the same agent. Compare the sha256 of what it gives"`
-	} `body:"json"`
+	} `body:"options"`
 }
 
 // restoredPart is the line before a state.

@@ -31,7 +31,10 @@ type route struct {
 // JSON; one that is a [writer] writes itself. The fields of an In carry tags:
 //
 //	path, query, header  the parameter of that name
-//	body                 "json" for a value, "bytes" for up to 1 MiB, "state" for a state
+//	body                 "json" for an object that must set something, "options" for an object that
+//	                     may be missing, "bytes" for up to 1 MiB, "state" for a state
+//	required             the parameter or key must be there: its zero value would be a command
+//	exact                the key holds a name; see package strictjson
 //	doc, enum            for openapi.json
 //
 // A field of an Out with the tag header is a header of the answer.

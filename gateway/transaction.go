@@ -49,12 +49,12 @@ type transactRequest struct {
 	Txn struct {
 		ID           string         `json:"id,omitempty" doc:"letters, digits, - _ and .; the same id with the same deadline is the same transaction"`
 		Deadline     time.Time      `json:"deadline,omitzero" doc:"on the cluster's clock, up to 10 min ahead; needed with an id"`
-		Participants []participates `json:"participants" doc:"1 to 64; the owner of each votes"`
+		Participants []participates `json:"participants" required:"true" doc:"1 to 64; the owner of each votes"`
 	} `body:"json"`
 }
 
 type participates struct {
-	Agent string `json:"agent"`
+	Agent string `json:"agent" required:"true" exact:"true"`
 	payload
 }
 
@@ -112,7 +112,7 @@ func (s *Server) abortTxn(ctx context.Context, in *abortRequest) (*transaction, 
 type resolveTxnRequest struct {
 	txnRequest
 	Resolution struct {
-		Agent  string `json:"agent" doc:"the participant that is gone for good"`
+		Agent  string `json:"agent" required:"true" exact:"true" doc:"the participant that is gone for good"`
 		Reason string `json:"reason" doc:"how its part was looked after"`
 	} `body:"json"`
 }

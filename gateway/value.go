@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -120,6 +121,9 @@ func (l *labels) UnmarshalText(text []byte) error {
 	value, valueErr := url.PathUnescape(value)
 	if !ok || keyErr != nil || valueErr != nil {
 		return fmt.Errorf("%.80q is not key=value, percent-encoded", text)
+	}
+	if !utf8.ValidString(key) || !utf8.ValidString(value) {
+		return fmt.Errorf("%.80q is not UTF-8", text)
 	}
 	if *l == nil {
 		*l = labels{}

@@ -38,7 +38,7 @@ type version struct {
 // ref names a version.
 type ref struct {
 	Namespace string `json:"namespace,omitempty"`
-	Agent     string `json:"agent"`
+	Agent     string `json:"agent" required:"true" exact:"true"`
 	Version   uint64 `json:"version"`
 }
 

@@ -129,7 +129,7 @@ type voteRequest struct {
 	inTxn
 	Fence fence `header:"Hawser-Fence" doc:"the fence of the claim under which the agent votes"`
 	Vote  struct {
-		Yes          bool `json:"yes" doc:"the state stays as it is"`
+		Yes          bool `json:"yes,omitempty" doc:"the state stays as it is; a no needs a reason"`
 		Acknowledges bool `json:"acknowledges,omitempty" doc:"the agent has something to do after the decision, and acknowledges it"`
 		reason
 	} `body:"json"`

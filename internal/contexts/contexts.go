@@ -25,6 +25,7 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/strictjson"
 )
 
 // Variable names the context to use.
@@ -90,7 +91,7 @@ func Read(path string) (File, error) {
 	if err != nil {
 		return f, fmt.Errorf("contexts: %w", err)
 	}
-	if err := json.Unmarshal(text, &f); err != nil {
+	if _, err := strictjson.Decode(text, &f, strictjson.IgnoreUnknown); err != nil {
 		return f, fmt.Errorf("contexts: %s: %w", path, err)
 	}
 	if f.Contexts == nil {

@@ -86,3 +86,18 @@ func TestRead_Permissions(t *testing.T) {
 		t.Error("a file that others can write is taken")
 	}
 }
+
+// Claim: the file may have a byte order mark and keys of later versions. Another encoding and a repeated key are refused.
+func TestRead_AsEditorsSaveIt(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "contexts.json")
+	for text, isGood := range map[string]bool{
+		"\ufeff{\"use\":\"a\",\"later\":1}\r\n": true, "{\"use\":\"J\xf6rg\"}": false, `{"use":"b","use":"a"}`: false, `{"use":"a"}}`: false,
+	} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if f, err := contexts.Read(path); (err == nil) != isGood || isGood && f.Use != "a" {
+			t.Errorf("%q: %+v, %v", text, f, err)
+		}
+	}
+}

@@ -8,7 +8,10 @@ package textfile
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"unicode/utf16"
+	"unicode/utf8"
 )
 
 // Plain returns text in UTF-8 without a byte order mark. It knows the encoding by that
@@ -31,4 +34,24 @@ func Plain(text []byte) []byte {
 		units = append(units, order.Uint16(rest))
 	}
 	return []byte(string(utf16.Decode(units)))
+}
+
+// UTF8 is [Plain] for text whose bytes all matter. It returns an error for another encoding, such as
+// Windows-1252 or UTF-16 without a byte order mark, and for damaged UTF-16.
+func UTF8(text []byte) ([]byte, error) {
+	plain := Plain(text)
+	isWide := len(text) >= 2 && text[0]^text[1] == 1 && text[0] >= 0xfe
+	if isWide && (len(text)%2 != 0 || bytes.ContainsRune(plain, utf8.RuneError)) {
+		return nil, errors.New("the text is damaged UTF-16; write it as UTF-8")
+	}
+	if utf8.Valid(plain) && bytes.IndexByte(plain, 0) < 0 {
+		return plain, nil
+	}
+	for at := 0; ; {
+		r, size := utf8.DecodeRune(plain[at:])
+		if r == 0 || r == utf8.RuneError && size == 1 {
+			return nil, fmt.Errorf("the text is not UTF-8 (byte %#02x at offset %d); write it as UTF-8", plain[at], at)
+		}
+		at += size
+	}
 }

@@ -88,3 +88,19 @@ def test_proves_who_calls(secure: str, tmp_path: Path, monkeypatch: pytest.Monke
     contexts.chmod(0o620)
     with pytest.raises(Invalid, match="chmod"):
         Hawser()
+
+
+def test_contexts_as_editors_save_them(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A byte order mark is taken. Another encoding and a repeated key are refused."""
+    (tmp_path / "hawser").mkdir()
+    contexts = tmp_path / "hawser" / "contexts.json"
+    contexts.touch(0o600)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    text = '{"contexts": {"Jörg": {"url": "http://127.0.0.1:1"}}}'
+    for encoding in ("utf-8-sig", "utf-16"):
+        contexts.write_text(text, encoding)
+        Hawser(context="Jörg").close()
+    for data, why in ((text.encode("cp1252"), "not UTF-8"), (b'{"use": "a", "use": "b"}', "twice")):
+        contexts.write_bytes(data)
+        with pytest.raises(Invalid, match=why):
+            Hawser(context="Jörg")

@@ -143,8 +143,29 @@ function contexts(): [path: string, file: { use?: string; contexts?: Record<stri
     if (variable("APPDATA") === undefined && mode & 0o022) {
       throw new Error("others than its owner can write to it, and could lead you to another cluster; chmod 0600 it");
     }
-    return [path, JSON.parse(fs.readFileSync(path, "utf8"))];
+    return [path, parse(fs.readFileSync(path))];
   } catch (cause) {
     throw invalid(`${path}: ${(cause as Error).message}`);
   }
+}
+
+/** Parses JSON as editors save it. It takes a byte order mark, and refuses another encoding and a repeated key. */
+function parse(data: Uint8Array): object {
+  const encoding = data[0] === 0xff && data[1] === 0xfe ? "utf-16le" : data[0] === 0xfe && data[1] === 0xff ? "utf-16be" : "utf-8";
+  let text: string;
+  try {
+    text = new TextDecoder(encoding, { fatal: true }).decode(data);
+  } catch {
+    throw new Error("the text is not UTF-8; write it as UTF-8");
+  }
+  const value = JSON.parse(text);
+  const open: Set<string>[] = []; // the keys of the objects around a place
+  for (const [token, key, colon] of text.matchAll(/("(?:[^"\\]|\\.)*")(\s*:)?|[{}]/g)) {
+    if (token === "{") open.push(new Set());
+    if (token === "}") open.pop();
+    if (!key || !colon) continue;
+    if (open.at(-1)?.has(JSON.parse(key))) throw new Error(`the key ${key} comes twice`);
+    open.at(-1)?.add(JSON.parse(key));
+  }
+  return value;
 }

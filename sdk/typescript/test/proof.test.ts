@@ -63,6 +63,16 @@ test("proves who calls by https, from options, variables and contexts", async ()
     await new Hawser({ context: "a" }).call("GET", "cluster");
     assert.deepEqual(seen, ["Bearer hwt_variable of undefined", "Bearer hwt_two of undefined"]);
     assert.throws(() => new Hawser({ context: "no" }), { code: "invalid" });
+
+    const text = `\ufeff${JSON.stringify({ contexts: { Jörg: said, b: said } })}`;
+    for (const encoding of ["utf8", "utf16le"] as const) {
+      writeFileSync(file("hawser/contexts.json"), text, encoding);
+      await new Hawser({ context: "Jörg" }).call("GET", "cluster");
+    }
+    writeFileSync(file("hawser/contexts.json"), text.slice(1), "latin1");
+    assert.throws(() => new Hawser({ context: "b" }), /not UTF-8/);
+    writeFileSync(file("hawser/contexts.json"), text.replace("Jörg", "b"));
+    assert.throws(() => new Hawser({ context: "b" }), /"b" comes twice/);
   } finally {
     for (const name of ["HAWSER_URL", "HAWSER_ENDPOINTS", "HAWSER_CONTEXT", "XDG_CONFIG_HOME", "HAWSER_TOKEN"]) {
       if (before[name] === undefined) delete process.env[name];

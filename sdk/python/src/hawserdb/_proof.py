@@ -151,9 +151,22 @@ def _read() -> tuple[Path, dict[str, Any]]:
     try:
         if os.name != "nt" and path.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
             raise Invalid(f"others than its owner can write to {path}, and could lead you to another cluster; chmod 0600 it")
-        file = json.loads(path.read_text("utf-8"))
+        data = path.read_bytes()
+        text = data.decode("utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig")
+        file = json.loads(text, object_pairs_hook=_each_key_once)
     except FileNotFoundError:
         return path, {}
+    except UnicodeDecodeError as error:
+        raise Invalid(f"{path}: the text is not UTF-8 (at offset {error.start}); write it as UTF-8") from error
     except (OSError, ValueError) as error:
         raise Invalid(f"{path}: {error}") from error
     return path, file if isinstance(file, dict) else {}
+
+
+def _each_key_once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    found: dict[str, Any] = {}
+    for key, value in pairs:
+        if key in found:
+            raise ValueError(f"the key {key!r} comes twice")
+        found[key] = value
+    return found

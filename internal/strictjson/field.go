@@ -1,0 +1,59 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package strictjson
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"strings"
+	"sync"
+)
+
+// field is a field of a struct as JSON sees it.
+type field struct {
+	name                string
+	typ                 reflect.Type
+	isRequired, isExact bool
+}
+
+// known maps the types that were decoded to their []field.
+var known sync.Map
+
+// fieldsOf returns the fields of a struct, and nil for any other type.
+func fieldsOf(t reflect.Type) []field {
+	if t == nil || t.Kind() != reflect.Struct {
+		return nil
+	}
+	cached, _ := known.Load(t)
+	if fields, ok := cached.([]field); ok {
+		return fields
+	}
+	var fields []field
+	for _, f := range reflect.VisibleFields(t) {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if name != "-" && f.IsExported() && (!f.Anonymous || name != "") {
+			fields = append(fields, field{cmp.Or(name, f.Name), f.Type, f.Tag.Get("required") != "", f.Tag.Get("exact") != ""})
+		}
+	}
+	known.Store(t, fields)
+	return fields
+}
+
+// elementOf returns the type of the elements of a slice or map, and nil for any other type.
+func elementOf(t reflect.Type) reflect.Type {
+	if t == nil || t.Kind() != reflect.Slice && t.Kind() != reflect.Map {
+		return nil
+	}
+	return t.Elem()
+}
+
+func checkRequired(fields []field, isSet map[string]bool) error {
+	for _, f := range fields {
+		if f.isRequired && !isSet[f.name] {
+			return fmt.Errorf("%q is missing", f.name)
+		}
+	}
+	return nil
+}

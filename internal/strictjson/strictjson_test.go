@@ -1,0 +1,80 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package strictjson
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+type order struct {
+	On     bool              `json:"on" required:"true"`
+	Names  []string          `json:"names" exact:"true"`
+	Note   string            `json:"note"`
+	Labels map[string]string `json:"labels"`
+	Inner  *order            `json:"inner"`
+	Raw    json.RawMessage   `json:"raw"`
+}
+
+var texts = map[string]string{ // with a part of the error, empty for none
+	`{"on":false}`:                                  "",
+	"\ufeff {\"on\" : true }\r\n":                   "",
+	"\xff\xfe" + wide(`{"on":true}`):                "",
+	`{"on":true,"labels":{"a":"\"","A":"\\"}}`:      "",
+	`{"on":true,"raw":[1e-3,null,{"a":[]},false]}`:  "",
+	`{"on":true,"note":"\ud83d"}`:                   "",
+	`{"on":true,"names":["\ud83d\ude00","\uFFFD"]}`: "",
+	``:                                       `"on" is missing`,
+	`null`:                                   `"on" is missing`,
+	`{}`:                                     `"on" is missing`,
+	`{"on":null}`:                            `"on" is missing`,
+	`{"on":true,"inner":{}}`:                 `"on" is missing`,
+	`{"on":true}}`:                           "more after",
+	`{"on":true}]`:                           "more after",
+	`{"on":true} {}`:                         "more after",
+	`{"on":true`:                             "ends too early",
+	`{"on":true,"on":false}`:                 "twice",
+	`{"on":true,"ON":false}`:                 "twice",
+	`{"on":true,"\u006fn":false}`:            "twice",
+	`{"on":true,"labels":{"a":"1","a":"2"}}`: "twice",
+	`{"on":true,"raw":[{"a":1,"a":2}]}`:      "twice",
+	`{"on":true,"off":true}`:                 "unknown field",
+	"{\"on\":true,\"note\":\"J\xf6rg\"}":     "not UTF-8",
+	wide(`{"on":true}`):                      "not UTF-8",
+	"\xff\xfe" + wide(`{"note":"`) + "\x3d\xd8\"\x00": "UTF-16",
+	`{"on":true,"names":["J\udcf6rg"]}`:               "surrogate",
+}
+
+func wide(ascii string) string { return strings.Join(strings.Split(ascii, ""), "\x00") + "\x00" }
+
+// Claim: Decode takes what has one meaning, and says what is wrong with the rest.
+func TestDecode(t *testing.T) {
+	for text, want := range texts {
+		_, err := Decode([]byte(text), new(order), RefuseUnknown)
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+// Claim: a text sets something only if it has a value other than null. Zero is a value.
+func TestDecode_TellsWhetherAnythingIsSet(t *testing.T) {
+	for text, want := range map[string]bool{"": false, " null ": false, "{}": false, `{"n":null}`: false, `{"n":0}`: true} {
+		if got, err := Decode([]byte(text), new(struct{ N int }), RefuseUnknown); got != want || err != nil {
+			t.Errorf("%q: %v, %v", text, got, err)
+		}
+	}
+}
+
+// Claim: no text makes the scanner panic.
+func FuzzDecode(f *testing.F) {
+	for text := range texts {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(_ *testing.T, text []byte) {
+		_, _ = Decode(text, new(order), IgnoreUnknown)
+		_, _ = Decode(text, new(any), IgnoreUnknown)
+	})
+}
