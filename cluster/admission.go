@@ -16,6 +16,8 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/service"
+	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/share"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -117,7 +119,7 @@ func (a *admission) tap(ctx context.Context, call *tap.Info) (context.Context, e
 		return nil, wire.ToStatus(err, wire.Leader{})
 	}
 	if call.FullMethodName == grpc_health_v1.Health_Watch_FullMethodName {
-		context.AfterFunc(ctx, conn.end)
+		conn.end()      // anybody may open one, so it must not keep its connection from making room
 		return ctx, nil // it stays as long as the watcher, and needs no memory
 	}
 	if a.calls.Add(1) > a.limit {
@@ -169,6 +171,27 @@ func (a *admission) stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 	}
 	defer p.end()
 	return handler(srv, &arriving{ServerStream: stream, once: sync.OnceFunc(func() { p.arrived() })})
+}
+
+// shares returns the interceptor that keeps one identity from taking all streams that stay. It comes
+// after the caller is known.
+func (a *admission) shares() grpc.StreamServerInterceptor {
+	const weight = 9 // an identity alone gets nine tenths
+	places := map[*atomic.Int64]*share.Places{&a.watches: share.New(maxWatches, weight), &a.keepAlives: share.New(maxKeepAlives, weight)}
+	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+		counter, _ := a.standing(info.FullMethod)
+		if p, identity := places[counter], access.From(stream.Context()).Identity; p != nil && identity != "" {
+			if !p.Take(identity) {
+				return errShare
+			}
+			defer p.Release(identity)
+		}
+		return handler(srv, stream)
+	}
+}
+
+var errShare error = &hawser.Error{
+	Code: hawser.CodeOverloaded, Op: "call", Msg: "this node keeps as many of your streams open as it may; end some, or use another node",
 }
 
 // Begin implements exchange.Admission.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/access"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -262,5 +263,27 @@ func TestAdmission_CallsInExchanges(t *testing.T) {
 	a.End(t.Context(), hawserv1.Transactions_Transact_FullMethodName)
 	if calls, watches := a.calls.Load(), a.watches.Load(); calls != 0 || watches != 0 {
 		t.Errorf("%d calls and %d streams are counted after their end", calls, watches)
+	}
+}
+
+// Claim: one identity cannot take all streams that stay.
+func TestAdmission_SharesStreams(t *testing.T) {
+	shares, info := (&admission{}).shares(), &grpc.StreamServerInfo{FullMethod: hawserv1.Coordination_KeepAlive_FullMethodName}
+	open := func(identity string, meanwhile func() error) error {
+		stream := wire.Within(access.With(t.Context(), access.Caller{Identity: identity}), nil)
+		return shares(nil, stream, info, func(any, grpc.ServerStream) error { return meanwhile() })
+	}
+	opened := 0
+	var more func() error
+	more = func() error {
+		if opened++; errors.Is(open("greedy", more), errShare) {
+			if err := open("other", func() error { return nil }); err != nil {
+				t.Errorf("another identity: %v", err)
+			}
+		}
+		return nil
+	}
+	if _ = more(); opened < maxKeepAlives*9/10 || opened >= maxKeepAlives {
+		t.Errorf("one identity opened %d of %d streams", opened, maxKeepAlives)
 	}
 }

@@ -74,6 +74,9 @@ type Config struct {
 	AdminTokenFile string
 	// OpenProbes answers probes and metrics to everybody, without reasons and names of agents.
 	OpenProbes bool
+	// HTTPHosts are names of the node beside its IP addresses, localhost and AdvertiseHost. A probe or scrape
+	// that calls the node by another name gets no reasons and no names of agents, unless it shows a token.
+	HTTPHosts []string
 	// EncryptionKeyFile holds the key that encrypts the node's states and log, or
 	// EncryptionKeyCommand prints it. Without one they are plain.
 	EncryptionKeyFile, EncryptionKeyCommand string

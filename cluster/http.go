@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/httproom"
 )
 
 // readyTimeout bounds one readiness check.
@@ -29,7 +30,8 @@ const maxHeader = 80 << 10
 //	/healthz  200 while the process works, 503 once it is stopping itself
 //	/readyz   200 while the node can take calls: it knows a leader and has caught up
 //	/metrics  Prometheus text format; with ?names=old the names of earlier versions. With access
-//	          control it names agents only to those who may read all
+//	          control it names agents only to those who may read all. Without access control it
+//	          names them only if the request calls the node by a name of its own
 //
 // and all else from the handler that [Node.HandleHTTP] was given. Where other machines reach the
 // probes and metrics, [Config.probeView] says who sees what of them. If the node has a certificate
@@ -52,13 +54,15 @@ func serveHTTP(l net.Listener, metrics exported, n *Node) *httpServer {
 	mux.Handle("GET /metrics", n.shown(metricsPage(metrics, n.readsAll)))
 	h := &httpServer{done: make(chan error, 1)}
 	h.server = &http.Server{
-		ConnContext: withConn,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return httproom.WithConn(withConn(ctx, c), c) },
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			r.TLS = tlsOf(r)
+			httproom.Begin(w, r)
 			if others := h.others.Load(); others != nil && !isProbe(r.URL.Path) {
-				(*others).ServeHTTP(w, r)
+				(*others).ServeHTTP(w, r.WithContext(httproom.WithCaller(r.Context(), n.callerOf(r))))
 				return
 			}
+			defer httproom.Probe(r)()
 			mux.ServeHTTP(w, r)
 		}),
 		ReadHeaderTimeout: 5 * time.Second,
@@ -98,11 +102,21 @@ func metricsPage(m exported, readsAll func(*http.Request) bool) probeHandler {
 
 // readsAll reports whether a request comes from somebody who may read the whole cluster.
 func (n *Node) readsAll(r *http.Request) bool {
-	certificate := ""
-	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
-		certificate = access.CertificateName(r.TLS.VerifiedChains[0][0])
+	return n.guard.MayReadAll(r.Context(), r.Header.Values("Authorization"), certificateOf(r))
+}
+
+// callerOf returns who sends a request.
+func (n *Node) callerOf(r *http.Request) (c httproom.Caller) {
+	c.Identity, c.IsAdmin, c.Refusal = n.guard.Who(r.Context(), r.Header.Values("Authorization"), certificateOf(r))
+	return c
+}
+
+// certificateOf returns the identity of a request's verified certificate, empty for none.
+func certificateOf(r *http.Request) string {
+	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 {
+		return ""
 	}
-	return n.guard.MayReadAll(r.Context(), r.Header.Values("Authorization"), certificate)
+	return access.CertificateName(r.TLS.VerifiedChains[0][0])
 }
 
 func isProbe(path string) bool { return path == "/healthz" || path == "/readyz" || path == "/metrics" }

@@ -4,6 +4,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,8 +13,7 @@ import (
 	"slices"
 	"syscall"
 
-	"golang.org/x/net/netutil"
-
+	"github.com/hawserdb/hawser/internal/httproom"
 	"github.com/hawserdb/hawser/internal/openfiles"
 )
 
@@ -43,7 +43,7 @@ func listen(ctx context.Context, cfg Config) (listeners, error) {
 	if l.gossip, err = probeGossip(ctx, cfg.GossipAddr); err != nil {
 		return listeners{}, errors.Join(listenError("gossip", "--gossip-addr", err), l.close())
 	}
-	l.http = netutil.LimitListener(l.http, openfiles.HTTP(openfiles.Limit()))
+	l.http = httproom.New(l.http, cmp.Or(cfg.Tuning.HTTPConnections, openfiles.HTTP(openfiles.Limit())))
 	return l, nil
 }
 

@@ -48,6 +48,8 @@ type Tuning struct {
 	FetchBytesPerSecond int64
 	// ScrubDelay is the time from a save to its verification.
 	ScrubDelay time.Duration
+	// HTTPConnections bounds the connections of the HTTP port; 0 goes by the limit of open files.
+	HTTPConnections int
 	// Network takes the place of the machine's; nil is that.
 	Network Network
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/internal/access"
 )
 
 // isReached reports whether other machines reach the node's API, which nobody has called safe
@@ -58,5 +59,10 @@ func (c Config) probeView(cluster membership.ClusterID, mayRead bool) probeView 
 
 // probeView returns what the sender of a request sees of probes and metrics.
 func (n *Node) probeView(r *http.Request) probeView {
-	return n.cfg.probeView(n.dir.Node().State().ClusterID, r.TLS != nil && n.guard.Enforced() && n.readsAll(r))
+	hasProved := n.guard.Enforced() && n.readsAll(r)
+	view := n.cfg.probeView(n.dir.Node().State().ClusterID, r.TLS != nil && hasProved)
+	if _, isKnown := access.KnownHost(r.Host, append([]string{n.cfg.AdvertiseHost}, n.cfg.HTTPHosts...)); !isKnown && !hasProved {
+		return min(view, probeBrief) // a web page may have sent it
+	}
+	return view
 }

@@ -103,7 +103,8 @@ func (n *Node) clientServer(observe service.Observer, secure ...grpc.ServerOptio
 		admitted.unary, n.tracer.Serve, n.guard.Find, n.service.Unary(n.log, observe), n.trail.Unary, n.guard.Unary, limits.Unary,
 	}
 	stream := []grpc.StreamServerInterceptor{
-		admitted.stream, n.tracer.ServeStream, n.guard.FindStream, n.service.Stream(n.log, observe), n.trail.Stream, n.guard.Stream, limits.Stream,
+		admitted.stream, n.tracer.ServeStream, n.guard.FindStream, n.service.Stream(n.log, observe), n.trail.Stream, n.guard.Stream,
+		admitted.shares(), limits.Stream,
 	}
 	if n.cfg.AwaitArchive {
 		awaitUnary, awaitStream := n.service.AwaitArchive()

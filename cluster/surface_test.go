@@ -76,12 +76,13 @@ func TestNode_GarbageOnEveryPort(t *testing.T) {
 	}
 }
 
-// Whoever holds connections to the HTTP port open uses up that port, not the
-// file descriptors that the log and the engine need.
+// Whoever holds connections to the HTTP port open does not use up the file
+// descriptors that the log and the engine need: the node closes idle ones for new ones.
 func TestNode_HTTPConnectionsAreBounded(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
-	served, want := 0, openfiles.HTTP(openfiles.Limit())
-	for range want + 100 {
+	const beyond = 100
+	closed := make(chan struct{}, openfiles.HTTP(openfiles.Limit())+beyond)
+	for range cap(closed) {
 		conn, err := net.Dial("tcp", c.Node(0).HTTPAddr())
 		if err != nil {
 			t.Fatal(err)
@@ -90,20 +91,18 @@ func TestNode_HTTPConnectionsAreBounded(t *testing.T) {
 		if _, err := conn.Write([]byte("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n")); err != nil {
 			t.Fatal(err)
 		}
-		limit := 30 * time.Second
-		if served >= want { // it is to wait for its turn
-			limit = time.Second
-		}
-		if err := conn.SetReadDeadline(time.Now().Add(limit)); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := conn.Read(make([]byte, 1)); err != nil {
-			break
-		}
-		served++
+		go func() {
+			_, _ = io.Copy(io.Discard, conn)
+			closed <- struct{}{}
+		}()
 	}
-	if served != want {
-		t.Errorf("%d connections at a time, want %d", served, want)
+	late := time.After(45 * time.Second) // before the time for idle connections is over
+	for i := range beyond {
+		select {
+		case <-closed:
+		case <-late:
+			t.Fatalf("%d connections were closed, want %d", i, beyond)
+		}
 	}
 }
 

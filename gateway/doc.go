@@ -24,4 +24,6 @@
 //
 // Requests that carry states are bounded in number and in bytes together. What exceeds that is
 // refused with hawser.CodeOverloaded before it is read. A body that stops coming is given up.
+// Every request needs a place of internal/httproom. A route that waits takes wait_ms or embeds
+// lasting, so that it counts as a stream there.
 package gateway

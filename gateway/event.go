@@ -76,6 +76,7 @@ func (p *place) UnmarshalText(text []byte) error {
 
 type eventsRequest struct {
 	space
+	lasting
 	Prefix string `query:"prefix" doc:"the first segments of the names"`
 	Kinds  kinds  `query:"kinds" doc:"such as VERSION_SAVED,CLAIM_GRANTED; default: all"`
 	After  place  `query:"after" doc:"the id after which to begin; default: now"`

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/netip"
-	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/access"
@@ -23,15 +21,6 @@ func secure(h http.Header) {
 	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "private, no-cache")
-}
-
-// hostNames returns the names in hosts, and localhost, as they are compared.
-func hostNames(hosts []string) map[string]bool {
-	names := map[string]bool{"localhost": true}
-	for _, host := range hosts {
-		names[strings.ToLower(strings.TrimSuffix(host, "."))] = true
-	}
-	return names
 }
 
 // admit refuses a request that a web page may have sent through somebody's browser, and finds
@@ -90,16 +79,10 @@ func onBehalf(r *http.Request) context.Context {
 	return wire.OnBehalf(r.Context(), b)
 }
 
-// checkHost refuses the name of another host. A page whose name is made to lead to this node
-// is of the same origin for a browser, and differs in the name alone. No page can do that with
-// an IP address.
+// checkHost refuses the name of another host.
 func (s *Server) checkHost(r *http.Request) error {
-	host := r.Host
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	host = strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
-	if _, err := netip.ParseAddr(host); err == nil || s.hosts[strings.ToLower(strings.TrimSuffix(host, "."))] {
+	host, isKnown := access.KnownHost(r.Host, s.cfg.Hosts)
+	if isKnown {
 		return nil
 	}
 	return refuse(hawser.CodePermissionDenied, r,

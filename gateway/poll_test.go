@@ -48,7 +48,7 @@ func memory() uint64 {
 // included, and all of them get it.
 func TestReceive_AThousandWait(t *testing.T) {
 	const polls, most = 1000, 200 << 20
-	if openfiles.HTTP(openfiles.Limit()) < polls+10 {
+	if openfiles.HTTP(openfiles.Limit()) < polls+100 {
 		t.Skip("this process may not open files enough for a thousand connections")
 	}
 	c := hawsertest.StartCluster(t, 1)

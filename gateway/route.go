@@ -9,9 +9,11 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/httproom"
 )
 
 // route is one line of the table of routes.
@@ -48,9 +50,14 @@ func on[In, Out any](
 		handler: func(s *Server) http.Handler {
 			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				in := new(In)
+				leave, err := httproom.Enter(w, r, isStream(in, r))
+				if err != nil {
+					fail(w, r, err)
+					return
+				}
+				defer leave()
 				held := &share{}
 				if _, carries := any(in).(carrier); carries || takes.body != nil {
-					var err error
 					if held, err = s.states.begin(); err != nil {
 						fail(w, r, err)
 						return
@@ -74,6 +81,19 @@ func on[In, Out any](
 			})
 		},
 	}
+}
+
+// lasting marks an In of a route that always waits for something to happen.
+type lasting struct{}
+
+func (lasting) lasts() {}
+
+// isStream reports whether a request waits for something to happen, and so may hold its connection for long.
+func isStream(in any, r *http.Request) bool {
+	if _, lasts := in.(interface{ lasts() }); lasts {
+		return true
+	}
+	return r.URL.RawQuery != "" && strings.Trim(r.URL.Query().Get("wait_ms"), "0") != ""
 }
 
 // carrier is an In of a route that holds a state beside what it reads from the body.

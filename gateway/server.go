@@ -72,7 +72,6 @@ type Server struct {
 	messages     hawserv1.MessagesClient
 	transactions hawserv1.TransactionsClient
 	mux          *http.ServeMux
-	hosts        map[string]bool
 	states       *load
 
 	// closing ends when Close begins, and with it what waits for something to happen.
@@ -111,7 +110,7 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg: cfg, client: c, node: node, coordination: hawserv1.NewCoordinationClient(node), messages: hawserv1.NewMessagesClient(node),
 		transactions: hawserv1.NewTransactionsClient(node),
-		mux:          http.NewServeMux(), hosts: hostNames(cfg.Hosts), states: newLoad(maxStates, maxStateBytes), idle: make(chan struct{}),
+		mux:          http.NewServeMux(), states: newLoad(maxStates, maxStateBytes), idle: make(chan struct{}),
 	}
 	s.closing, s.close = context.WithCancel(context.Background())
 	for _, r := range routes {

@@ -46,6 +46,7 @@ func viewTxn(t hawser.TxnInfo) transaction {
 
 type transactRequest struct {
 	space
+	lasting
 	Txn struct {
 		ID           string         `json:"id,omitempty" doc:"letters, digits, - _ and .; the same id with the same deadline is the same transaction"`
 		Deadline     time.Time      `json:"deadline,omitzero" doc:"on the cluster's clock, up to 10 min ahead; needed with an id"`

@@ -196,3 +196,29 @@ func forwarded(ctx context.Context) context.Context {
 	}
 	return wire.OnBehalf(ctx, b)
 }
+
+// Who returns who shows these headers of HTTP, or why that is nobody. The certificate is the identity
+// of a verified one, empty for none. While access control is off, everybody has the empty identity.
+func (g *Guard) Who(ctx context.Context, authorization []string, certificate string) (identity string, isAdmin bool, err error) {
+	if !g.Enforced() {
+		return "", false, nil
+	}
+	c := &caller{authorization: authorization}
+	c.named(certificate)
+	g.readToken(ctx, c)
+	p := g.current.Load()
+	if err := p.checkProof(c, g.cfg.Now()); err != nil {
+		if c.isUnsure {
+			err = unsure(&Row{Action: "call"}, err)
+		}
+		return "", false, err
+	}
+	_, isAdmin = p.rules.Decide(c.Identity, words.Admin, "", "")
+	return c.Identity, isAdmin, nil
+}
+
+// MayReadAll reports whether whoever shows these headers may read the whole cluster; see [Guard.Who].
+func (g *Guard) MayReadAll(ctx context.Context, authorization []string, certificate string) bool {
+	identity, _, err := g.Who(ctx, authorization, certificate)
+	return err == nil && (identity == "" || g.current.Load().seesAll(identity))
+}

@@ -101,19 +101,6 @@ func (g *Guard) Sees(ctx context.Context) func(hawser.AgentID) bool {
 	return func(id hawser.AgentID) bool { return id.Namespace != "" && p.reads(c.Identity, id.Namespace, id.Name) }
 }
 
-// MayReadAll reports whether whoever shows these headers may read the whole cluster. certificate is the
-// identity of a verified one, empty for none.
-func (g *Guard) MayReadAll(ctx context.Context, authorization []string, certificate string) bool {
-	if !g.Enforced() {
-		return true
-	}
-	c := &caller{authorization: authorization}
-	c.named(certificate)
-	g.readToken(ctx, c)
-	p := g.current.Load()
-	return p.checkProof(c, g.cfg.Now()) == nil && p.seesAll(c.Identity)
-}
-
 // hide returns an answer without what the caller may not see. It leaves the message itself as it
 // is: handlers compare answers with earlier ones.
 func (p *policy) hide(c *caller, m any) any {

@@ -95,7 +95,7 @@ func (p *program) runServer(c *cli.Context) error {
 			cancel()
 		}()
 	}
-	return serve(ctx, cfg, c.StringSlice(flagHTTPHost), level)
+	return serve(ctx, cfg, cfg.HTTPHosts, level)
 }
 
 // serve runs a node until ctx ends or the node stops itself. hosts are names of the node for

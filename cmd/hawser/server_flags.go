@@ -115,6 +115,7 @@ func serverConfig(c *cli.Context) cluster.Config {
 		Insecure:       c.Bool(flagInsecure),
 		AdminTokenFile: setting.InHome(c.String(flagAdminTokenFile)),
 		OpenProbes:     c.Bool(flagOpenProbes),
+		HTTPHosts:      c.StringSlice(flagHTTPHost),
 		Version:        thisBuild().short(),
 	}
 }

@@ -1,0 +1,125 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/gateway"
+	"github.com/hawserdb/hawser/hawsertest"
+)
+
+// withAPI has the first node serve the HTTP API.
+func withAPI(t *testing.T, c *hawsertest.Cluster) {
+	t.Helper()
+	n := c.Node(0)
+	api, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: n.DialClient})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = api.Close(context.WithoutCancel(t.Context())) })
+	n.HandleHTTP(api)
+}
+
+// overHTTP sends a request such as "GET /metrics" to the first node. It returns the status, and a
+// function that reads the body. The request stays open until the test ends.
+func overHTTP(t *testing.T, c *hawsertest.Cluster, request, host, token, body string) (status int, text func() string) {
+	t.Helper()
+	method, path, _ := strings.Cut(request, " ")
+	var resp *http.Response
+	c.Eventually(request+" is answered", func() error { // on a starved machine a crowded node may cut a new connection
+		r, err := http.NewRequestWithContext(t.Context(), method, "http://"+c.Node(0).HTTPAddr()+path, strings.NewReader(body))
+		if err != nil {
+			return err
+		}
+		if r.Host, r.Close = host, true; token != "" {
+			r.Header.Set("Authorization", "Bearer "+token)
+		}
+		resp, err = http.DefaultClient.Do(r) //nolint:bodyclose // at the end of the test
+		return err
+	})
+	t.Cleanup(func() { _ = resp.Body.Close() })
+	return resp.StatusCode, func() string {
+		all, _ := io.ReadAll(resp.Body)
+		return string(all)
+	}
+}
+
+// Claim: neither strangers nor one reader can block the HTTP port, and every route that waits counts as
+// a stream. Method: a node with 16 connections, more silent connections than that, and all the streams
+// that a reader gets.
+func TestHTTP_NobodyBlocksThePort(t *testing.T) {
+	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.HTTPConnections = 16 }))
+	withAPI(t, c)
+	root := guarded(t, c)
+	rule := func(who string) client.AccessRule {
+		return client.AccessRule{Identity: who, Role: "write", Namespace: "default"}
+	}
+	greedy, other := identity(t, as(t, c, 0, root), rule("greedy")), identity(t, as(t, c, 0, root), rule("other"))
+	expect := func(want int, request, token, body string) {
+		t.Helper()
+		if status, text := overHTTP(t, c, request, "", token, body); status != want {
+			t.Fatalf("%s: %d %s, want %d", request, status, text(), want)
+		}
+	}
+	for range 10 {
+		expect(http.StatusOK, "GET /v1/events", greedy, "")
+	}
+	for _, r := range gateway.Routes() { // the limit of streams comes before any other check
+		request := r.Method + " " + strings.NewReplacer("{name...}", "a", "{id}", "a").Replace(r.Path)
+		expect(http.StatusTooManyRequests, request+"?wait_ms=60000", greedy, "")
+	}
+	expect(http.StatusTooManyRequests, "GET /v1/events", greedy, "")
+	expect(http.StatusTooManyRequests, "POST /v1/transactions", greedy, "")
+	for range 12 {
+		silent, err := net.Dial("tcp", c.Node(0).HTTPAddr())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = silent.Close() })
+	}
+	expect(http.StatusOK, "GET /healthz", "", "")
+	expect(http.StatusOK, "GET /v1/events", other, "")
+	expect(http.StatusCreated, "PUT /v1/state/a", greedy, "x")
+	expect(http.StatusOK, "GET /v1/access", root, "")
+	expect(http.StatusUnauthorized, "PUT /v1/state/a", "", "x")
+	expect(http.StatusUnauthorized, "PUT /v1/state/a", "", strings.Repeat("x", 4<<20))
+}
+
+// Claim: probes and scrapes work by any name, but a name that a web page may have chosen shows no agents.
+// A token shows them by any name.
+func TestHTTP_UnknownHostsSeeNoAgents(t *testing.T) {
+	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.HTTPHosts = []string{"hawser.example"} }))
+	names := func(host, token string) bool {
+		for _, path := range []string{"/healthz", "/readyz", "/metrics?names=old"} {
+			if status, text := overHTTP(t, c, "GET "+path, host, token, ""); status != http.StatusOK || host == "page.example" && token == "" && strings.Contains(text(), "board/plan") {
+				t.Errorf("%s by %q: status %d, or it names the agent", path, host, status)
+			}
+		}
+		_, text := overHTTP(t, c, "GET /metrics", host, token, "")
+		return strings.Contains(text(), "board/plan")
+	}
+	c.Eventually("the metrics name the agent", func() error {
+		if _, err := c.Client().Agent("board/plan").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil || names("", "") {
+			return err
+		}
+		return errors.New("not yet")
+	})
+	for host, want := range map[string]bool{"localhost:7480": true, "[::1]:7480": true, "Hawser.example.:80": true, "page.example": false} {
+		if names(host, "") != want {
+			t.Errorf("by %q the metrics name the agent: %v, want %v", host, !want, want)
+		}
+	}
+	if !names("page.example", guarded(t, c)) {
+		t.Error("an administrator's scrape lacks the agent")
+	}
+}
