@@ -417,8 +417,8 @@ type TxnLockedError struct {
 
 // Error implements error.
 func (e *TxnLockedError) Error() string {
-	return fmt.Sprintf("agent %q: locked by transaction %q until that is decided, at %s at the latest; repeat it then, or see hawser txn show %s",
-		e.Agent, e.Txn.ID, e.Deadline.UTC().Format(time.RFC3339), e.Txn.ID)
+	return fmt.Sprintf("agent %q: locked by transaction %q until that is decided, at %s at the latest; repeat it then, or see %s",
+		e.Agent, e.Txn.ID, e.Deadline.UTC().Format(time.RFC3339), showTxn(e.Txn))
 }
 
 // HawserCode returns [CodeTxnLocked].
@@ -437,7 +437,7 @@ type UnknownTxnError struct {
 
 // Error implements error.
 func (e *UnknownTxnError) Error() string {
-	msg := fmt.Sprintf("transaction %q: outcome unknown; ask with hawser txn show %s", e.ID.ID, e.ID.ID)
+	msg := fmt.Sprintf("transaction %q: outcome unknown; ask with %s", e.ID.ID, showTxn(e.ID))
 	if e.Err != nil {
 		msg += ": " + e.Err.Error()
 	}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/access"
 	words "github.com/hawserdb/hawser/internal/access"
@@ -164,7 +165,7 @@ func (n *Node) tellAdministrator(record *access.Record, isNew bool) {
 	switch {
 	case err == nil && isGood(record, own):
 		n.log.Warn("access control is on; this file has the token of the first administrator: keep it in a safe place, and delete the file",
-			"file", path, "next", "hawser token create NAME --token-file "+path)
+			"file", path, "next", string(hawser.Suggest("hawser token create NAME", nil, "--token-file", path)))
 	case err == nil: // another node led when the cluster took one, or it was replaced
 		if err := os.Remove(path); err != nil {
 			n.log.Warn("this token is not good, and its file can go", "file", path, "error", err)

@@ -14,6 +14,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/membership"
 )
 
@@ -181,7 +182,8 @@ func (c Config) checkSecurity() (faults []error) {
 		faults = append(faults, errors.New("client TLS: --tls-client-required needs the authorities of those certificates: --tls-client-ca"))
 	}
 	if !loopback(c.ClientAddr) && c.TLSCert == "" && !c.Insecure {
-		faults = append(faults, fmt.Errorf("client address %q: is not loopback, so it needs TLS: make certificates with \"hawser cert create-ca\" and \"hawser cert create-node %s --host HOST\", and name them with --tls-cert and --tls-key (or say --insecure, which sends states in clear and lets everybody do everything)", c.ClientAddr, cmp.Or(c.Name, "NAME")))
+		faults = append(faults, fmt.Errorf("client address %q: is not loopback, so it needs TLS: make certificates with \"hawser cert create-ca\" and %s, and name them with --tls-cert and --tls-key (or say --insecure, which sends states in clear and lets everybody do everything)", c.ClientAddr,
+			hawser.Suggest("hawser cert create-node", []string{cmp.Or(c.Name, "NAME")}, "--host", "HOST").InText()))
 	}
 	return faults
 }

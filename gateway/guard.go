@@ -86,5 +86,5 @@ func (s *Server) checkHost(r *http.Request) error {
 		return nil
 	}
 	return refuse(hawser.CodePermissionDenied, r,
-		fmt.Sprintf("%q is no name of this node; call it by its IP address, or start it with --http-host %.100s", host, host))
+		fmt.Sprintf("%q is no name of this node; call it by its IP address, or start it with %s", host, hawser.Suggest("--http-host", nil, fmt.Sprintf("%.100s", host))))
 }

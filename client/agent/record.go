@@ -64,8 +64,9 @@ type QuarantinedError struct {
 
 // Error implements error.
 func (e *QuarantinedError) Error() string {
-	return fmt.Sprintf("agent %q is in quarantine since %s: %s; look at \"hawser agent events %s\", and end it with \"hawser agent unquarantine %s\"",
-		e.Agent, e.Record.Last.At.UTC().Format(time.RFC3339), e.Record.Reason, e.Agent, e.Agent)
+	return fmt.Sprintf("agent %q is in quarantine since %s: %s; look at %s, and end it with %s",
+		e.Agent, e.Record.Last.At.UTC().Format(time.RFC3339), e.Record.Reason,
+		hawser.Suggest("hawser agent events", []string{e.Agent}).InText(), hawser.Suggest("hawser agent unquarantine", []string{e.Agent}).InText())
 }
 
 // ReadRecord returns the record of an agent, the zero value when nothing was ever

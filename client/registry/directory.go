@@ -303,7 +303,8 @@ type NoInstanceError struct {
 
 // Error implements error.
 func (e *NoInstanceError) Error() string {
-	return fmt.Sprintf("service %q: no instance is registered, as of %v ago; see \"hawser agent claims %s\"", e.Service, e.Age.Round(time.Millisecond), e.Service)
+	return fmt.Sprintf("service %q: no instance is registered, as of %v ago; see %s",
+		e.Service, e.Age.Round(time.Millisecond), hawser.Suggest("hawser agent claims", []string{e.Service}).InText())
 }
 
 // Unwrap returns hawser.ErrUnavailable.

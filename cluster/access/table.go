@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	words "github.com/hawserdb/hawser/internal/access"
 )
@@ -271,7 +272,7 @@ var Table = []Row{
 	on(hawserv1.Access_ShowAccess_FullMethodName, words.Admin, "the whole cluster; everybody may see the own identity", func(q *question, r *hawserv1.ShowAccessRequest) {
 		if r.GetIdentity() != q.identity {
 			q.need(words.Admin, "", "")
-			q.advise("\"hawser access list " + q.identity + "\" shows your own roles")
+			q.advise(hawser.Suggest("hawser access list", []string{q.identity}).InText() + " shows your own roles")
 		}
 	}),
 	on(hawserv1.Access_Explain_FullMethodName, words.Admin, "the whole cluster; everybody may ask about the own identity", func(q *question, r *hawserv1.ExplainRequest) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -99,8 +100,9 @@ func Contradicted(dir, how string) error {
 	return &halt.Error{
 		Reason: halt.Contradicted, Where: dir,
 		Err: fmt.Errorf("%s: members forgot what they had acknowledged, as an old copy of a data directory makes them do", how),
-		Hint: fmt.Sprintf("keep this directory: \"hawser recover archive FILE --data-dir %s\" writes what it holds to an archive, from which "+
-			"\"hawser snapshot restore\" brings agents back; then start the node with an empty one", dir),
+		Hint: fmt.Sprintf("keep this directory: %s writes what it holds to an archive, from which "+
+			"\"hawser snapshot restore\" brings agents back; then start the node with an empty one",
+			hawser.Suggest("hawser recover archive FILE", nil, "--data-dir", dir).InText()),
 	}
 }
 

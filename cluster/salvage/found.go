@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/fsm"
@@ -94,7 +95,8 @@ func (c *Comparison) supersede(f Founded) error {
 func Superseded(dir, node, how string) error {
 	return &halt.Error{
 		Reason: halt.Superseded, Where: dir, Err: fmt.Errorf("%s; node %s must not come back with its old data", how, node),
-		Hint: fmt.Sprintf("keep this directory until you miss nothing (\"hawser recover archive FILE --data-dir %s\" reads it), and start the node with an empty one", dir),
+		Hint: fmt.Sprintf("keep this directory until you miss nothing (%s reads it), and start the node with an empty one",
+			hawser.Suggest("hawser recover archive FILE", nil, "--data-dir", dir).InText()),
 	}
 }
 

@@ -138,16 +138,18 @@ func (a *arranger) separated(line []string) string {
 	if i := slices.Index(command, "--"); i >= 0 {
 		command = slices.Delete(command, i, i+1)
 	}
-	return fmt.Sprintf("to give them to the command, write: hawser %s -- %s", quoted(line[:a.commandAt]), quoted(command))
+	return "to give them to the command, write: " + string(hawser.Suggest("hawser", nil, slices.Concat(line[:a.commandAt], []string{"--"}, command)...))
 }
 
 // quoted returns words as a shell reads them.
-func quoted(words []string) string {
-	var all []string
-	for _, word := range words {
-		all = append(all, setting.Quote(word))
+func quoted(words []string) string { return string(hawser.Suggest("", nil, words...)) }
+
+// suggest returns a command about one name in the namespace of the command that runs.
+func suggest(c *cli.Context, command, name string, flags ...string) hawser.Suggestion {
+	if c.IsSet(flagNamespace) {
+		flags = append(flags, "--"+flagNamespace, c.String(flagNamespace))
 	}
-	return strings.Join(all, " ")
+	return hawser.Suggest(command, []string{name}, flags...)
 }
 
 func (a *arranger) takeCommand(word string) error {

@@ -108,8 +108,8 @@ Example:
 			}
 			certFile, keyFile := certificateFiles(name)
 			return p.writeCertificate(c, name, made, fmt.Sprintf(
-				"next: copy both and %s to the node, and start it with --tls-cert %s --tls-key %s --tls-client-ca %s",
-				filepath.Base(c.String(flagCA)), certFile, keyFile, filepath.Base(c.String(flagCA))))
+				"next: copy both and %s to the node, and start it with %s", filepath.Base(c.String(flagCA)),
+				quoted([]string{"--tls-cert", certFile, "--tls-key", keyFile, "--tls-client-ca", filepath.Base(c.String(flagCA))})))
 		},
 	}
 }
@@ -167,8 +167,8 @@ Example:
 			}
 			certFile, keyFile := certificateFiles(c.Args().First())
 			return p.writeCertificate(c, c.Args().First(), made, fmt.Sprintf(
-				"next: give both and %s to the client, for --tls-client-cert %s --tls-client-key %s --tls-ca %s",
-				filepath.Base(c.String(flagCA)), certFile, keyFile, filepath.Base(c.String(flagCA))))
+				"next: give both and %s to the client, for %s", filepath.Base(c.String(flagCA)),
+				quoted([]string{"--tls-client-cert", certFile, "--tls-client-key", keyFile, "--tls-ca", filepath.Base(c.String(flagCA))})))
 		},
 	}
 }

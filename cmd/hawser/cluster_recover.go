@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/salvage"
 )
@@ -216,7 +217,8 @@ func lossText(view recoverView, loss salvage.Loss) string {
 		lines = append(lines, fmt.Sprintf("lost: at least %d log entries that node %s had acknowledged", view.MissingEntries, loss.Witness))
 	}
 	for _, dir := range view.Apart {
-		lines = append(lines, fmt.Sprintf("lost: acknowledged writes that only %s has; \"hawser recover archive FILE --data-dir %s\" brings them into an archive", dir, dir))
+		lines = append(lines, fmt.Sprintf("lost: acknowledged writes that only %s has; %s brings them into an archive",
+			dir, hawser.Suggest("hawser recover archive FILE", nil, "--data-dir", dir).InText()))
 	}
 	switch {
 	case loss.Nothing:
@@ -236,11 +238,12 @@ func lossText(view recoverView, loss salvage.Loss) string {
 func (p *program) printNext(c *cli.Context, view recoverView) error {
 	var err error
 	if view.New == nil {
-		_, err = fmt.Fprintf(p.stdout, "\nNothing was changed. To go on from %s, add --%s and a new directory:\n  hawser cluster recover %s%s --%s NEW-DIR\n",
-			escape(view.Best), flagInto, escape(strings.Join(c.Args().Slice(), " ")), keyFlag(c), flagInto)
+		_, err = fmt.Fprintf(p.stdout, "\nNothing was changed. To go on from %s, add --%s and a new directory:\n  %s\n",
+			escape(view.Best), flagInto, hawser.Suggest("hawser cluster recover", c.Args().Slice(), append(keyArguments(c), "--"+flagInto, "NEW-DIR")...))
 	} else {
-		_, err = fmt.Fprintf(p.stdout, "\nmade %s, node %s of the new cluster %s\nStart it with --name %s --data-dir %s%s, then the other nodes with empty data directories and its peer address in --join.\n",
-			escape(view.New.Directory), view.New.Node, view.New.Cluster, membership.NodeName(view.New.Node), escape(view.New.Directory), keyFlag(c))
+		_, err = fmt.Fprintf(p.stdout, "\nmade %s, node %s of the new cluster %s\nStart it with %s, then the other nodes with empty data directories and its peer address in --join.\n",
+			escape(view.New.Directory), view.New.Node, view.New.Cluster,
+			quoted(append([]string{"--name", membership.NodeName(view.New.Node), "--data-dir", view.New.Directory}, keyArguments(c)...)))
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/contexts"
 	"github.com/hawserdb/hawser/internal/setting"
@@ -49,10 +50,10 @@ Example:
 			}
 			return p.changeContexts(func(f *contexts.File) error {
 				if f.Contexts[name] != nil {
-					return usageErrorf("there is a context %s already; remove it first: hawser context remove %s", name, name)
+					return usageErrorf("there is a context %s already; remove it first: %s", name, hawser.Suggest("hawser context remove", []string{name}))
 				}
 				f.Contexts[name] = said
-				say(p.stderr, "to have commands use it from now on: hawser context use %s\n", name)
+				say(p.stderr, "to have commands use it from now on: %s\n", hawser.Suggest("hawser context use", []string{name}))
 				return nil
 			})
 		},

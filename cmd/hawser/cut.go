@@ -168,7 +168,7 @@ Examples:
 				report, err := conn.RollbackTo(ctx, c.Args().First(), options...)
 				switch {
 				case errors.Is(err, hawser.ErrRefused):
-					return hint(err, "hawser cut rollback %s --%s shows what there is; --leave-out rolls the others back", c.Args().First(), flagDryRun)
+					return hint(err, "%s shows what there is; --leave-out rolls the others back", suggest(c, "hawser cut rollback", c.Args().First(), "--"+flagDryRun))
 				case err != nil:
 					return err
 				}

@@ -138,14 +138,14 @@ func selfCommand(name string, executable func() (string, error)) string {
 	self, err := executable()
 	switch {
 	case err != nil:
-		return name
+		return setting.Quote(name)
 	case strings.Contains(self, string(filepath.Separator)+"go-build"):
 		return "go run ./cmd/hawser" // "go run" keeps the program in a directory that goes
 	}
 	if found, err := exec.LookPath("hawser"); err == nil && found == self {
 		return "hawser"
 	}
-	return self
+	return setting.Quote(self)
 }
 
 // watch waits for ctx and says when a node ends. It returns early when no

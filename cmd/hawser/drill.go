@@ -135,7 +135,8 @@ func (d *drill) run(ctx context.Context, rounds int, sure bool) error {
 	}
 	if len(victims) == 0 {
 		return hint(fmt.Errorf("no process here owns an agent below %q that the drill may touch", d.prefix),
-			"on Linux it touches commands of \"hawser agent run\", and processes named with --%s; \"hawser agent claims %s\" shows who owns what", flagPID, d.prefix)
+			"on Linux it touches commands of \"hawser agent run\", and processes named with --%s; %s shows who owns what",
+			flagPID, hawser.Suggest("hawser agent claims", []string{d.prefix}).InText())
 	}
 	if err := d.ask(victims, elsewhere, rounds, sure); err != nil {
 		return err
@@ -285,7 +286,8 @@ func (d *drill) await(ctx context.Context, v victim, fault string, began time.Ti
 				d.wounds = append(d.wounds, woundView{Agent: name, PID: v.pid, Fault: fault, Seconds: elapsed.Seconds()})
 			}
 			return errors.Join(hint(fmt.Errorf("%s has not gone on for %s after process %d was %s", abridge(left), limit, v.pid, fault),
-				"\"hawser agent claims %s\" and \"hawser agent health %s\" show what it waits for", left[0], left[0]), err)
+				"%s and %s show what it waits for",
+				hawser.Suggest("hawser agent claims", left[:1]).InText(), hawser.Suggest("hawser agent health", left[:1]).InText()), err)
 		}
 		if !pause(ctx, drillLook) {
 			return ctx.Err()

@@ -26,14 +26,6 @@ func encryptionFlags(what string) []cli.Flag {
 // archiveFlags are those of a command that reads an archive.
 func archiveFlags() []cli.Flag { return encryptionFlags("opens an encrypted archive") }
 
-// keyFlag returns the flag with which a command was given its key, to be given again, or "".
-func keyFlag(c *cli.Context) string {
-	if flag := keyArguments(c); flag != nil {
-		return " " + flag[0] + " " + setting.Quote(flag[1])
-	}
-	return ""
-}
-
 // keyArguments returns that flag and its value, nil for none.
 func keyArguments(c *cli.Context) []string {
 	for _, name := range []string{flagEncryptionKeyFile, flagEncryptionKeyCommand} {

@@ -23,12 +23,28 @@ func escape(s string) string {
 	return strings.ReplaceAll(quoted[1:len(quoted)-1], "\\\"", "\"")
 }
 
-// escapeLines escapes each line of a message and keeps the line breaks. Of a word that
+// visible is [escape] that leaves every backslash and the characters of kept as they are.
+func visible(s, kept string) string {
+	var shown strings.Builder
+	for len(s) > 0 {
+		r, size := utf8.DecodeRuneInString(s)
+		if dangerous(r) && !strings.ContainsRune(kept, r) || r == utf8.RuneError && size == 1 {
+			shown.WriteString(escape(s[:size]))
+		} else {
+			shown.WriteString(s[:size])
+		}
+		s = s[size:]
+	}
+	return shown.String()
+}
+
+// escapeLines escapes each line of a message and keeps the line breaks. It keeps backslashes too, on
+// which the quotes of a suggested command depend. Of a word that
 // would fill the screen, such as a file's content given as a name, the beginning is left.
 func escapeLines(s string) string {
 	lines := strings.Split(s, "\n")
 	for i, line := range lines {
-		lines[i] = escape(shortenWords(line))
+		lines[i] = visible(shortenWords(line), "")
 	}
 	return strings.Join(lines, "\n")
 }

@@ -195,7 +195,7 @@ func (p *program) rebuild(ctx context.Context, a *snapshot.Archive, e snapshot.E
 	if err != nil {
 		return nil, nil, err
 	}
-	v, state, err := pick(ctx, h, number, fmt.Sprintf("--%s %s ", flagAgent, escape(e.ID.Name)))
+	v, state, err := pick(ctx, h, number, quoted([]string{"--" + flagAgent, e.ID.Name})+" ")
 	if err != nil && hawser.CodeOf(err) != hawser.CodeNotFound {
 		err = fmt.Errorf("agent %q: %w", e.ID.String(), err)
 	}

@@ -8,7 +8,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/setting"
 )
 
 // MaxIdentity is the longest name of an identity in bytes.
@@ -83,20 +82,21 @@ func (r Rule) String() string {
 
 // Grant returns the command by which an administrator makes the rule.
 func (r Rule) Grant() string {
-	command := "hawser access grant " + setting.Quote(r.Identity) + " " + r.Role.String()
+	var flags []string
+	arguments := []string{r.Identity, r.Role.String()}
 	switch {
 	case r.Role == Admin:
 	case r.Namespace == "":
-		command += " --everywhere"
+		flags = []string{"--everywhere"}
 	default:
 		if r.Prefix != "" {
-			command += " " + setting.Quote(r.Prefix)
+			arguments = append(arguments, r.Prefix)
 		}
 		if r.Namespace != hawser.DefaultNamespace {
-			command += " --namespace " + r.Namespace
+			flags = []string{"--namespace", r.Namespace}
 		}
 	}
-	return command
+	return string(hawser.Suggest("hawser access grant", arguments, flags...))
 }
 
 // CheckIdentity returns an error that matches [hawser.ErrInvalid] unless name

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"github.com/hawserdb/hawser"
 )
 
 // Text returns what a variable of the environment says. Those who set it from a file, such as
@@ -79,13 +81,5 @@ func Addresses(lists ...string) []string {
 	return addresses
 }
 
-// Quote returns a word as a shell reads it.
-func Quote(word string) string {
-	isSafe := func(r rune) bool {
-		return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("-_./:,=@+", r)
-	}
-	if word != "" && strings.IndexFunc(word, func(r rune) bool { return !isSafe(r) }) < 0 {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-}
+// Quote returns a word as a shell reads it. A whole command comes from [hawser.Suggest].
+func Quote(word string) string { return string(hawser.Suggest("", nil, word)) }
