@@ -88,7 +88,7 @@ func (p *program) runEffect(c *cli.Context) error {
 			return p.recall(e, policy)
 		}
 		child := exec.Command(path, c.Args().Slice()[3:]...)
-		out := &recording{also: p.stdout}
+		out := &recording{also: p.childOut()}
 		unread := make(chan os.Signal, 1) // a SIGPIPE that nobody takes would end this process
 		signal.Notify(unread, syscall.SIGPIPE)
 		defer signal.Stop(unread)

@@ -248,7 +248,7 @@ func (p *program) holdOnce(c *cli.Context, conn *client.Client, program string, 
 	}
 	command := func() *exec.Cmd {
 		child := exec.Command(program, c.Args().Slice()[2:]...)
-		child.Stdin, child.Stdout, child.Stderr = p.stdin, p.stdout, p.stderr
+		child.Stdin, child.Stdout, child.Stderr = p.stdin, p.childOut(), p.stderr
 		child.Env = append(child.Environ(), name, fmt.Sprintf("%s=%d", envFence, h.Fence().Token), envInstance+"="+conn.Instance())
 		for _, flag := range []string{flagEndpoints, flagCluster, flagNamespace, flagTLSCA, flagCert, flagKey} { // what it calls hawser for is in the same place
 			if value := c.String(flag); value != "" {

@@ -32,6 +32,11 @@ type program struct {
 // returns the exit code. It reads and writes nothing but what it is given and
 // the files, ports and processes that the command names.
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer, getenv func(string) string) int {
+	if isTerminal(stdout) {
+		safe := &safeTerminal{out: stdout}
+		defer safe.flush()
+		stdout = safe
+	}
 	p := &program{stdin: stdin, stdout: stdout, stderr: stderr, getenv: getenv}
 	return p.report(p.execute(ctx, args))
 }

@@ -19,7 +19,8 @@ func (p *program) stateRestore() *cli.Command {
 		Name: "restore", Aliases: []string{"get"}, Usage: "write a version of an agent's state to stdout or a file", ArgsUsage: "AGENT[@VERSION]",
 		Description: `It changes nothing in the store. The bytes come out as they were saved, checked
 against their SHA-256. A file is replaced whole or not at all. With -o json and a
-file the version's description goes to stdout.
+file the version's description goes to stdout. A terminal gets control characters
+as escapes such as \x1b.
 
 Examples:
    hawser state restore researcher-7

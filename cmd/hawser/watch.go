@@ -127,7 +127,7 @@ func (p *program) printEvent(e hawser.Event, cursor string, asJSON bool) error {
 		if err != nil {
 			return err
 		}
-		_, err = fmt.Fprintln(p.stdout, escape(string(line)))
+		_, err = fmt.Fprintln(p.stdout, escapeJSON(string(line)))
 		return err
 	}
 	var b strings.Builder

@@ -1,0 +1,62 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/hawserdb/hawser/hawsertest"
+)
+
+// onTerminal runs a command whose stdout is a terminal, and returns what the terminal got.
+func onTerminal(t *testing.T, args ...string) string {
+	t.Helper()
+	ours, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = ours.Close() }()
+	n, err := unix.IoctlGetInt(int(ours.Fd()), unix.TIOCGPTN)
+	if err == nil {
+		err = unix.IoctlSetPointerInt(int(ours.Fd()), unix.TIOCSPTLCK, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	theirs, err := os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	run(t.Context(), append([]string{"hawser"}, args...), strings.NewReader(""), theirs, theirs, func(string) string { return "" })
+	_ = theirs.Close()
+	shown, _ := io.ReadAll(ours) // it ends with an error once the other side is closed
+	return string(shown)
+}
+
+// Claim: what strangers stored reaches a terminal escaped. A command that the person runs keeps its terminal.
+func TestTerminal_StoredBytesAreEscaped(t *testing.T) {
+	c := hawsertest.StartCluster(t, 1)
+	const text = "hello \x1b[2J"
+	if _, err := c.Client().Agent("a").Save(t.Context(), []byte(text)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Client().Send(t.Context(), "a", []byte(text)); err != nil {
+		t.Fatal(err)
+	}
+	at := []string{"--endpoints", c.Endpoint(0), "--timeout", "1m"}
+	for _, command := range []string{"state restore a", "message wait a"} {
+		if got := onTerminal(t, append(at, strings.Fields(command)...)...); got != `hello \x1b[2J` {
+			t.Errorf("%s: %q", command, got)
+		}
+	}
+	if got := onTerminal(t, append(at, "lock", "l", "--", "sh", "-c", `test -t 1 && printf '\033[1m'`)...); !strings.Contains(got, "\x1b[1m") {
+		t.Errorf("the command of a lock: %q", got)
+	}
+}
