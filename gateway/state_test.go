@@ -30,12 +30,14 @@ func digestOf(state string) string {
 	return "sha-256=:" + base64.StdEncoding.EncodeToString(sum[:]) + ":"
 }
 
-// Claim: a name with a space at its end is another agent, and one with a line break is refused: a
+// Claim: a new name with a space or a line break at its end is refused, and an old one is another agent: a
 // save never goes to an agent that the path does not name.
 func TestState_WhitespaceAtTheEndOfNames(t *testing.T) {
 	a := serve(t, hawsertest.StartCluster(t, 1), 0)
 	a.call("PUT", "/v1/state/writer", "short").want(t, 201, "")
-	a.call("PUT", "/v1/state/writer%20", "long", "If-None-Match: *").want(t, 201, "")
+	a.call("PUT", "/v1/state/writer%20", "long").want(t, 400, "invalid")
+	a.call("PUT", "/v1/state/writer%20", "old", "Hawser-Label: hawser.archive=a", "If-None-Match: *").want(t, 201, "")
+	a.call("PUT", "/v1/state/writer%20", "long", "If-Match: 1").want(t, 201, "")
 	a.call("PUT", "/v1/state/writer%0A", "long").want(t, 400, "invalid")
 	if got := a.call("GET", "/v1/state/writer", "").want(t, 200, ""); got.body != "short" {
 		t.Errorf("writer has %q", got.body)

@@ -98,6 +98,9 @@ func (b *Backend) submit(ctx context.Context, c fsm.Command) (fsm.Result, error)
 	if err := b.Access.Submit(ctx, c); err != nil {
 		return fsm.Result{}, err
 	}
+	if err := b.checkNewNames(c); err != nil {
+		return fsm.Result{}, err
+	}
 	result, err := b.Proposer.Submit(ctx, c)
 	if err != nil {
 		return result, err

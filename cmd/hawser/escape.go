@@ -23,6 +23,14 @@ func escape(s string) string {
 	return strings.ReplaceAll(quoted[1:len(quoted)-1], "\\\"", "\"")
 }
 
+// escapeCell is [escape] for a cell of a table. It quotes a text that ends in a space, which a column would hide.
+func escapeCell(s string) string {
+	if last, _ := utf8.DecodeLastRuneInString(s); unicode.Is(unicode.Zs, last) {
+		return `"` + escape(s) + `"`
+	}
+	return escape(s)
+}
+
 // visible is [escape] that leaves every backslash and the characters of kept as they are.
 func visible(s, kept string) string {
 	var shown strings.Builder

@@ -88,3 +88,11 @@ func FuzzEscape(f *testing.F) {
 		}
 	})
 }
+
+// Claim: a table tells a name that ends in a space from the one without.
+func TestTable_ShowsSpacesAtTheEnd(t *testing.T) {
+	var shown strings.Builder
+	if err := newTable("a", "a ").write(&shown); err != nil || shown.String() != "a  \"a \"\n" {
+		t.Errorf("%q, %v", shown.String(), err)
+	}
+}

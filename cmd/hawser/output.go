@@ -88,7 +88,7 @@ func (t *table) write(w io.Writer) error {
 	for _, row := range t.rows {
 		escaped := make([]string, len(row))
 		for i, cell := range row {
-			escaped[i] = escape(cell)
+			escaped[i] = escapeCell(cell)
 		}
 		if _, err := fmt.Fprintln(columns, strings.Join(escaped, "\t")); err != nil {
 			return fmt.Errorf("write the result: %w", err)

@@ -44,7 +44,7 @@ func (r *rows) add(w io.Writer, cells ...string) error {
 func (r *rows) hold(cells []string) {
 	escaped := make([]string, len(cells))
 	for i, cell := range cells {
-		escaped[i] = escape(cell)
+		escaped[i] = escapeCell(cell)
 		r.widths[i] = max(r.widths[i], utf8.RuneCountInString(escaped[i]))
 	}
 	r.held = append(r.held, escaped)

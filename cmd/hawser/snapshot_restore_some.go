@@ -18,12 +18,13 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/wire"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
 // labelArchive is the label of a version that came out of an archive: the
 // beginning of the archive's SHA-256, and which version it was.
-const labelArchive = "hawser.archive"
+const labelArchive = wire.LabelArchive
 
 // restored is what became of one agent, as JSON.
 type restored struct {

@@ -50,9 +50,9 @@ func NewRule(identity string, role Role, namespace, prefix string) (Rule, error)
 	return Rule{Identity: identity, Role: role, Namespace: namespace, Prefix: strings.TrimSuffix(prefix, "/")}, nil
 }
 
-// recordPrefix is below what programs keep the records of what was decided about agents: that of crew/a
+// RecordPrefix is below what programs keep the records of what was decided about agents: that of crew/a
 // is recovery/crew/a (client/agent).
-const recordPrefix = "recovery/"
+const RecordPrefix = "recovery/"
 
 // Covers reports whether the rule applies to all agents of a namespace whose
 // names begin with prefix. Prefixes end at a segment: "crew" covers "crew" and
@@ -62,7 +62,7 @@ func (r Rule) Covers(namespace, prefix string) bool {
 	if r.Namespace == "" {
 		return true
 	}
-	return r.Namespace == namespace && (within(r.Prefix, prefix) || within(r.Prefix, strings.TrimPrefix(prefix, recordPrefix)))
+	return r.Namespace == namespace && (within(r.Prefix, prefix) || within(r.Prefix, strings.TrimPrefix(prefix, RecordPrefix)))
 }
 
 // within reports whether name is prefix or lies below it.

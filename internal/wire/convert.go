@@ -202,3 +202,6 @@ func RequestFromProto(m *hawserv1.RequestID, kind hawser.RequestKind, agent haws
 	copy(id.Nonce[:], m.GetNonce())
 	return id, nil
 }
+
+// LabelArchive is the label of a version that was restored from an archive. It names the archive.
+const LabelArchive = "hawser.archive"

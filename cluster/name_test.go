@@ -1,0 +1,54 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/wire"
+)
+
+// Claim: no call makes a name that ends in a space, and an agent that has such a name stays usable.
+// Method: the old agent comes as a restore from an archive brings it.
+func TestNames_NewOnesEndInNoSpace(t *testing.T) {
+	c, ctx := hawsertest.Start(t), t.Context()
+	if _, err := c.Agent("old ").Save(ctx, []byte("x"), client.Label(wire.LabelArchive, "a")); err != nil {
+		t.Fatal(err)
+	}
+	second := func(_ any, err error) error { return err }
+	calls := func(name string) []func() error {
+		return []func() error{
+			func() error { return second(c.Agent(name).Save(ctx, []byte("y"), client.Overwrite())) },
+			func() error {
+				return second(c.SaveAll(ctx, client.SaveOf(c.Agent("b"), nil, client.Overwrite()), client.SaveOf(c.Agent(name), nil, client.Overwrite())))
+			},
+			func() error {
+				_, _, err := c.Agent(name).BeginEffect(ctx, "e", hawser.OnUnknownAsk)
+				return err
+			},
+			func() error { return second(c.Cut(ctx, name, client.CutAgents("old "))) },
+			func() error { return second(c.Lock(ctx, name)) },
+			func() error { return second(c.Agent(name).Claim(ctx)) },
+			func() error { return agent.Quarantine(ctx, c, name, "me", "a test") },
+		}
+	}
+	for _, name := range []string{"new ", "crew/new\u00a0"} {
+		for i, call := range append(calls(name), func() error { return second(c.Agent("old ").Fork(ctx, name)) }) {
+			if err := call(); !errors.Is(err, hawser.ErrInvalid) || !strings.Contains(err.Error(), "end in a space") {
+				t.Errorf("call %d with %q: %v", i, name, err)
+			}
+		}
+	}
+	for i, call := range calls("old ") {
+		if err := call(); err != nil {
+			t.Errorf("call %d with the old agent: %v", i, err)
+		}
+	}
+}
