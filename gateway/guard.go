@@ -76,8 +76,11 @@ func onBehalf(r *http.Request) context.Context {
 	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
 		b.Name = access.CertificateName(r.TLS.VerifiedChains[0][0])
 	}
-	return wire.OnBehalf(r.Context(), b)
+	return wire.OnBehalf(context.WithValue(r.Context(), proofKey{}, wire.Behalf{Authorization: b.Authorization, Name: b.Name}), b)
 }
+
+// proofKey is the context key of what the caller has shown.
+type proofKey struct{}
 
 // checkHost refuses the name of another host.
 func (s *Server) checkHost(r *http.Request) error {

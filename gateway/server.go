@@ -73,6 +73,7 @@ type Server struct {
 	transactions hawserv1.TransactionsClient
 	mux          *http.ServeMux
 	states       *load
+	pieces       shelf
 
 	// closing ends when Close begins, and with it what waits for something to happen.
 	closing context.Context //nolint:containedctx // as it says
@@ -134,6 +135,7 @@ func (s *Server) Close(ctx context.Context) error {
 	case <-s.idle:
 	case <-ctx.Done():
 	}
+	s.pieces.clear()
 	return errors.Join(s.client.Close(), s.node.Close())
 }
 

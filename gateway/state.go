@@ -167,8 +167,8 @@ func (a *stateAnswer) write(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	status, part, ok := a.part.of(a.state)
-	if !ok {
-		w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", len(a.state)))
+	if !ok || a.found.Size > 0 && a.part.first >= a.found.Size { // then the state may not have been restored
+		w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", a.found.Size))
 		w.WriteHeader(http.StatusRequestedRangeNotSatisfiable)
 		return
 	}
@@ -215,6 +215,11 @@ func (s *Server) look(ctx context.Context, in *restoreRequest) (*stateAnswer, er
 }
 
 func (s *Server) restore(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
+	if in.Range != (span{}) {
+		if out, err := s.restorePiece(ctx, in); out != nil || err != nil {
+			return out, err
+		}
+	}
 	return s.restoreFrom(ctx, in, client.Checkpoint{}, false)
 }
 

@@ -1,0 +1,176 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package gateway
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+)
+
+// A state is stored compressed, as differences, and with one hash, so a node can rebuild it only as a whole.
+// The shelf keeps a state that somebody reads by Range, so that the node rebuilds it once for all pieces.
+
+const (
+	// shelfBytes bounds the states on the shelf together, and leastShelved is the shortest one.
+	shelfBytes   = 2 * hawser.MaxStateSize
+	leastShelved = 64 << 10
+	// A state leaves the shelf after shelfTime without a reader, or after crowdedTime if another needs its room.
+	shelfTime, crowdedTime = 30 * time.Second, 2 * time.Second
+)
+
+// shelfKey names a version and its reader. Each reader restores the version once, so that the audit trail
+// and the limits of traffic see that reader.
+type shelfKey struct {
+	agent         hawser.AgentID
+	number        uint64
+	state, reader hawser.Hash
+}
+
+// shelf holds states that are being read in pieces. Its zero value is empty. It is safe for concurrent use.
+type shelf struct {
+	mu     sync.Mutex // guards all below, and used and served of the states
+	states map[shelfKey]*shelved
+	bytes  int64
+}
+
+type shelved struct {
+	// ready is closed when cp or err is set.
+	ready chan struct{}
+	cp    client.Checkpoint
+	err   error
+
+	size, served int64
+	used         time.Time
+	expiry       *time.Timer
+}
+
+// read returns a state of size bytes, of which the caller will send n. It calls restore unless the state is
+// on the shelf. A state leaves once it has served as many bytes as it has.
+func (s *shelf) read(ctx context.Context, key shelfKey, size, n int64, restore func() (client.Checkpoint, error)) (client.Checkpoint, error) {
+	state, isNew := s.find(key, size, n)
+	switch {
+	case state == nil:
+		return restore()
+	case isNew:
+		defer close(state.ready)
+		if state.cp, state.err = restore(); state.err != nil {
+			s.remove(key, state)
+		}
+		return state.cp, state.err
+	}
+	select {
+	case <-ctx.Done():
+		return client.Checkpoint{}, &hawser.Error{Code: hawser.CodeCanceled, Op: "restore", Key: key.agent.String(), Err: ctx.Err()}
+	case <-state.ready:
+	}
+	if state.err != nil || state.cp.State == nil { // the other request has failed
+		return restore()
+	}
+	return state.cp, nil
+}
+
+// find returns the place of a state, nil if there is no room for it.
+func (s *shelf) find(key shelfKey, size, n int64) (state *shelved, isNew bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if state = s.states[key]; state == nil {
+		if !s.makeRoomLocked(size) {
+			return nil, false
+		}
+		state, isNew = &shelved{ready: make(chan struct{}), size: size}, true
+		state.expiry = time.AfterFunc(shelfTime, func() { s.remove(key, state) })
+		if s.states == nil {
+			s.states = map[shelfKey]*shelved{}
+		}
+		s.states[key] = state
+		s.bytes += size
+	}
+	state.used = time.Now()
+	state.expiry.Reset(shelfTime)
+	if state.served += n; state.served >= size {
+		s.removeLocked(key, state)
+	}
+	return state, isNew
+}
+
+// makeRoomLocked leaves states that are in use: if readers pushed each other out, every piece would cost the whole.
+func (s *shelf) makeRoomLocked(size int64) bool {
+	for key, state := range s.states {
+		if s.bytes+size <= shelfBytes {
+			break
+		}
+		select {
+		case <-state.ready:
+			if time.Since(state.used) > crowdedTime {
+				s.removeLocked(key, state)
+			}
+		default:
+		}
+	}
+	return s.bytes+size <= shelfBytes
+}
+
+func (s *shelf) remove(key shelfKey, state *shelved) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.removeLocked(key, state)
+}
+
+func (s *shelf) removeLocked(key shelfKey, state *shelved) {
+	if s.states[key] == state {
+		state.expiry.Stop()
+		delete(s.states, key)
+		s.bytes -= state.size
+	}
+}
+
+// clear empties the shelf.
+func (s *shelf) clear() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key, state := range s.states {
+		s.removeLocked(key, state)
+	}
+}
+
+// restorePiece answers a request for a Range. It asks the node for the version every time, so that the node
+// decides whether the caller may read it and whether it is still there. It returns nil if the shelf is of no use.
+func (s *Server) restorePiece(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
+	a, err := in.handle(s, "")
+	if err != nil {
+		return nil, err
+	}
+	v, err := s.find(ctx, a, in)
+	n := min(in.Range.end, v.Size) - in.Range.first
+	if err != nil || v.State != hawser.VersionLive || v.Size < leastShelved || n == v.Size {
+		return nil, nil //nolint:nilerr,nilnil // the restore says what is wrong
+	}
+	out := s.answerState(a, v, in)
+	if out.unchanged || n <= 0 {
+		return out, nil
+	}
+	caller := sha256.Sum256(fmt.Append(nil, ctx.Value(proofKey{})))
+	cp, err := s.pieces.read(ctx, shelfKey{a.ID(), v.Number, v.SHA256, caller}, v.Size, n, func() (client.Checkpoint, error) {
+		whole := &restoreRequest{named: in.named, reading: in.reading, carrying: in.carrying, Version: v.Number}
+		found, err := s.restoreFrom(ctx, whole, client.Checkpoint{}, false)
+		if err != nil {
+			return client.Checkpoint{}, err
+		}
+		return client.Checkpoint{State: found.state, Version: found.found, Revision: hawser.Revision(found.Revision)}, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if cp.Version.SHA256 != v.SHA256 {
+		return nil, nil //nolint:nilnil // the cluster was restored meanwhile
+	}
+	out.state, out.Revision = cp.State, uint64(cp.Revision)
+	return out, nil
+}
