@@ -5,7 +5,7 @@
 
 import { type ComponentChildren, Fragment } from "preact";
 import { useErrorBoundary, useRef, useState } from "preact/hooks";
-import { ask, isForbidden } from "./api";
+import { ask, isForbidden, may } from "./api";
 import { here, href } from "./route";
 import { clock, command, duration, upright } from "./text";
 import { useLoad, useNow } from "./use";
@@ -169,6 +169,22 @@ export function Pending({ error }: { error: Error | undefined }) {
   );
 }
 
+/** Tells whether the person may read all agents below a prefix. Lists show only what the person may read. */
+export function useSeesAll(namespace: string | undefined, prefix: string): boolean | undefined {
+  return useLoad((signal) => may("verify", signal, namespace, prefix), [namespace, prefix], 30_000).data; // a call that needs them all
+}
+
+/** Says why there is nothing newer to show, or else that the role of the person shows only a part. */
+export function Shortfall({ error, seesAll }: { error: Error | undefined; seesAll: boolean | undefined }) {
+  return !error && seesAll === false ? <Allowed /> : <Failure error={error} />;
+}
+
+/** Returns the command that lets an identity read everything. */
+function grantAll(identity: string): string {
+  const words = identity.startsWith("-") ? ["--everywhere", "--", identity, "read"] : [identity, "read", "--everywhere"];
+  return command("hawser", "access", "grant", ...words);
+}
+
 /** Leads to what the role of the person shows, where this is not part of it. */
 function Allowed() {
   const known = useLoad(async (signal) => {
@@ -183,7 +199,7 @@ function Allowed() {
       {known?.rules.length === 0 ? (
         <>
           <p>You have no role yet. An administrator gives you one:</p>
-          <Commands lines={[command("hawser", "access", "grant", known.identity, "read", "--everywhere")]} />
+          <Commands lines={[grantAll(known.identity)]} />
         </>
       ) : (
         <p>

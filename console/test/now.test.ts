@@ -61,6 +61,7 @@ test("a token signs in", async () => {
     await restricted.page.getByRole("alert").first().waitFor();
     assert.equal(await restricted.page.getByText("Nothing needs you").count(), 0);
     await restricted.page.getByRole("link", { name: "Agents", exact: true }).click();
+    await restricted.page.getByRole("link", { name: "crew/writer" }).waitFor(); // the list has the part that he may read
     await restricted.page.getByRole("alert").first().getByRole("link", { name: "crew" }).click();
     const judged = restricted.page.waitForResponse(/action=fork/);
     await restricted.page.getByRole("link", { name: "crew/writer" }).click();

@@ -6,7 +6,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Agent, ask, type HealthAnswer, type HealthState, isForbidden } from "../api";
 import type { LiveEvent } from "../live";
-import { AgentLink, Ago, Commands, Failure, Name, Pending, Way } from "../parts";
+import { AgentLink, Ago, Commands, Failure, Name, Pending, Shortfall, useSeesAll, Way } from "../parts";
 import { change, go, href, type Place } from "../route";
 import { Rows } from "../rows";
 import { about, bytes, capital, command, count, digits } from "../text";
@@ -42,6 +42,7 @@ export function Agents({ place }: { place: Place }) {
   const { ns, find, sort } = place.query;
   const [partial, setPartial] = useState<Sums>();
   const loaded = useLoad((signal) => sumUp(ns, place.name, setPartial, signal), [], 5000);
+  const seesAll = useSeesAll(ns, place.name);
   const sums = loaded.data ?? partial; // of many agents some are summed up before the others
   const health = useLoad(
     (signal) =>
@@ -63,7 +64,7 @@ export function Agents({ place }: { place: Place }) {
             : "Agents"}
         {loaded.data && total > 1 && <Most largest={loaded.data.largest[0]} stored={stored} />}
       </h1>
-      <Failure error={loaded.error} />
+      <Shortfall error={loaded.error} seesAll={seesAll} />
       <Groups groups={(sums?.groups ?? []).filter((group) => group.agents > 1 && group.name !== place.name)} stored={stored} />
       {place.name && total > 0 && <Undo place={place} done={loaded.reload} />}
       {!isForbidden(loaded.error) && (

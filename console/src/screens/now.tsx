@@ -7,7 +7,7 @@ import { Fragment } from "preact";
 import { useEffect } from "preact/hooks";
 import { ask, type Cluster, type Health, type HealthAnswer, type Member } from "../api";
 import { around, load as loadPast, type Moment, orphans, sumUp } from "../moments";
-import { AgentLink, Failure, Name, type Need, Needs, Pending } from "../parts";
+import { AgentLink, Name, type Need, Needs, Pending, Shortfall, useSeesAll } from "../parts";
 import { href, type Place } from "../route";
 import { about, bytes, capital, command, count, digits, inWords } from "../text";
 import { useEvents, useLoad } from "../use";
@@ -28,6 +28,7 @@ export function Now({ place }: { place: Place }) {
     10_000,
   );
   const waiting = useLoad((signal) => loadWaiting(namespace, "", signal), [namespace], 10_000);
+  const seesAll = useSeesAll(namespace, "");
   const past = useLoad(lastDay, [], 30_000);
   useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // something has happened
   useEvents({ namespace, kinds: ["HEALTH_CHANGED"] }, health.reload, health.reload);
@@ -37,7 +38,7 @@ export function Now({ place }: { place: Place }) {
   const things = [...conditions(cluster.data), ...unhealthy(health.data?.instances ?? [], namespace), ...abandoned(left)];
   const needs = [...things, ...waits(waiting.data ?? [])];
   const total = things.length + (waiting.data?.length ?? 0);
-  const isKnown = !health.error && !waiting.error; // a role may not show all that needs somebody
+  const isKnown = seesAll && !health.error && !waiting.error; // a role may not show all that needs somebody
   const owners = Object.values(health.data?.owners ?? {}).reduce((sum, n) => sum + n, 0);
   return (
     <>
@@ -45,7 +46,7 @@ export function Now({ place }: { place: Place }) {
         {nodesSentence(cluster.data)} {agentsSentence(cluster.data.agents, owners)}{" "}
         {(total > 0 || isKnown) && <em class={total > 0 ? "needed" : ""}>{needsSentence(total)}</em>}
       </h1>
-      <Failure error={cluster.error ?? health.error ?? waiting.error} />
+      <Shortfall error={cluster.error ?? health.error ?? waiting.error} seesAll={seesAll} />
       {needs.length > 0 && (
         <section aria-labelledby="needs">
           <h2 id="needs">Needs you</h2>

@@ -7,7 +7,7 @@ import { type ComponentChildren, Fragment } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { ask, path } from "../api";
 import { Do, Fields, Line } from "../deed";
-import { AgentLink, Commands, Failure, Guard, Lasting, Name, Pending } from "../parts";
+import { AgentLink, Commands, Failure, Guard, Lasting, Name, Pending, Shortfall, useSeesAll } from "../parts";
 import type { Place } from "../route";
 import { capital, count, digits } from "../text";
 import { ThreadForm } from "../thread";
@@ -37,6 +37,7 @@ export function Waiting({ place }: { place: Place }) {
   const waiting = useLoad((signal) => load(namespace, place.name, signal), [namespace, place.name], 5000);
   useEvents({ namespace, prefix: place.name, kinds }, waiting.reload, waiting.reload);
   const all = waiting.data;
+  const seesAll = useSeesAll(namespace, place.name);
   const top = useRef<HTMLHeadingElement>(null);
   const [settled, setSettled] = useState<{ agent: string; deed: Deed }>();
   const done = (agent: string) => (deed: Deed) => {
@@ -58,7 +59,7 @@ export function Waiting({ place }: { place: Place }) {
         )}
       </h1>
       <div role="status">{settled && <Settled {...settled} />}</div>
-      {all ? <Failure error={waiting.error} /> : <Pending error={waiting.error} />}
+      {all ? <Shortfall error={waiting.error} seesAll={seesAll} /> : <Pending error={waiting.error} />}
       {all?.length === 0 && (
         <p class="empty">
           Questions of agents come here, effects of which nobody knows how they ended, decisions that nobody has acted on, and
