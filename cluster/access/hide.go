@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm/commit"
+	"github.com/hawserdb/hawser/fsm/quota"
 	words "github.com/hawserdb/hawser/internal/access"
 	"github.com/hawserdb/hawser/internal/wire"
 	"github.com/hawserdb/hawser/snapshot"
@@ -37,7 +38,8 @@ func (p *policy) answer(c *caller, resp any, err error) (any, error) {
 }
 
 // hideInError takes the names of other agents out of the version that a conflict tells of, and out of
-// why a transaction was aborted.
+// why a transaction was aborted. It takes what others store out of a refusal by a limit, and gives a missing
+// transaction the words of a hidden one.
 func (p *policy) hideInError(c *caller, err error) error {
 	if p.seesAll(c.Identity) {
 		return err
@@ -48,8 +50,15 @@ func (p *policy) hideInError(c *caller, err error) error {
 		return &shown
 	}
 	if refusal, ok := errors.AsType[*hawser.Error](err); ok {
-		namespace, _, _ := strings.Cut(refusal.Key, "/")
-		if msg := p.withoutVote(c.Identity, namespace, refusal.Msg); msg != refusal.Msg {
+		namespace, name, _ := strings.Cut(refusal.Key, "/")
+		if commit.IsUnknown(refusal) {
+			return commit.Unknown(hawser.TxnID{Namespace: namespace, ID: name})
+		}
+		msg := p.withoutVote(c.Identity, namespace, refusal.Msg)
+		if !p.reads(c.Identity, namespace, "") {
+			msg = quota.WithoutCounts(msg)
+		}
+		if msg != refusal.Msg {
 			shown := *refusal
 			shown.Msg = msg
 			return &shown

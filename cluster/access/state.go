@@ -6,6 +6,7 @@ package access
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
@@ -47,6 +48,12 @@ func (g *Guard) checkState(p *policy, c *caller, command fsm.Command) error {
 		return g.checkTransaction(p, c, command.ID)
 	case *commit.ForgetTxn:
 		return g.checkTransaction(p, c, command.ID)
+	case *commit.VoteTxn:
+		return g.checkSeen(p, c, command.ID)
+	case *commit.AcknowledgeTxn:
+		return g.checkSeen(p, c, command.ID)
+	case *commit.ResolveTxn:
+		return g.checkSeen(p, c, command.ID)
 	case *cut.RollbackCut:
 		return g.checkCut(p, c, command.Cut)
 	case *cut.DeleteCut:
@@ -113,27 +120,47 @@ func (g *Guard) checkSession(c *caller, namespace string, id hawser.SessionID) e
 	})
 }
 
-// checkTransaction asks for the role of the call for each participant. Somebody who may read none
-// of them learns nothing of the transaction.
-func (g *Guard) checkTransaction(p *policy, c *caller, id hawser.TxnID) error {
-	return g.look(func(view *fsm.View) error {
+// participants returns those of a transaction, none if it is not there. For a caller who may read none of them
+// the error is the one for a transaction that is not there.
+func (g *Guard) participants(p *policy, c *caller, id hawser.TxnID) (all []hawser.TxnParticipant, err error) {
+	err = g.look(func(view *fsm.View) error {
 		t, err := view.Txns().Info(id)
-		if errors.Is(err, hawser.ErrNotFound) {
-			return nil // the machine says so
-		}
-		if err != nil {
-			return err
-		}
-		q, seen := question{rules: p.rules, identity: c.Identity, row: c.row}, false
-		for _, participant := range t.Participants {
-			seen = seen || p.reads(c.Identity, participant.Agent.Namespace, participant.Agent.Name)
-			q.need(c.row.Role, participant.Agent.Namespace, participant.Agent.Name)
-		}
-		if !seen {
-			return commit.Unknown(id)
-		}
-		return q.err
+		all = t.Participants
+		return err
 	})
+	switch {
+	case errors.Is(err, hawser.ErrNotFound):
+		return nil, nil // the machine says so
+	case err == nil && !slices.ContainsFunc(all, func(x hawser.TxnParticipant) bool { return p.reads(c.Identity, x.Agent.Namespace, x.Agent.Name) }):
+		return nil, commit.Unknown(id)
+	}
+	return all, err
+}
+
+// checkSeen keeps a call of one agent from telling that a transaction among hidden agents exists.
+func (g *Guard) checkSeen(p *policy, c *caller, id hawser.TxnID) error {
+	if p.reads(c.Identity, id.Namespace, "") {
+		return nil
+	}
+	_, err := g.participants(p, c, id)
+	return err
+}
+
+// checkTransaction asks for the role of the call for each participant. A refusal names only a participant
+// that the caller may read.
+func (g *Guard) checkTransaction(p *policy, c *caller, id hawser.TxnID) error {
+	all, err := g.participants(p, c, id)
+	q := question{rules: p.rules, identity: c.Identity, row: c.row, err: err}
+	for _, x := range all {
+		if !p.reads(c.Identity, x.Agent.Namespace, x.Agent.Name) {
+			return &hawser.Error{
+				Code: hawser.CodePermissionDenied, Op: c.row.Action, Key: id.String(),
+				Msg: "the transaction has participants for which " + c.Identity + " lacks the role " + c.row.Role.String() + "; \"hawser txn show\" names them to an administrator",
+			}
+		}
+		q.need(c.row.Role, x.Agent.Namespace, x.Agent.Name)
+	}
+	return q.err
 }
 
 // checkCut asks for the role of the call for each agent of a cut.

@@ -286,11 +286,13 @@ func validTxn(id hawser.TxnID) bool {
 // Unknown is the answer to a question about a transaction that is not there.
 func Unknown(id hawser.TxnID) error { return unknownTxn("transaction", id) }
 
+// IsUnknown reports whether a refusal of any call says that its transaction is not there.
+func IsUnknown(refusal *hawser.Error) bool { return refusal.Msg == noSuchTxn }
+
+const noSuchTxn = "there is no such transaction, or not any more: it was never begun, or is over"
+
 func unknownTxn(op string, id hawser.TxnID) error {
-	return &hawser.Error{
-		Code: hawser.CodeNotFound, Op: op, Key: id.String(),
-		Msg: "there is no such transaction, or not any more: it was never begun, or is over",
-	}
+	return &hawser.Error{Code: hawser.CodeNotFound, Op: op, Key: id.String(), Msg: noSuchTxn}
 }
 
 func txnError(code hawser.Code, op string, id hawser.TxnID, format string, args ...any) error {

@@ -5,6 +5,7 @@ package quota
 
 import (
 	"fmt"
+	"regexp"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -59,4 +60,13 @@ func full(op string, a *table.Agent, has, most uint64, what string) error {
 		Code: hawser.CodeStorageFull, Op: op, Key: a.ID.String(), Msg: fmt.Sprintf(
 			"namespace %q has %d %s of the %d that it may have; try again once some are removed, or raise the limit (hawser limits set)", a.ID.Namespace, has, what, most),
 	}
+}
+
+// counts matches the numbers in a refusal by full.
+var counts = regexp.MustCompile(`^(namespace "[^"]*") has \d+ (\w+) of the \d+ that it may have`)
+
+// WithoutCounts returns the message of a refusal without what the namespace stores, which tells of the agents
+// of others. It returns any other message as it is.
+func WithoutCounts(msg string) string {
+	return counts.ReplaceAllString(msg, "$1 has reached its limit of $2")
 }
