@@ -160,9 +160,6 @@ func allowed(row access.Row, who string) bool {
 	if row.Role == words.None || who == "admin" {
 		return true
 	}
-	if row.On == "the namespace" { // of which the others have a part
-		return false
-	}
 	role, err := words.ParseRole(who)
 	if who == "other" { // what is open to whoever has a rule for any agent
 		return strings.HasPrefix(row.On, "any agent") && !strings.Contains(row.On, "namespace;") && !strings.HasSuffix(row.On, "namespace")
@@ -337,6 +334,12 @@ func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
 		}
 		return nil
 	}
+	verify := func() error {
+		for _, err := range ci.Verify(ctx, "") {
+			return err
+		}
+		return nil
+	}
 	show := func(identity string) error {
 		_, err := ci.Access().Show(ctx, identity)
 		return err
@@ -346,7 +349,9 @@ func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
 		want string // "" if it is allowed
 	}{
 		{restore("planner"), "ci lacks the role read there; an administrator can grant it: hawser access grant ci read planner"},
-		{list(""), "ci has the role read only for default/crew; an administrator can grant it: hawser access grant ci read"},
+		{verify(), "ci has the role read only for default/crew; an administrator can grant it: hawser access grant ci read"},
+		{list("planner"), "hawser access grant ci read planner"},
+		{list(""), ""},
 		{list("crew"), ""},
 		{history("planner"), "hawser access grant ci read planner"},
 		{history("crew/a"), ""},
@@ -360,7 +365,7 @@ func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
 			t.Errorf("%v, want %q", tt.err, tt.want)
 		}
 	}
-	for action, want := range map[string]bool{"members": true, "history": true, "open-lease": true, "open-session": true, "agents": false, "impact": false} {
+	for action, want := range map[string]bool{"members": true, "history": true, "open-lease": true, "open-session": true, "agents": true, "verify": false, "impact": false} {
 		if x, err := ci.Access().Explain(ctx, "", action, ""); err != nil || x.Allowed != want || x.Allowed != (x.Rule != nil) {
 			t.Errorf("explain %s: %+v, %v", action, x, err)
 		}

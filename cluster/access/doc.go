@@ -8,7 +8,7 @@
 // caller. [Guard.Unary] and [Guard.Stream] compare what the request names with the rules: each
 // agent of it by itself, as [Table] says. [Guard.Submit] does so again at the leader before a command
 // is proposed, with what only the state tells: whose a lease is, who takes part in a transaction.
-// Answers lose the names of agents that the caller may not read.
+// Answers lose the names of agents that the caller may not read, and lists have only [Guard.Parts].
 //
 // # Promises
 //

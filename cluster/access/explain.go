@@ -39,6 +39,9 @@ func (g *Guard) Explain(ctx context.Context, identity, action, namespace, name s
 	}
 	rules := g.current.Load().rules
 	x.Rule, x.Allowed = rules.Decide(identity, row.Role, namespace, name)
+	if parts := rules.Parts(identity, row.Role, namespace, name); !x.Allowed && row.some == ofBelow && len(parts) > 0 {
+		x.Rule, x.Allowed = rules.Decide(identity, row.Role, namespace, parts[0])
+	}
 	if !x.Allowed && name == "" && row.some != ofNone {
 		if row.some == ofAll {
 			namespace = ""

@@ -110,6 +110,15 @@ func (g *Guard) Sees(ctx context.Context) func(hawser.AgentID) bool {
 	return func(id hawser.AgentID) bool { return id.Namespace != "" && p.reads(c.Identity, id.Namespace, id.Name) }
 }
 
+// Parts returns the prefixes within prefix whose agents a caller may read. No part lies within another.
+func (g *Guard) Parts(ctx context.Context, namespace, prefix string) []string {
+	c, p := callerOf(ctx), g.current.Load()
+	if c == nil || !p.enforced {
+		return []string{prefix}
+	}
+	return p.rules.Parts(c.Identity, words.Read, namespace, prefix)
+}
+
 // hide returns an answer without what the caller may not see. It leaves the message itself as it
 // is: handlers compare answers with earlier ones.
 func (p *policy) hide(c *caller, m any) any {
@@ -143,18 +152,18 @@ func (e *eraser) walk(m proto.Message) {
 	case *hawserv1.RetentionResponse:
 		m.Policies = strip(e, m.GetPolicies(), func(x *hawserv1.RetentionPolicy) bool { return e.reads(x.GetNamespace(), x.GetPrefix()) })
 	case *hawserv1.ShowCutResponse:
-		if m.GetCut().GetByPrefix() && !e.reads(m.GetCut().GetName().GetNamespace(), m.GetCut().GetPrefix()) {
-			if e.found = true; e.erase { // it is as if the agents had been named
-				m.Cut.ByPrefix, m.Cut.Prefix = false, ""
+		e.cut(m.GetCut())
+	case *hawserv1.ListCutsResponse:
+		for _, c := range m.GetCuts() {
+			if len(c.GetAgents()) > 0 { // the service lists them where some may be hidden, so that the others can be counted
+				if e.cut(c); e.erase {
+					c.Agents = nil
+				}
+				e.found = true
 			}
 		}
-		m.Cut.Agents = strip(e, m.GetCut().GetAgents(), func(a *hawserv1.CutAgent) bool { return e.readsAgent(a.GetAgent()) })
-		if e.erase {
-			m.Cut.Size = uint32(len(m.GetCut().GetAgents()))
-			for _, back := range m.GetCut().GetRollbacks() {
-				back.Size, back.LeftOut = min(back.GetSize(), m.Cut.GetSize()), min(back.GetLeftOut(), m.Cut.GetSize())
-			}
-		}
+	case *hawserv1.ListTransactionsResponse:
+		e.transactions(m.GetTransactions()...)
 	case *hawserv1.PlanRollbackResponse:
 		m.Agents = strip(e, m.GetAgents(), func(a *hawserv1.AgentRollback) bool { return e.readsAgent(a.GetAgent()) })
 	case interface{ GetTransaction() *hawserv1.Transaction }:
@@ -219,6 +228,21 @@ func (e *eraser) versions(versions ...*hawserv1.Version) {
 			if e.found = true; e.erase {
 				v.Origin = nil
 			}
+		}
+	}
+}
+
+// cut removes the other agents of a cut, and their number.
+func (e *eraser) cut(c *hawserv1.Cut) {
+	if c.GetByPrefix() && !e.reads(c.GetName().GetNamespace(), c.GetPrefix()) {
+		if e.found = true; e.erase { // it is as if the agents had been named
+			c.ByPrefix, c.Prefix = false, ""
+		}
+	}
+	if agents := strip(e, c.GetAgents(), func(a *hawserv1.CutAgent) bool { return e.readsAgent(a.GetAgent()) }); e.erase {
+		c.Agents, c.Size = agents, uint32(len(agents))
+		for _, back := range c.GetRollbacks() {
+			back.Size, back.LeftOut = min(back.GetSize(), c.GetSize()), min(back.GetLeftOut(), c.GetSize())
 		}
 	}
 }

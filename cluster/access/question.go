@@ -129,8 +129,20 @@ func (q *question) somewhere(role words.Role, namespace string) {
 
 // partly asks for a role for some of the agents below a prefix.
 func (q *question) partly(role words.Role, namespace, prefix string) {
-	if len(q.parts(words.Rule{Role: role, Namespace: inNamespace(namespace), Prefix: strings.TrimSuffix(prefix, "/")})) == 0 {
+	if q.err != nil {
+		return
+	}
+	if !isPlain(prefix) {
+		if prefix, q.err = hawser.NewPrefix(prefix); q.err != nil {
+			return
+		}
+	}
+	lacks := func(rules *words.Rules) bool {
+		return len(rules.Parts(q.identity, role, inNamespace(namespace), prefix)) == 0
+	}
+	if lacks(q.rules) {
 		q.within(role, namespace, prefix)
+		q.lacks = lacks
 	}
 }
 

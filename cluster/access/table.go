@@ -42,6 +42,8 @@ const (
 	ofNamespace
 	// ofAll are those of all namespaces.
 	ofAll
+	// ofBelow are those below the prefix that the call names.
+	ofBelow
 )
 
 func (r Row) forSome(s scope) Row {
@@ -89,6 +91,7 @@ func actionOf(method string) string {
 const (
 	ofAgent   = "the agent"
 	ofPrefix  = "all agents below the prefix"
+	ofPart    = "some agents below the prefix; shows those that the caller may read"
 	ofCluster = "the whole cluster"
 	// ofClaim is judged by the state.
 	ofClaim = "operate to end the claim of another identity (--force)"
@@ -109,6 +112,18 @@ func prefixRow[R prefixed](method string, role words.Role) Row {
 	return on(method, role, ofPrefix, func(q *question, r R) { q.within(role, r.GetNamespace(), r.GetPrefix()) })
 }
 
+// listRow is for calls that list or follow the agents below a prefix, or the one agent that they name. Their
+// handlers keep to [Guard.Parts] or [Guard.Sees].
+func listRow[R prefixed](method string) Row {
+	return on(method, words.Read, ofPart, func(q *question, r R) {
+		if one, ok := any(r).(interface{ GetName() string }); ok && one.GetName() != "" {
+			q.agent(words.Read, &hawserv1.Agent{Namespace: r.GetNamespace(), Name: one.GetName()})
+			return
+		}
+		q.partly(words.Read, r.GetNamespace(), r.GetPrefix())
+	}).forSome(ofBelow)
+}
+
 // Table has every call that a node takes from clients. A call that is not in it is refused.
 var Table = []Row{
 	on(hawserv1.State_Save_FullMethodName, words.Write, "the agent and those that get messages; read for what it is derived from; "+ofClaim, saves),
@@ -123,7 +138,7 @@ var Table = []Row{
 		}
 	}),
 	agentRow[*hawserv1.RestoreRequest](hawserv1.State_Restore_FullMethodName, words.Read),
-	prefixRow[*hawserv1.AgentsRequest](hawserv1.State_Agents_FullMethodName, words.Read),
+	listRow[*hawserv1.AgentsRequest](hawserv1.State_Agents_FullMethodName),
 	on(hawserv1.State_Namespaces_FullMethodName, words.Read, "any agent; shows the namespaces of the caller's rules", func(q *question, _ *hawserv1.NamespacesRequest) {
 		q.somewhere(words.Read, "")
 	}).forSome(ofAll),
@@ -167,7 +182,7 @@ var Table = []Row{
 	}),
 	agentRow[*hawserv1.HandoverRequest](hawserv1.Coordination_Handover_FullMethodName, words.Write),
 	agentRow[*hawserv1.UnclaimRequest](hawserv1.Coordination_Unclaim_FullMethodName, words.Operate),
-	prefixRow[*hawserv1.HoldingsRequest](hawserv1.Coordination_Holdings_FullMethodName, words.Read),
+	listRow[*hawserv1.HoldingsRequest](hawserv1.Coordination_Holdings_FullMethodName),
 	prefixRow[*hawserv1.ClaimAnyRequest](hawserv1.Coordination_ClaimAny_FullMethodName, words.Write),
 
 	on(hawserv1.Transactions_Transact_FullMethodName, words.Write, "each participant", func(q *question, r *hawserv1.TransactRequest) {
@@ -183,9 +198,9 @@ var Table = []Row{
 	agentRow[*hawserv1.ResolveRequest](hawserv1.Transactions_Resolve_FullMethodName, words.Operate),
 	transactionRow[*hawserv1.ForgetRequest](hawserv1.Transactions_Forget_FullMethodName, words.Operate, "each participant"),
 	transactionRow[*hawserv1.ShowTransactionRequest](hawserv1.Transactions_ShowTransaction_FullMethodName, words.Read, "a participant; shows those that the caller may read"),
-	on(hawserv1.Transactions_ListTransactions_FullMethodName, words.Read, "the namespace", func(q *question, r *hawserv1.ListTransactionsRequest) {
-		q.within(words.Read, r.GetNamespace(), "")
-	}),
+	on(hawserv1.Transactions_ListTransactions_FullMethodName, words.Read, "some agents of the namespace; shows those with a participant that the caller may read", func(q *question, r *hawserv1.ListTransactionsRequest) {
+		q.partly(words.Read, r.GetNamespace(), "")
+	}).forSome(ofNamespace),
 
 	on(hawserv1.Messages_OpenSession_FullMethodName, words.Write, "any agent of the namespace", func(q *question, r *hawserv1.OpenSessionRequest) {
 		q.somewhere(words.Write, inNamespace(r.GetNamespace()))
@@ -211,9 +226,9 @@ var Table = []Row{
 			q.agent(words.Write, &hawserv1.Agent{Namespace: r.GetName().GetNamespace(), Name: name})
 		}
 	}),
-	on(hawserv1.Cuts_ListCuts_FullMethodName, words.Read, "the namespace", func(q *question, r *hawserv1.ListCutsRequest) {
-		q.within(words.Read, r.GetNamespace(), "")
-	}),
+	on(hawserv1.Cuts_ListCuts_FullMethodName, words.Read, "some agents of the namespace; shows the cuts whose names the caller may read", func(q *question, r *hawserv1.ListCutsRequest) {
+		q.partly(words.Read, r.GetNamespace(), "")
+	}).forSome(ofNamespace),
 	cutRow[*hawserv1.ShowCutRequest](hawserv1.Cuts_ShowCut_FullMethodName, words.Read, "the cut's name; shows the agents that the caller may read"),
 	cutRow[*hawserv1.PlanRollbackRequest](hawserv1.Cuts_PlanRollback_FullMethodName, words.Read, "the cut's name; shows the agents that the caller may read"),
 	cutRow[*hawserv1.RollbackToRequest](hawserv1.Cuts_RollbackTo_FullMethodName, words.Operate, "the cut's name and each agent"),
@@ -226,17 +241,11 @@ var Table = []Row{
 	agentRow[*hawserv1.ListEffectsRequest](hawserv1.Effects_ListEffects_FullMethodName, words.Read),
 	agentRow[*hawserv1.ShowEffectRequest](hawserv1.Effects_ShowEffect_FullMethodName, words.Read),
 
-	on(hawserv1.Health_ListHealth_FullMethodName, words.Read, ofPrefix, func(q *question, r *hawserv1.ListHealthRequest) {
-		below(q, r.GetNamespace(), r.GetPrefix(), r.GetName())
-	}),
-	on(hawserv1.Health_ListFindings_FullMethodName, words.Read, ofPrefix, func(q *question, r *hawserv1.ListFindingsRequest) {
-		below(q, r.GetNamespace(), r.GetPrefix(), r.GetName())
-	}),
-	prefixRow[*hawserv1.ListWaitingRequest](hawserv1.Health_ListWaiting_FullMethodName, words.Read),
+	listRow[*hawserv1.ListHealthRequest](hawserv1.Health_ListHealth_FullMethodName),
+	listRow[*hawserv1.ListFindingsRequest](hawserv1.Health_ListFindings_FullMethodName),
+	listRow[*hawserv1.ListWaitingRequest](hawserv1.Health_ListWaiting_FullMethodName),
 	agentRow[*hawserv1.NoteRequest](hawserv1.Health_Note_FullMethodName, words.Write),
-	on(hawserv1.Watch_Watch_FullMethodName, words.Read, ofPrefix, func(q *question, r *hawserv1.WatchRequest) {
-		below(q, r.GetNamespace(), r.GetPrefix(), r.GetName())
-	}),
+	listRow[*hawserv1.WatchRequest](hawserv1.Watch_Watch_FullMethodName),
 
 	on(hawserv1.Archive_Export_FullMethodName, words.Operate, "all agents of the archive", func(q *question, r *hawserv1.ExportRequest) {
 		if r.GetNamespace() == "" {
@@ -320,15 +329,6 @@ func keeps(q *question, r *hawserv1.KeepAliveRequest) {
 	for _, report := range r.GetReports() {
 		q.agent(words.Write, report.GetAgent())
 	}
-}
-
-// below asks to read one agent, or all below a prefix.
-func below(q *question, namespace, prefix, name string) {
-	if name != "" {
-		q.agent(words.Read, &hawserv1.Agent{Namespace: namespace, Name: name})
-		return
-	}
-	q.within(words.Read, namespace, prefix)
 }
 
 // transactionRow is for calls that name a transaction: who takes part in it only the state tells.

@@ -162,9 +162,18 @@ func (s *Service) ListCuts(ctx context.Context, r *hawserv1.ListCutsRequest) (*h
 	defer closeView(view)
 	info := view.Info()
 	list := page{kind: pageCuts, generation: info.Generation, scope: namespace}
+	sees, name := b.Access.Sees(ctx), func(x hawser.Cut) string { return x.Name.Name }
 	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Cut, error) {
-		return view.Cuts().List(namespace, after, limit)
-	}, wire.CutToProto, func(x hawser.Cut) string { return x.Name.Name })
+		find := func(after string) ([]hawser.Cut, error) { return view.Cuts().List(namespace, after, limit) }
+		if sees == nil || sees(hawser.AgentID{Namespace: namespace}) {
+			return find(after)
+		}
+		cuts, err := sifted(after, limit, find, name, func(x hawser.Cut) bool { return sees(x.Name) })
+		for i := 0; i < len(cuts) && err == nil; i++ {
+			cuts[i], err = view.Cuts().Info(cuts[i].Name) // the guard counts the agents that the caller may read
+		}
+		return cuts, err
+	}, wire.CutToProto, name)
 	if err != nil {
 		return nil, err
 	}

@@ -45,11 +45,11 @@ func (s *Service) ListHealth(ctx context.Context, r *hawserv1.ListHealthRequest)
 		return nil, err
 	}
 	return route(ctx, b, call[*hawserv1.ListHealthResponse]{
-		local: func(context.Context, uint32) (*hawserv1.ListHealthResponse, error) {
+		local: func(ctx context.Context, _ uint32) (*hawserv1.ListHealthResponse, error) {
 			if r.GetName() != "" {
 				return b.agentHealth(agent)
 			}
-			return b.listHealth(r, namespace, prefix)
+			return b.listHealth(ctx, r, namespace, prefix)
 		},
 		request: r,
 		unknown: func(cause error) error {
@@ -66,7 +66,7 @@ func (b *Backend) agentHealth(agent hawser.AgentID) (*hawserv1.ListHealthRespons
 	return resp, err
 }
 
-func (b *Backend) listHealth(r *hawserv1.ListHealthRequest, namespace, prefix string) (*hawserv1.ListHealthResponse, error) {
+func (b *Backend) listHealth(ctx context.Context, r *hawserv1.ListHealthRequest, namespace, prefix string) (*hawserv1.ListHealthResponse, error) {
 	info := b.Machine.Info()
 	list := page{kind: pageHealth, generation: info.Generation, scope: namespace + "\x00" + prefix}
 	after, err := list.parse(r.GetPageToken())
@@ -74,7 +74,9 @@ func (b *Backend) listHealth(r *hawserv1.ListHealthRequest, namespace, prefix st
 		return nil, err
 	}
 	limit := min(pageLimit(r.GetLimit()), maxHealthPage)
-	found := b.Health.List(namespace, prefix, after, limit)
+	found, _ := merged(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.InstanceHealth, error) { // which cannot fail
+		return b.Health.List(namespace, part, after, limit), nil
+	}, func(x hawser.InstanceHealth) string { return x.Agent.Name })
 	resp := &hawserv1.ListHealthResponse{Header: b.header(info, info.Revision)}
 	if n := agents(found); n == limit {
 		resp.NextPageToken = list.token(found[len(found)-1].Agent.Name)
@@ -109,7 +111,7 @@ func (s *Service) ListFindings(ctx context.Context, r *hawserv1.ListFindingsRequ
 		return nil, err
 	}
 	limit := min(pageLimit(r.GetLimit()), maxFindingsPage)
-	found, err := view.Agents(namespace, prefix, after, limit)
+	found, err := visibleAgents(view, namespace, b.Access.Parts(ctx, namespace, prefix), after, limit)
 	if err != nil {
 		return nil, err
 	}

@@ -121,9 +121,12 @@ func (s *Service) Holdings(ctx context.Context, r *hawserv1.HoldingsRequest) (*h
 	defer closeView(view)
 	info := view.Info()
 	list := page{kind: pageHoldings, generation: info.Generation, scope: kind.String() + "\x00" + namespace + "\x00" + prefix}
+	name := func(x hawser.Holding) string { return x.Resource.Name.Name }
 	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Holding, error) {
-		return view.Claims().Holdings(kind, namespace, prefix, after, limit)
-	}, wire.HoldingToProto, func(x hawser.Holding) string { return x.Resource.Name.Name })
+		return merged(b.Access.Parts(ctx, namespace, prefix), limit, func(part string) ([]hawser.Holding, error) {
+			return view.Claims().Holdings(kind, namespace, part, after, limit)
+		}, name)
+	}, wire.HoldingToProto, name)
 	if err != nil {
 		return nil, err
 	}

@@ -53,8 +53,8 @@ func (s *Service) Agents(ctx context.Context, r *hawserv1.AgentsRequest) (*hawse
 	info := view.Info()
 	list := page{kind: pageAgents, generation: info.Generation, scope: namespace + "\x00" + prefix}
 	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.Agent, error) {
-		return view.Agents(namespace, prefix, after, limit)
-	}, wire.AgentInfoToProto, func(x hawser.Agent) string { return x.ID.Name })
+		return visibleAgents(view, namespace, b.Access.Parts(ctx, namespace, prefix), after, limit)
+	}, wire.AgentInfoToProto, agentName)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ package service
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -376,9 +377,13 @@ func (s *Service) ListTransactions(ctx context.Context, r *hawserv1.ListTransact
 	defer closeView(view)
 	info := view.Info()
 	list := page{kind: pageTransactions, generation: info.Generation, scope: namespace}
+	sees, name := b.Access.Sees(ctx), func(x hawser.TxnInfo) string { return x.ID.ID }
+	isVisible := func(x hawser.TxnInfo) bool {
+		return sees == nil || slices.ContainsFunc(x.Participants, func(p hawser.TxnParticipant) bool { return sees(p.Agent) })
+	}
 	items, next, err := pageOf(list, r.GetPageToken(), r.GetLimit(), func(after string, limit int) ([]hawser.TxnInfo, error) {
-		return view.Txns().List(namespace, after, limit)
-	}, wire.TxnToProto, func(x hawser.TxnInfo) string { return x.ID.ID })
+		return sifted(after, limit, func(after string) ([]hawser.TxnInfo, error) { return view.Txns().List(namespace, after, limit) }, name, isVisible)
+	}, wire.TxnToProto, name)
 	if err != nil {
 		return nil, err
 	}

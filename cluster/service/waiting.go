@@ -29,7 +29,7 @@ func (s *Service) ListWaiting(ctx context.Context, r *hawserv1.ListWaitingReques
 	if err != nil {
 		return nil, err
 	}
-	found, last, err := view.Waiting(namespace, prefix, after, pageLimit(r.GetLimit()))
+	found, last, err := visibleWaiting(view, namespace, b.Access.Parts(ctx, namespace, prefix), after, pageLimit(r.GetLimit()))
 	if err != nil {
 		return nil, err
 	}

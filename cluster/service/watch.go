@@ -64,7 +64,7 @@ func (s *Service) deliver(
 ) error {
 	ctx := stream.Context()
 	var contact contact
-	for {
+	for told := time.Now(); ; {
 		events, upTo, err := s.nextEvents(ctx, sub, &contact)
 		if err != nil {
 			return err
@@ -80,9 +80,16 @@ func (s *Service) deliver(
 		resp := &hawserv1.WatchResponse{
 			Header: b.header(info, info.Revision), Cursor: hawser.Cursor{Generation: generation, Revision: upTo}.String(),
 		}
+		sees := b.Access.Sees(ctx)
 		for _, e := range events {
-			resp.Events = append(resp.Events, wire.EventToProto(e))
+			if sees == nil || sees(e.Name) {
+				resp.Events = append(resp.Events, wire.EventToProto(e))
+			}
 		}
+		if len(events) > 0 && len(resp.GetEvents()) == 0 && time.Since(told) < bookmarkEvery/2 {
+			continue // all were hidden
+		}
+		told = time.Now()
 		if err := stream.Send(resp); err != nil {
 			return wire.FromStatus(err)
 		}

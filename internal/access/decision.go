@@ -3,6 +3,11 @@
 
 package access
 
+import (
+	"slices"
+	"strings"
+)
+
 // Rules is an immutable set of rules, in the form that decides.
 type Rules struct {
 	byIdentity map[string][]Rule
@@ -42,3 +47,24 @@ func (r *Rules) Some(identity string, need Role, namespace string) (Rule, bool) 
 
 // Of returns the rules of an identity. The caller must not change them.
 func (r *Rules) Of(identity string) []Rule { return r.byIdentity[identity] }
+
+// Parts returns the prefixes within prefix for which an identity has a role, or a higher one. No part lies within
+// another. If the role covers all of prefix, that is the only part.
+func (r *Rules) Parts(identity string, need Role, namespace, prefix string) []string {
+	if _, ok := r.Decide(identity, need, namespace, prefix); ok {
+		return []string{prefix}
+	}
+	var found, parts []string
+	for _, rule := range r.byIdentity[identity] {
+		if rule.Role >= need && rule.Namespace == namespace {
+			found = append(found, rule.Prefix, RecordPrefix+rule.Prefix)
+		}
+	}
+	slices.Sort(found) // a prefix comes before those within it
+	for _, part := range found {
+		if within(strings.TrimSuffix(prefix, "/"), part) && !slices.ContainsFunc(parts, func(above string) bool { return within(above, part) }) {
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
