@@ -33,7 +33,8 @@ func (x *messageChecker) value(key, value []byte) error {
 		f, n := table.Decoder(value), uint64(0)
 		f.Format()
 		f.Uint(&n)
-		x.counted[string(namespace)] = n
+		namespace, _, _ = bytes.Cut(namespace, []byte{1}) // the pools of identities count too
+		x.counted[string(namespace)] += n
 		return f.End()
 	}
 	if message, _, ok := table.SplitRef(key[1:]); ok {

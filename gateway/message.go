@@ -119,6 +119,31 @@ func (s *Server) endSession(ctx context.Context, in *sessionRequest) (*nothing, 
 	return nil, err
 }
 
+type endSessionsRequest struct {
+	space
+	Identity  string `query:"identity" doc:"whose sessions end"`
+	Anonymous bool   `query:"anonymous" doc:"instead of an identity: the sessions that were opened without one"`
+}
+
+type endedAnswer struct {
+	Ended uint64 `json:"ended"`
+}
+
+func (s *Server) endSessions(ctx context.Context, in *endSessionsRequest) (*endedAnswer, error) {
+	c, err := s.client.As(in.Namespace, "")
+	out := &endedAnswer{}
+	switch {
+	case err != nil:
+	case in.Anonymous == (in.Identity != ""):
+		err = invalid("identity", "name either an identity, or anonymous=true")
+	case in.Anonymous:
+		out.Ended, err = c.EndAnonymousSessions(ctx)
+	default:
+		out.Ended, err = c.EndSessions(ctx, in.Identity)
+	}
+	return out, err
+}
+
 type receiveRequest struct {
 	named
 	After uint64 `query:"after" doc:"only messages with a higher number"`

@@ -138,6 +138,7 @@ var routes = []route{
 		append(writes, hawser.CodeNotFound, hawser.CodeBusy, hawser.CodeRefused, hawser.CodeMessageGone)...),
 	on("DELETE", "/v1/sessions/{id}", http.StatusNoContent, "End a session of messages, which otherwise ends a day after its last one", (*Server).endSession,
 		hawser.CodeOutcomeUnknown),
+	on("DELETE", "/v1/sessions", http.StatusOK, "End all sessions of messages that an identity has", (*Server).endSessions, hawser.CodeOutcomeUnknown),
 
 	on("GET", "/v1/access", http.StatusOK, "Show tokens, without their secrets, and who may do what", (*Server).showAccess),
 	on("PUT", "/v1/access/rules", http.StatusNoContent, "Give an identity a role for some agents", (*Server).grant, hawser.CodeRefused, hawser.CodeOutcomeUnknown),

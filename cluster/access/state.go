@@ -43,6 +43,9 @@ func (g *Guard) checkState(p *policy, c *caller, command fsm.Command) error {
 	case *inbox.SendMessage:
 		return g.checkSession(c, command.Agent.Namespace, command.ID.Session)
 	case *inbox.CloseSession:
+		if _, isAdmin := p.rules.Decide(c.Identity, words.Admin, "", ""); isAdmin {
+			return nil
+		}
 		return g.checkSession(c, command.Namespace, command.Session)
 	case *commit.DecideTxn:
 		return g.checkTransaction(p, c, command.ID)

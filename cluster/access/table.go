@@ -205,9 +205,10 @@ var Table = []Row{
 	on(hawserv1.Messages_OpenSession_FullMethodName, words.Write, "any agent of the namespace", func(q *question, r *hawserv1.OpenSessionRequest) {
 		q.somewhere(words.Write, inNamespace(r.GetNamespace()))
 	}).forSome(ofNamespace),
-	on(hawserv1.Messages_CloseSession_FullMethodName, words.Write, "any agent of the namespace; only whoever opened the session", func(q *question, r *hawserv1.CloseSessionRequest) {
+	on(hawserv1.Messages_CloseSession_FullMethodName, words.Write, "any agent of the namespace; only whoever opened the session, or an administrator", func(q *question, r *hawserv1.CloseSessionRequest) {
 		q.somewhere(words.Write, inNamespace(r.GetNamespace()))
 	}).forSome(ofNamespace),
+	whole(hawserv1.Messages_EndSessions_FullMethodName, words.Admin, ofCluster),
 	on(hawserv1.Messages_Send_FullMethodName, words.Write, "the agent that gets it, and the one that sends it", func(q *question, r *hawserv1.SendRequest) {
 		q.agent(words.Write, r.GetAgent())
 		if r.GetFrom() != "" {

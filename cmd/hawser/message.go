@@ -22,7 +22,7 @@ import (
 
 func (p *program) message() *cli.Command {
 	return group("message", "send messages to agents, ask them, wait for messages and list them",
-		p.messageSend(), p.messageAsk(), p.messageAnswer(), p.messageWait(), p.messageList())
+		p.messageSend(), p.messageAsk(), p.messageAnswer(), p.messageWait(), p.messageList(), p.messageEndSessions())
 }
 
 func (p *program) messageSend() *cli.Command {

@@ -168,18 +168,24 @@ func (c Inboxes) ImportSession(item *snapshot.Session) (refusal, err error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := c.sessions(item.Namespace)
+	s := &sessionRecord{
+		instance: item.Instance, owner: item.Owner, isApart: c.countsApart(item.Owner),
+		deadline: min(item.Deadline, c.State.Time+maxOpening), touched: c.State.Time, ended: item.Ended,
+		sequence: item.Sequence, digest: item.Digest, agent: item.Agent, number: item.Number, revision: item.Revision, sent: item.Sent,
+	}
+	most := uint64(maxSessions)
+	if s.isApart {
+		most *= 2 // the owner may also have filled the pool of the namespace, before it had its own
+	}
+	n, err := c.sessions(s.pool(item.Namespace))
 	switch {
 	case err != nil:
 		return nil, err
-	case there != nil || n >= maxSessions:
+	case there != nil || n >= most:
 		return fmt.Errorf("session %s comes twice, or is one too many", item.ID), nil
 	case len(item.Instance) > table.MaxKeyPart || len(item.Owner) > table.MaxKeyPart:
 		return fmt.Errorf("who opened session %s has too long a name", item.ID), nil
 	}
-	c.putSession(item.Namespace, item.ID, &sessionRecord{
-		instance: item.Instance, owner: item.Owner, deadline: min(item.Deadline, c.State.Time+maxOpening), touched: c.State.Time, ended: item.Ended,
-		sequence: item.Sequence, digest: item.Digest, agent: item.Agent, number: item.Number, revision: item.Revision, sent: item.Sent,
-	})
-	return nil, c.countSessions(item.Namespace, 1)
+	c.putSession(item.Namespace, item.ID, s)
+	return nil, c.countSessions(s.pool(item.Namespace), 1)
 }

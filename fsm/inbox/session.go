@@ -5,6 +5,7 @@ package inbox
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 
 // The rules of sessions are frozen at [table.Level1].
 const (
+	// maxSessions bounds those of a pool.
 	maxSessions = 10_000
 	sessionTime = int64(24 * time.Hour)
 	// maxOpening is how far the deadline of an opening may lie ahead.
@@ -108,6 +110,8 @@ type sessionRecord struct {
 	sent             int64
 	// owner is the identity that opened it, empty for none.
 	owner string
+	// isApart says that it counts in the pool of its owner. It is stored from [table.Level3] on.
+	isApart bool
 }
 
 // Fields implements [table.Record].
@@ -123,7 +127,25 @@ func (s *sessionRecord) Fields(f *table.Fields) {
 	if f.More(s.owner != "") {
 		f.String(&s.owner)
 		f.Check(s.owner != "")
+		if f.More(s.isApart) {
+			f.Bool(&s.isApart)
+			f.Check(s.isApart)
+		}
 	}
+}
+
+// countsApart reports whether a new session of an owner counts in a pool of that owner.
+func (c Inboxes) countsApart(owner string) bool {
+	return c.State.Level >= table.Level3 && table.ValidPart(owner)
+}
+
+// pool names the sessions that are counted together with s: those of its owner in the namespace. Sessions
+// without an owner, and those from before [table.Level3], count in the pool of the namespace.
+func (s *sessionRecord) pool(namespace string) string {
+	if s.isApart {
+		return namespace + "\x01" + s.owner
+	}
+	return namespace
 }
 
 // isOver reports whether the session can be removed.
@@ -131,8 +153,8 @@ func (s *sessionRecord) isOver(now int64) bool {
 	return s.ended && now >= s.deadline || now-s.touched >= sessionTime
 }
 
-// sessionsKey is the key of the number of sessions of a namespace.
-func sessionsKey(namespace string) []byte { return append([]byte{table.PrefixSession}, namespace...) }
+// sessionsKey is the key of the number of sessions of a pool.
+func sessionsKey(pool string) []byte { return append([]byte{table.PrefixSession}, pool...) }
 
 func sessionKey(namespace string, id hawser.SessionID) []byte {
 	return append(append(sessionsKey(namespace), 0), id[:]...)
@@ -179,33 +201,33 @@ func (c Inboxes) putSession(namespace string, id hawser.SessionID, s *sessionRec
 	c.Put(sessionKey(namespace, id), table.Encode(nil, s))
 }
 
-func (c Inboxes) dropSession(namespace string, id hawser.SessionID) error {
+func (c Inboxes) dropSession(namespace string, id hawser.SessionID, s *sessionRecord) error {
 	c.Drop(sessionKey(namespace, id))
-	return c.countSessions(namespace, -1)
+	return c.countSessions(s.pool(namespace), -1)
 }
 
-func (c Inboxes) sessions(namespace string) (uint64, error) {
-	value, err := c.Get(sessionsKey(namespace))
+func (c Inboxes) sessions(pool string) (uint64, error) {
+	value, err := c.Get(sessionsKey(pool))
 	if err != nil || value == nil {
 		return 0, err
 	}
 	n, err := table.Parse[countRecord](value) // a format and a number, too
 	if err != nil {
-		err = table.Damaged(fmt.Sprintf("number of sessions of namespace %q", namespace), err)
+		err = table.Damaged(fmt.Sprintf("number of sessions of %q", pool), err)
 	}
 	return n.n, err
 }
 
-func (c Inboxes) countSessions(namespace string, change int64) error {
-	n, err := c.sessions(namespace)
+func (c Inboxes) countSessions(pool string, change int64) error {
+	n, err := c.sessions(pool)
 	if err != nil {
 		return err
 	}
 	if n += uint64(change); n == 0 {
-		c.Drop(sessionsKey(namespace))
+		c.Drop(sessionsKey(pool))
 		return nil
 	}
-	c.Put(sessionsKey(namespace), table.Encode(nil, &countRecord{n}))
+	c.Put(sessionsKey(pool), table.Encode(nil, &countRecord{n}))
 	return nil
 }
 
@@ -237,15 +259,21 @@ func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 	case o.Deadline > c.State.Time+maxOpening:
 		return c.Refuse(sessionError(hawser.CodeInvalid, "open session", o.Session, "its deadline is more than %s ahead", time.Duration(maxOpening)))
 	}
-	n, err := c.sessions(o.Namespace)
+	s = &sessionRecord{instance: o.Instance, owner: o.Owner, isApart: c.countsApart(o.Owner), deadline: o.Deadline, touched: c.State.Time}
+	n, err := c.sessions(s.pool(o.Namespace))
 	if err != nil {
 		return table.Result{}, err
+	}
+	if n >= maxSessions && s.isApart {
+		return c.Refuse(sessionError(hawser.CodeOverloaded, "open session", o.Session,
+			"%s has %d sessions of senders in the namespace; send many messages in one session, and close it afterwards. An administrator can end them all: %s",
+			o.Owner, n, hawser.Suggest("hawser message end-sessions", []string{o.Owner}, "--namespace", o.Namespace)))
 	}
 	if n >= maxSessions {
 		return c.Refuse(sessionError(hawser.CodeOverloaded, "open session", o.Session, "%d sessions of senders are open in the namespace; close those that are not needed (Sender.Close, Client.Close), or wait: one that is not used ends after a day", n))
 	}
-	c.putSession(o.Namespace, o.Session, &sessionRecord{instance: o.Instance, owner: o.Owner, deadline: o.Deadline, touched: c.State.Time})
-	return c.Result(), c.countSessions(o.Namespace, 1)
+	c.putSession(o.Namespace, o.Session, s)
+	return c.Result(), c.countSessions(s.pool(o.Namespace), 1)
 }
 
 // Apply closes a session. Until its deadline a late retry could open it again: so long it is kept
@@ -263,7 +291,7 @@ func (o *CloseSession) Apply(tx *table.Tx) (table.Result, error) {
 		return c.Result(), err
 	}
 	if s.ended = true; s.isOver(c.State.Time) {
-		return c.Result(), c.dropSession(o.Namespace, o.Session)
+		return c.Result(), c.dropSession(o.Namespace, o.Session, s)
 	}
 	c.putSession(o.Namespace, o.Session, s)
 	return c.Result(), nil
@@ -289,10 +317,18 @@ func (e *ExpireSessions) Apply(tx *table.Tx) (table.Result, error) {
 		if s == nil || !s.isOver(c.State.Time) {
 			continue
 		}
-		if err := c.dropSession(ref.Namespace, ref.Session); err != nil {
+		if err := c.dropSession(ref.Namespace, ref.Session, s); err != nil {
 			return table.Result{}, err
 		}
 		res.Pruned++
 	}
 	return res, nil
+}
+
+const sessionClosed = "it is closed"
+
+// IsClosed reports whether err refuses a new message because its session is closed and not yet removed.
+func IsClosed(err error) bool {
+	refusal, ok := errors.AsType[*hawser.Error](err)
+	return ok && refusal.Code == hawser.CodeRefused && refusal.Msg == sessionClosed
 }

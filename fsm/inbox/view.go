@@ -77,3 +77,21 @@ func (c Inboxes) ExpiredSessions(now time.Time, limit int) ([]SessionRef, error)
 	})
 	return refs, err
 }
+
+// SessionsOf lists at most limit sessions that an identity has open in a namespace. The empty identity has
+// those that were opened without one.
+func (c Inboxes) SessionsOf(namespace, owner string, limit int) (ids []hawser.SessionID, err error) {
+	lower := append(sessionsKey(namespace), 0)
+	err = c.Scan(lower, table.KeyAfter(lower), func(key, value []byte) (bool, error) {
+		ref, ok := splitSessionKey(key)
+		s, err := table.Parse[sessionRecord](value)
+		if !ok || err != nil {
+			return false, table.Damaged("session "+ref.Session.String(), table.ErrMalformed)
+		}
+		if s.owner == owner && !s.ended {
+			ids = append(ids, ref.Session)
+		}
+		return len(ids) < limit, nil
+	})
+	return ids, err
+}

@@ -53,6 +53,7 @@ import (
 //	t ns 0 name              agent without a live version: its counters
 //	u upload                 upload that belongs to no content yet
 //	v ns                     number of sessions of a namespace
+//	v ns 1 identity          number of sessions that count for an identity instead
 //	v ns 0 session           session of a sender of messages
 //	w kind ns 0 name 0 turn  who waits for a resource, in order
 //	x ns 0 txn               transaction

@@ -252,6 +252,127 @@ func (x *CloseSessionResponse) GetHeader() *Header {
 	return nil
 }
 
+type EndSessionsRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Whose sessions end: either an identity, or the callers without one.
+	Identity      string `protobuf:"bytes,2,opt,name=identity,proto3" json:"identity,omitempty"`
+	Anonymous     bool   `protobuf:"varint,3,opt,name=anonymous,proto3" json:"anonymous,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndSessionsRequest) Reset() {
+	*x = EndSessionsRequest{}
+	mi := &file_hawser_v1_message_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndSessionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndSessionsRequest) ProtoMessage() {}
+
+func (x *EndSessionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_message_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndSessionsRequest.ProtoReflect.Descriptor instead.
+func (*EndSessionsRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *EndSessionsRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *EndSessionsRequest) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
+func (x *EndSessionsRequest) GetAnonymous() bool {
+	if x != nil {
+		return x.Anonymous
+	}
+	return false
+}
+
+type EndSessionsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Ended         uint64                 `protobuf:"varint,2,opt,name=ended,proto3" json:"ended,omitempty"`
+	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndSessionsResponse) Reset() {
+	*x = EndSessionsResponse{}
+	mi := &file_hawser_v1_message_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndSessionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndSessionsResponse) ProtoMessage() {}
+
+func (x *EndSessionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_message_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndSessionsResponse.ProtoReflect.Descriptor instead.
+func (*EndSessionsResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *EndSessionsResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *EndSessionsResponse) GetEnded() uint64 {
+	if x != nil {
+		return x.Ended
+	}
+	return 0
+}
+
+func (x *EndSessionsResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
 type SendRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Of the session's namespace.
@@ -275,7 +396,7 @@ type SendRequest struct {
 
 func (x *SendRequest) Reset() {
 	*x = SendRequest{}
-	mi := &file_hawser_v1_message_proto_msgTypes[4]
+	mi := &file_hawser_v1_message_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -287,7 +408,7 @@ func (x *SendRequest) String() string {
 func (*SendRequest) ProtoMessage() {}
 
 func (x *SendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_message_proto_msgTypes[4]
+	mi := &file_hawser_v1_message_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -300,7 +421,7 @@ func (x *SendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendRequest.ProtoReflect.Descriptor instead.
 func (*SendRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_message_proto_rawDescGZIP(), []int{4}
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SendRequest) GetAgent() *Agent {
@@ -373,7 +494,7 @@ type SendResponse struct {
 
 func (x *SendResponse) Reset() {
 	*x = SendResponse{}
-	mi := &file_hawser_v1_message_proto_msgTypes[5]
+	mi := &file_hawser_v1_message_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -385,7 +506,7 @@ func (x *SendResponse) String() string {
 func (*SendResponse) ProtoMessage() {}
 
 func (x *SendResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_message_proto_msgTypes[5]
+	mi := &file_hawser_v1_message_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -398,7 +519,7 @@ func (x *SendResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendResponse.ProtoReflect.Descriptor instead.
 func (*SendResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_message_proto_rawDescGZIP(), []int{5}
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SendResponse) GetHeader() *Header {
@@ -441,7 +562,7 @@ type InboxRequest struct {
 
 func (x *InboxRequest) Reset() {
 	*x = InboxRequest{}
-	mi := &file_hawser_v1_message_proto_msgTypes[6]
+	mi := &file_hawser_v1_message_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -453,7 +574,7 @@ func (x *InboxRequest) String() string {
 func (*InboxRequest) ProtoMessage() {}
 
 func (x *InboxRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_message_proto_msgTypes[6]
+	mi := &file_hawser_v1_message_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -466,7 +587,7 @@ func (x *InboxRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxRequest.ProtoReflect.Descriptor instead.
 func (*InboxRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_message_proto_rawDescGZIP(), []int{6}
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InboxRequest) GetAgent() *Agent {
@@ -501,7 +622,7 @@ type InboxResponse struct {
 
 func (x *InboxResponse) Reset() {
 	*x = InboxResponse{}
-	mi := &file_hawser_v1_message_proto_msgTypes[7]
+	mi := &file_hawser_v1_message_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -513,7 +634,7 @@ func (x *InboxResponse) String() string {
 func (*InboxResponse) ProtoMessage() {}
 
 func (x *InboxResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_message_proto_msgTypes[7]
+	mi := &file_hawser_v1_message_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -526,7 +647,7 @@ func (x *InboxResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InboxResponse.ProtoReflect.Descriptor instead.
 func (*InboxResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_message_proto_rawDescGZIP(), []int{7}
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *InboxResponse) GetHeader() *Header {
@@ -555,7 +676,7 @@ type ListMessagesRequest struct {
 
 func (x *ListMessagesRequest) Reset() {
 	*x = ListMessagesRequest{}
-	mi := &file_hawser_v1_message_proto_msgTypes[8]
+	mi := &file_hawser_v1_message_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -567,7 +688,7 @@ func (x *ListMessagesRequest) String() string {
 func (*ListMessagesRequest) ProtoMessage() {}
 
 func (x *ListMessagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_message_proto_msgTypes[8]
+	mi := &file_hawser_v1_message_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -580,7 +701,7 @@ func (x *ListMessagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMessagesRequest.ProtoReflect.Descriptor instead.
 func (*ListMessagesRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_message_proto_rawDescGZIP(), []int{8}
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListMessagesRequest) GetAgent() *Agent {
@@ -625,7 +746,7 @@ type ListMessagesResponse struct {
 
 func (x *ListMessagesResponse) Reset() {
 	*x = ListMessagesResponse{}
-	mi := &file_hawser_v1_message_proto_msgTypes[9]
+	mi := &file_hawser_v1_message_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +758,7 @@ func (x *ListMessagesResponse) String() string {
 func (*ListMessagesResponse) ProtoMessage() {}
 
 func (x *ListMessagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_message_proto_msgTypes[9]
+	mi := &file_hawser_v1_message_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +771,7 @@ func (x *ListMessagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMessagesResponse.ProtoReflect.Descriptor instead.
 func (*ListMessagesResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_message_proto_rawDescGZIP(), []int{9}
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListMessagesResponse) GetHeader() *Header {
@@ -710,7 +831,15 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\"A\n" +
 	"\x14CloseSessionResponse\x12)\n" +
-	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\xc6\x02\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"l\n" +
+	"\x12EndSessionsRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x1a\n" +
+	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x1c\n" +
+	"\tanonymous\x18\x03 \x01(\bR\tanonymous\"j\n" +
+	"\x13EndSessionsResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x14\n" +
+	"\x05ended\x18\x02 \x01(\x04R\x05ended\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xc6\x02\n" +
 	"\vSendRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x18\n" +
 	"\asession\x18\x02 \x01(\fR\asession\x12\x1a\n" +
@@ -748,10 +877,11 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"\bmessages\x18\x02 \x03(\v2\x12.hawser.v1.MessageR\bmessages\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x14\n" +
-	"\x05bytes\x18\x05 \x01(\x04R\x05bytes2\xf1\x02\n" +
+	"\x05bytes\x18\x05 \x01(\x04R\x05bytes2\xbf\x03\n" +
 	"\bMessages\x12L\n" +
 	"\vOpenSession\x12\x1d.hawser.v1.OpenSessionRequest\x1a\x1e.hawser.v1.OpenSessionResponse\x12O\n" +
-	"\fCloseSession\x12\x1e.hawser.v1.CloseSessionRequest\x1a\x1f.hawser.v1.CloseSessionResponse\x127\n" +
+	"\fCloseSession\x12\x1e.hawser.v1.CloseSessionRequest\x1a\x1f.hawser.v1.CloseSessionResponse\x12L\n" +
+	"\vEndSessions\x12\x1d.hawser.v1.EndSessionsRequest\x1a\x1e.hawser.v1.EndSessionsResponse\x127\n" +
 	"\x04Send\x12\x16.hawser.v1.SendRequest\x1a\x17.hawser.v1.SendResponse\x12<\n" +
 	"\x05Inbox\x12\x17.hawser.v1.InboxRequest\x1a\x18.hawser.v1.InboxResponse0\x01\x12O\n" +
 	"\fListMessages\x12\x1e.hawser.v1.ListMessagesRequest\x1a\x1f.hawser.v1.ListMessagesResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
@@ -768,56 +898,61 @@ func file_hawser_v1_message_proto_rawDescGZIP() []byte {
 	return file_hawser_v1_message_proto_rawDescData
 }
 
-var file_hawser_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_hawser_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_hawser_v1_message_proto_goTypes = []any{
 	(*OpenSessionRequest)(nil),    // 0: hawser.v1.OpenSessionRequest
 	(*OpenSessionResponse)(nil),   // 1: hawser.v1.OpenSessionResponse
 	(*CloseSessionRequest)(nil),   // 2: hawser.v1.CloseSessionRequest
 	(*CloseSessionResponse)(nil),  // 3: hawser.v1.CloseSessionResponse
-	(*SendRequest)(nil),           // 4: hawser.v1.SendRequest
-	(*SendResponse)(nil),          // 5: hawser.v1.SendResponse
-	(*InboxRequest)(nil),          // 6: hawser.v1.InboxRequest
-	(*InboxResponse)(nil),         // 7: hawser.v1.InboxResponse
-	(*ListMessagesRequest)(nil),   // 8: hawser.v1.ListMessagesRequest
-	(*ListMessagesResponse)(nil),  // 9: hawser.v1.ListMessagesResponse
-	nil,                           // 10: hawser.v1.SendRequest.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
-	(*Header)(nil),                // 12: hawser.v1.Header
-	(*Agent)(nil),                 // 13: hawser.v1.Agent
-	(*ReadOptions)(nil),           // 14: hawser.v1.ReadOptions
-	(*Message)(nil),               // 15: hawser.v1.Message
+	(*EndSessionsRequest)(nil),    // 4: hawser.v1.EndSessionsRequest
+	(*EndSessionsResponse)(nil),   // 5: hawser.v1.EndSessionsResponse
+	(*SendRequest)(nil),           // 6: hawser.v1.SendRequest
+	(*SendResponse)(nil),          // 7: hawser.v1.SendResponse
+	(*InboxRequest)(nil),          // 8: hawser.v1.InboxRequest
+	(*InboxResponse)(nil),         // 9: hawser.v1.InboxResponse
+	(*ListMessagesRequest)(nil),   // 10: hawser.v1.ListMessagesRequest
+	(*ListMessagesResponse)(nil),  // 11: hawser.v1.ListMessagesResponse
+	nil,                           // 12: hawser.v1.SendRequest.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
+	(*Header)(nil),                // 14: hawser.v1.Header
+	(*Agent)(nil),                 // 15: hawser.v1.Agent
+	(*ReadOptions)(nil),           // 16: hawser.v1.ReadOptions
+	(*Message)(nil),               // 17: hawser.v1.Message
 }
 var file_hawser_v1_message_proto_depIdxs = []int32{
-	11, // 0: hawser.v1.OpenSessionRequest.deadline:type_name -> google.protobuf.Timestamp
-	12, // 1: hawser.v1.OpenSessionResponse.header:type_name -> hawser.v1.Header
-	12, // 2: hawser.v1.CloseSessionResponse.header:type_name -> hawser.v1.Header
-	13, // 3: hawser.v1.SendRequest.agent:type_name -> hawser.v1.Agent
-	10, // 4: hawser.v1.SendRequest.labels:type_name -> hawser.v1.SendRequest.LabelsEntry
-	12, // 5: hawser.v1.SendResponse.header:type_name -> hawser.v1.Header
-	11, // 6: hawser.v1.SendResponse.sent_at:type_name -> google.protobuf.Timestamp
-	13, // 7: hawser.v1.InboxRequest.agent:type_name -> hawser.v1.Agent
-	14, // 8: hawser.v1.InboxRequest.read:type_name -> hawser.v1.ReadOptions
-	12, // 9: hawser.v1.InboxResponse.header:type_name -> hawser.v1.Header
-	15, // 10: hawser.v1.InboxResponse.messages:type_name -> hawser.v1.Message
-	13, // 11: hawser.v1.ListMessagesRequest.agent:type_name -> hawser.v1.Agent
-	14, // 12: hawser.v1.ListMessagesRequest.read:type_name -> hawser.v1.ReadOptions
-	12, // 13: hawser.v1.ListMessagesResponse.header:type_name -> hawser.v1.Header
-	15, // 14: hawser.v1.ListMessagesResponse.messages:type_name -> hawser.v1.Message
-	0,  // 15: hawser.v1.Messages.OpenSession:input_type -> hawser.v1.OpenSessionRequest
-	2,  // 16: hawser.v1.Messages.CloseSession:input_type -> hawser.v1.CloseSessionRequest
-	4,  // 17: hawser.v1.Messages.Send:input_type -> hawser.v1.SendRequest
-	6,  // 18: hawser.v1.Messages.Inbox:input_type -> hawser.v1.InboxRequest
-	8,  // 19: hawser.v1.Messages.ListMessages:input_type -> hawser.v1.ListMessagesRequest
-	1,  // 20: hawser.v1.Messages.OpenSession:output_type -> hawser.v1.OpenSessionResponse
-	3,  // 21: hawser.v1.Messages.CloseSession:output_type -> hawser.v1.CloseSessionResponse
-	5,  // 22: hawser.v1.Messages.Send:output_type -> hawser.v1.SendResponse
-	7,  // 23: hawser.v1.Messages.Inbox:output_type -> hawser.v1.InboxResponse
-	9,  // 24: hawser.v1.Messages.ListMessages:output_type -> hawser.v1.ListMessagesResponse
-	20, // [20:25] is the sub-list for method output_type
-	15, // [15:20] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	13, // 0: hawser.v1.OpenSessionRequest.deadline:type_name -> google.protobuf.Timestamp
+	14, // 1: hawser.v1.OpenSessionResponse.header:type_name -> hawser.v1.Header
+	14, // 2: hawser.v1.CloseSessionResponse.header:type_name -> hawser.v1.Header
+	14, // 3: hawser.v1.EndSessionsResponse.header:type_name -> hawser.v1.Header
+	15, // 4: hawser.v1.SendRequest.agent:type_name -> hawser.v1.Agent
+	12, // 5: hawser.v1.SendRequest.labels:type_name -> hawser.v1.SendRequest.LabelsEntry
+	14, // 6: hawser.v1.SendResponse.header:type_name -> hawser.v1.Header
+	13, // 7: hawser.v1.SendResponse.sent_at:type_name -> google.protobuf.Timestamp
+	15, // 8: hawser.v1.InboxRequest.agent:type_name -> hawser.v1.Agent
+	16, // 9: hawser.v1.InboxRequest.read:type_name -> hawser.v1.ReadOptions
+	14, // 10: hawser.v1.InboxResponse.header:type_name -> hawser.v1.Header
+	17, // 11: hawser.v1.InboxResponse.messages:type_name -> hawser.v1.Message
+	15, // 12: hawser.v1.ListMessagesRequest.agent:type_name -> hawser.v1.Agent
+	16, // 13: hawser.v1.ListMessagesRequest.read:type_name -> hawser.v1.ReadOptions
+	14, // 14: hawser.v1.ListMessagesResponse.header:type_name -> hawser.v1.Header
+	17, // 15: hawser.v1.ListMessagesResponse.messages:type_name -> hawser.v1.Message
+	0,  // 16: hawser.v1.Messages.OpenSession:input_type -> hawser.v1.OpenSessionRequest
+	2,  // 17: hawser.v1.Messages.CloseSession:input_type -> hawser.v1.CloseSessionRequest
+	4,  // 18: hawser.v1.Messages.EndSessions:input_type -> hawser.v1.EndSessionsRequest
+	6,  // 19: hawser.v1.Messages.Send:input_type -> hawser.v1.SendRequest
+	8,  // 20: hawser.v1.Messages.Inbox:input_type -> hawser.v1.InboxRequest
+	10, // 21: hawser.v1.Messages.ListMessages:input_type -> hawser.v1.ListMessagesRequest
+	1,  // 22: hawser.v1.Messages.OpenSession:output_type -> hawser.v1.OpenSessionResponse
+	3,  // 23: hawser.v1.Messages.CloseSession:output_type -> hawser.v1.CloseSessionResponse
+	5,  // 24: hawser.v1.Messages.EndSessions:output_type -> hawser.v1.EndSessionsResponse
+	7,  // 25: hawser.v1.Messages.Send:output_type -> hawser.v1.SendResponse
+	9,  // 26: hawser.v1.Messages.Inbox:output_type -> hawser.v1.InboxResponse
+	11, // 27: hawser.v1.Messages.ListMessages:output_type -> hawser.v1.ListMessagesResponse
+	22, // [22:28] is the sub-list for method output_type
+	16, // [16:22] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_message_proto_init() }
@@ -833,7 +968,7 @@ func file_hawser_v1_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_message_proto_rawDesc), len(file_hawser_v1_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

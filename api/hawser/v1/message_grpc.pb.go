@@ -24,6 +24,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Messages_OpenSession_FullMethodName  = "/hawser.v1.Messages/OpenSession"
 	Messages_CloseSession_FullMethodName = "/hawser.v1.Messages/CloseSession"
+	Messages_EndSessions_FullMethodName  = "/hawser.v1.Messages/EndSessions"
 	Messages_Send_FullMethodName         = "/hawser.v1.Messages/Send"
 	Messages_Inbox_FullMethodName        = "/hawser.v1.Messages/Inbox"
 	Messages_ListMessages_FullMethodName = "/hawser.v1.Messages/ListMessages"
@@ -42,6 +43,9 @@ type MessagesClient interface {
 	// CloseSession ends one that is not needed any more. One that nobody has used
 	// for a day ends by itself.
 	CloseSession(ctx context.Context, in *CloseSessionRequest, opts ...grpc.CallOption) (*CloseSessionResponse, error)
+	// EndSessions closes the sessions of an identity in a namespace, up to 512 in
+	// one call. Repeat it while the answer says that there may be more.
+	EndSessions(ctx context.Context, in *EndSessionsRequest, opts ...grpc.CallOption) (*EndSessionsResponse, error)
 	// Send appends a message to an agent's inbox. Repeated with the same session
 	// and sequence it is sent once.
 	Send(ctx context.Context, in *SendRequest, opts ...grpc.CallOption) (*SendResponse, error)
@@ -75,6 +79,16 @@ func (c *messagesClient) CloseSession(ctx context.Context, in *CloseSessionReque
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CloseSessionResponse)
 	err := c.cc.Invoke(ctx, Messages_CloseSession_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *messagesClient) EndSessions(ctx context.Context, in *EndSessionsRequest, opts ...grpc.CallOption) (*EndSessionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EndSessionsResponse)
+	err := c.cc.Invoke(ctx, Messages_EndSessions_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -133,6 +147,9 @@ type MessagesServer interface {
 	// CloseSession ends one that is not needed any more. One that nobody has used
 	// for a day ends by itself.
 	CloseSession(context.Context, *CloseSessionRequest) (*CloseSessionResponse, error)
+	// EndSessions closes the sessions of an identity in a namespace, up to 512 in
+	// one call. Repeat it while the answer says that there may be more.
+	EndSessions(context.Context, *EndSessionsRequest) (*EndSessionsResponse, error)
 	// Send appends a message to an agent's inbox. Repeated with the same session
 	// and sequence it is sent once.
 	Send(context.Context, *SendRequest) (*SendResponse, error)
@@ -157,6 +174,9 @@ func (UnimplementedMessagesServer) OpenSession(context.Context, *OpenSessionRequ
 }
 func (UnimplementedMessagesServer) CloseSession(context.Context, *CloseSessionRequest) (*CloseSessionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CloseSession not implemented")
+}
+func (UnimplementedMessagesServer) EndSessions(context.Context, *EndSessionsRequest) (*EndSessionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EndSessions not implemented")
 }
 func (UnimplementedMessagesServer) Send(context.Context, *SendRequest) (*SendResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Send not implemented")
@@ -224,6 +244,24 @@ func _Messages_CloseSession_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Messages_EndSessions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EndSessionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MessagesServer).EndSessions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Messages_EndSessions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MessagesServer).EndSessions(ctx, req.(*EndSessionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Messages_Send_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(SendRequest)
 	if err := dec(in); err != nil {
@@ -285,6 +323,10 @@ var Messages_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CloseSession",
 			Handler:    _Messages_CloseSession_Handler,
+		},
+		{
+			MethodName: "EndSessions",
+			Handler:    _Messages_EndSessions_Handler,
 		},
 		{
 			MethodName: "Send",
