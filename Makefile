@@ -60,10 +60,10 @@ test: ## run the quick tests of every package; needs only Go
 	@bash .ci/test -short ./...
 
 long: ## run all tests of every package, the long ones too: half an hour
-	@bash .ci/test ./...
+	$(MAKE) medium long-some LONG_SHARE=1/1
 	$(GO) -C bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
 
-race: ## run the quick tests of the concurrent packages under the race detector
+race: ## run the tests of the concurrent packages under the race detector
 	@bash .ci/race $(RACE_SHARE)
 
 fuzz: ## run every fuzz target for FUZZ_TIME (30s)
@@ -126,8 +126,11 @@ include trials.mk
 
 # Steps of `make check`.
 
-long-some: # run the quick tests, those with real processes, and LONG_SHARE (1/4) of the long ones
-	@LONG_SHARE=$(or $(LONG_SHARE),1/4) bash .ci/test ./...
+medium: # run the quick and the medium tests
+	@LONG_TESTS=off bash .ci/test ./...
+
+long-some: # run LONG_SHARE (1/12) of the long tests
+	@bash .ci/long $(or $(LONG_SHARE),1/12)
 
 fuzz-short: # run the fuzz targets of FUZZ_SHARE (1/10) of the packages, with a fixed number of inputs
 	bash .ci/fuzz 2000x $(or $(FUZZ_SHARE),1/10)

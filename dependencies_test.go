@@ -17,6 +17,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 const module = "github.com/hawserdb/hawser"
@@ -130,6 +132,7 @@ func TestDependencies_LibrariesStayAtHome(t *testing.T) {
 // Claim: only the engine compiles Pebble's generic code; see opaque in internal/engine. Method: the
 // compiled packages of the program, in which a method of Pebble's B-tree stands for all such code.
 func TestDependencies_PebbleIsCompiledOnce(t *testing.T) {
+	long.Medium(t)
 	var compilers []string
 	for line := range strings.Lines(string(goCommand(t, "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./cmd/hawser"))) {
 		path, object, _ := strings.Cut(strings.TrimSpace(line), " ")

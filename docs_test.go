@@ -10,10 +10,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: the program of the README compiles where the README says.
 func TestReadme_ProgramCompiles(t *testing.T) {
+	long.Medium(t)
 	_, program, found := strings.Cut(read(t, "README.md"), "```go\n")
 	program, _, _ = strings.Cut(program, "```")
 	if !found || !strings.Contains(program, "agent.Run") {

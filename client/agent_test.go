@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/fakecluster"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // A state comes back byte for byte, with everything that was recorded with it.
@@ -148,6 +149,7 @@ func TestAgent_FarBehind(t *testing.T) {
 
 // What no node would take is refused without a round trip.
 func TestAgent_RefusesBeforeSending(t *testing.T) {
+	long.Medium(t)
 	ctx := t.Context()
 	cluster, c := start(t, 1)
 	var calls atomic.Int64

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // crew is a cluster with instances that dial it through lines that can be cut.
@@ -340,6 +341,7 @@ func TestLock_Semaphore(t *testing.T) {
 
 // A claim outlives the leader of the cluster, and so does the wait for one.
 func TestClaim_OutlivesTheLeader(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	dial := func(instance string) *client.Client {
@@ -351,14 +353,14 @@ func TestClaim_OutlivesTheLeader(t *testing.T) {
 		return m
 	}
 	alice, bob := dial("alice"), dial("bob")
-	own := must[*client.Claim](t)(alice.Agent("a").Claim(t.Context(), client.TTL(2*time.Second)))
+	own := must[*client.Claim](t)(alice.Agent("a").Claim(t.Context(), client.TTL(10*time.Second)))
 	granted := make(chan error)
 	go func() {
 		_, err := bob.Agent("a").Claim(t.Context())
 		granted <- err
 	}()
 	cluster.KillLeader()
-	for i := range 3 {
+	for i := range 11 { // for longer than the TTL
 		must[hawser.Version](t)(own.Save(t.Context(), fmt.Append(nil, i)))
 		time.Sleep(time.Second)
 	}

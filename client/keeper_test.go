@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // slowRenewals delays the answers to renewals, and tells of those that arrive.
@@ -54,6 +55,7 @@ func (s slowStream) RecvMsg(m any) error {
 // Claim: a cluster that takes longer for a renewal than a frozen node is waited for still
 // confirms leases with time to spare.
 func TestClaim_LastsWhileRenewalsAreSlow(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	slow := slowRenewals{700 * time.Millisecond, make(chan struct{}, 100)}
 	c, err := client.Dial(client.Config{

@@ -18,12 +18,14 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/fakecluster"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/record"
 )
 
 // States of any size and texture come back, whole or as long deltas, from a
 // client that never saw them.
 func TestParts_RoundTrip(t *testing.T) {
+	long.Medium(t)
 	cluster, c := start(t, 1) // with nowhere else to go, no attempt is cut short on a slow machine
 	for name, state := range map[string][]byte{
 		"just inline": noise(record.MaxInline), "one byte more": noise(record.MaxInline + 1), "packed first": noise(1 << 20),
@@ -52,6 +54,7 @@ func TestParts_RoundTrip(t *testing.T) {
 // A save in parts that breaks after any message is repeated under the same id,
 // executed once, and arrives whole.
 func TestParts_BrokenAtEveryMessage(t *testing.T) {
+	long.Medium(t)
 	state := noise(5*record.PartSize + 7)
 	faults := map[string]fakecluster.Fault{
 		"lost answer": receiveAll(fakecluster.BreakAfter), "no answer": receiveAll(fakecluster.Swallow),

@@ -143,6 +143,7 @@ func TestObserve_SilentNode(t *testing.T) {
 // Claim: streams that only listen leave a node that stands still long before their connection
 // breaks: with pings of gRPC that takes 10 s at least.
 func TestInbox_FrozenNode(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	c := cluster.Client()

@@ -31,6 +31,7 @@ import (
 	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/hawsertest"
 	words "github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -733,6 +734,7 @@ func TestAccess_SwitchingOn(t *testing.T) {
 // nothing else. To somebody who has got a token meanwhile it does not say that this is none. When the
 // node is back it knows both.
 func TestAccess_BehindAPartition(t *testing.T) {
+	long.Medium(t)
 	c := hawsertest.StartCluster(t, 3)
 	root := guarded(t, c)
 	leader := c.Leader()

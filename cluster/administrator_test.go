@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	words "github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // foundedWith has nodes found their cluster with an administrator's token, which it returns.
@@ -35,6 +36,7 @@ func foundedWith(t *testing.T) (token string, option hawsertest.Option) {
 // Claim: a cluster that is founded with an administrator's token serves nobody else from its first
 // moment, however it is founded, and the token is good at every node.
 func TestAccess_FromTheFounding(t *testing.T) {
+	long.Medium(t)
 	for _, tt := range []struct {
 		name  string
 		nodes int

@@ -14,11 +14,13 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // A cluster writes archives of itself that hold what was saved, and goes on when the writer is
 // gone. Its metrics tell the newest.
 func TestBackup_Schedule(t *testing.T) {
+	long.Medium(t)
 	place := archives.Directory(t.TempDir())
 	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Backup = cluster.Backup{To: place, Every: 2 * time.Second}
@@ -67,6 +69,7 @@ func TestBackup_Schedule(t *testing.T) {
 // An agent that is deleted for good vanishes from the archives that were written before, too. Its
 // fork stays there, with the content that both had.
 func TestBackup_Purge(t *testing.T) {
+	long.Medium(t)
 	place := archives.Directory(t.TempDir())
 	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Backup = cluster.Backup{To: place, Every: 3 * time.Second}

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // planted is an agent's name and a part of its states.
@@ -65,6 +66,7 @@ func awaitEncrypted(t *testing.T, c *hawsertest.Cluster, i int) {
 // file of a node holds a name or a state in clear. The key is changed while nodes run, and a node
 // whose disk is lost fetches its state from the others, which have other keys. No save is lost.
 func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	secret := c.Client().Agent(planted)

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // happened returns what a client is told of the past, and the same as text.
@@ -60,6 +61,7 @@ func TestHistory_BeforeTheFounding(t *testing.T) {
 // Claim: after a leader was killed any node tells who leads instead and why, which node came back, and which
 // agent lost its owner. Callers hear of nodes, and only of agents that they may read.
 func TestHistory_AfterAKilledLeader(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	admin := as(t, c, 0, guarded(t, c))

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/salvage"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // saveCopy copies the data directory of node i, which is stopped; the returned function
@@ -84,6 +85,7 @@ func saveStates(t *testing.T, c *hawsertest.Cluster, agent string, n int) {
 // that know what it had acknowledged, also when they were restarted since. It stops for
 // good, and the others go on.
 func TestNode_OldCopyIsRefused(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	saveStates(t, c, "a", 3)
@@ -124,6 +126,7 @@ func TestNode_OldCopyIsRefused(t *testing.T) {
 // node that still has it stops when it comes back, with its directory as it was, and its
 // states can be read from there.
 func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	saveStates(t, c, "a", 3)

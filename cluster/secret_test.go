@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: the secret of a running cluster changes node by node, wherever the leader is in their
@@ -20,6 +21,7 @@ import (
 // others that start again find each other by gossip, too. A file with an unrelated secret
 // changes nothing.
 func TestNode_ChangesTheSecret(t *testing.T) {
+	long.Medium(t)
 	for place := range 3 {
 		t.Run(fmt.Sprintf("leader is number %d", place+1), func(t *testing.T) { changeSecret(t, place) })
 	}

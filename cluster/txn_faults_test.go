@@ -19,6 +19,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // killer kills the leader once a transaction has so many votes, and keeps the
@@ -60,6 +61,7 @@ func (k *killer) intercept(ctx context.Context, method string, req, reply any, c
 // staged can be seen. Method: the votes after the one that is the leader's last wait
 // for its death.
 func TestTransact_CoordinatorDies(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	var endpoints []string

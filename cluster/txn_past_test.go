@@ -12,12 +12,14 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: a participant with something to do elsewhere is told what was decided after the
 // transaction is over, too: its database may have failed over to an older copy. Its id is free
 // for another transaction all the same.
 func TestTxnOf_RemembersWhatIsOver(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1).Client()
 	waitFor(t, "a new cluster has the newest feature level", func() bool {

@@ -168,6 +168,7 @@ func TestTransact_CrossingCommit(t *testing.T) {
 // deadline, and told so within two seconds, also over the loss of the leader; the
 // agent that had voted is free then.
 func TestTransact_DeadlineFreesWhoVoted(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	c := cluster.Client()

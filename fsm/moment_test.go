@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/trail"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // moments returns what a query finds, each moment as "kind about instance other count", without
@@ -140,6 +141,7 @@ func TestMoments_OfAgents(t *testing.T) {
 // Claim: agents that lose their owners again and again push out the oldest of their own moments and no
 // election, take no more room than they may, and leave nothing behind.
 func TestMoments_AreBounded(t *testing.T) {
+	long.Medium(t)
 	d := newDriver(t)
 	d.now = int64(time.Hour)
 	d.must(&RaiseLevel{Level: table.Level2})

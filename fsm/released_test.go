@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/released"
 )
 
@@ -32,6 +33,7 @@ var notRules = []string{
 // level, as a constant beside the old one. Method: a constant of a package below fsm
 // counts as one of fsm, exported or not, so that it may move.
 func TestReleased_Rules(t *testing.T) {
+	long.Medium(t)
 	var lines []string
 	below, err := filepath.Glob("*/doc.go")
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: all attempts under one key make one version, whichever nodes they come through, also
@@ -18,6 +19,7 @@ import (
 // leader meet at random moments; it comes through the leader itself or through another node,
 // with a condition or without. The next attempts take turns at the nodes that are left.
 func TestSave_RepeatWhileTheLeaderDies(t *testing.T) {
+	long.Medium(t)
 	c := hawsertest.StartCluster(t, 3)
 	nodes := []*api{serve(t, c, 0), serve(t, c, 1), serve(t, c, 2)}
 	seen := nodes[0].call("PUT", "/v1/state/x", "begin").want(t, 201, "").Header.Get("Hawser-Seen")

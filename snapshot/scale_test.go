@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/record"
 )
 
@@ -37,6 +38,7 @@ const (
 // an archive of agents with incompressible states of 10 KB each, read through a
 // counter.
 func TestScale(t *testing.T) {
+	long.Medium(t)
 	agents := 20_000
 	if env := os.Getenv(scaleEnv); env != "" {
 		var err error

@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/call"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/testseed"
 )
 
@@ -99,6 +100,7 @@ func (r *trouble) instance(life context.Context, t *testing.T, endpoint, name st
 // the store are lost, and both agents are cut short between any two things that their steps do
 // and go on in other processes.
 func TestTurn_AskModel(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	seed := *askSeed

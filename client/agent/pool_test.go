@@ -95,6 +95,7 @@ func (w *watched) spread() map[string]int {
 // parts again (of 1,000 and more p99 at most 1 s after it, and equal parts within 10 s), and when
 // one comes it gets its share. No agent is run by two, and no step is lost that was saved.
 func TestRunPool(t *testing.T) {
+	long.Medium(t)
 	cluster := hawsertest.StartCluster(t, *poolNodes)
 	const ttl = time.Second
 	w := &watched{by: map[string]string{}, last: map[string]string{}, since: map[string]time.Time{}}

@@ -396,6 +396,7 @@ func TestRun_Interval(t *testing.T) {
 // Claim: an agent of which something else has saved a version under its fence finds that
 // out while a step goes on, which is ended, and goes on from that version.
 func TestRun_ChangedByOthersDuringAStep(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	c := hawsertest.Start(t)
 	cfg, events := config("a", func(c *agent.Config[tally]) { c.Every, c.Interval = 100, 500*time.Millisecond })
@@ -429,6 +430,7 @@ func TestRun_ChangedByOthersDuringAStep(t *testing.T) {
 // Claim: a save that fails for good while a step goes on is told, and tried again later
 // each time; the step is left alone.
 func TestRun_SaveFailsDuringAStep(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	c := hawsertest.Start(t)
 	cfg, events := config("a", func(c *agent.Config[tally]) {
@@ -769,6 +771,7 @@ func TestRun_Transactions(t *testing.T) {
 // Claim: while the store is away an agent does no step that could be lost, and goes on
 // when it is back, from what was saved last.
 func TestRun_Outage(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}, RequestTimeout: 2 * time.Second})

@@ -10,6 +10,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: c(n) is that of the paper, with exact harmonic numbers: worked out by hand for
@@ -283,6 +285,7 @@ func outlier(random *rand.Rand, width int, apart float64, centers []float64) []f
 // kind. Of those that may also lie inside a cluster, where nothing tells them from it,
 // fewer are found: their figure is for comparison.
 func TestTrain_FindsOutliers(t *testing.T) {
+	long.Medium(t)
 	const sets = 8
 	for _, c := range []struct {
 		width   int

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // patient is a subject that becomes well after some actions.
@@ -232,6 +233,7 @@ func TestSupervise_QuarantinedMeanwhile(t *testing.T) {
 // Claim: nobody is put into quarantine for an outage of others, and what has crashed after it
 // has all its attempts.
 func TestSupervise_Outage(t *testing.T) {
+	long.Medium(t)
 	c := hawsertest.Start(t)
 	p := &patient{is: crashed(recovery.ExitOutage), healsAt: 6}
 	stop, decisions := supervise(t, c, "a", p)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -63,6 +64,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // When there is a new archive, a node takes purged agents out of the older ones. When it is gone,
 // the next one goes on. No archive is lost, and what was done is not done again.
 func TestSchedule_Purges(t *testing.T) {
+	long.Medium(t)
 	s := &shelf{files: map[string]*item{}, purges: 1, every: 2 * time.Second}
 	s.putHeld(6)
 	nodes := []*node{start(s, 0, 0), start(s, 1, 0)}

@@ -6,6 +6,7 @@ package catchup
 import (
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/seal"
 )
 
@@ -15,6 +16,7 @@ var encrypting *seal.Keys
 // Claim: a node whose files are encrypted fetches as others do, each byte once, from one whose files
 // are not. Method: the tests of that, with keys.
 func TestFetch_Encrypted(t *testing.T) {
+	long.Medium(t)
 	secrets, err := seal.ParseSecrets([]byte("hawser-secret-1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8"))
 	if err != nil {
 		t.Fatal(err)

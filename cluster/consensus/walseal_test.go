@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/seal"
 )
 
@@ -32,6 +33,7 @@ func withKeys(t *testing.T) {
 // Claim: an encrypted log keeps the promises of a plain one. Method: the tests of those promises,
 // with keys.
 func TestSealed_KeepsThePromisesOfAPlainLog(t *testing.T) {
+	long.Medium(t)
 	withKeys(t)
 	for name, test := range map[string]func(*testing.T){
 		"round trip":         TestLogStore_RoundTrip,

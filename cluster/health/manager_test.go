@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // fakeMachine holds claims, and does what is submitted.
@@ -390,6 +391,7 @@ func TestManager_Repeats(t *testing.T) {
 // Claim: whatever is reported takes no more than the budget: fewer results are kept of
 // many, and at last new ones are not taken.
 func TestTable_Budget(t *testing.T) {
+	long.Medium(t)
 	tb := newTable(1)
 	now := time.Unix(1_700_000_000, 0)
 	tb.keep = minKept // as after many looks

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: building a keyframe takes no second state besides what it is packed to.
 // Method: all that is allocated for a state that packs to little is less than it.
 func TestJanitor_KeyframeMemory(t *testing.T) {
+	long.Medium(t)
 	m := newFake()
 	id := agentID("a")
 	m.states[id] = make([]byte, 64<<20)

@@ -261,6 +261,7 @@ func TestFounding_TwoNodesWithOneName(t *testing.T) {
 // nodes and for three, faults of the coordinator and one more node: never two
 // clusters, and nobody waits in silence.
 func TestFounding_TwoFaultsAnywhere(t *testing.T) {
+	long.Medium(t)
 	for _, n := range []int{2, 3} {
 		runs := 0
 		events := faults(newSim(t, n).addrs[:2], newSim(t, n).addrs[:1])

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/policy"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/peerpb"
 )
 
@@ -200,6 +201,7 @@ func TestTracker(t *testing.T) {
 
 // Each manual operation, by name and by id.
 func TestManager(t *testing.T) {
+	long.Medium(t)
 	const old = "n3-0000000f"
 	for _, tc := range []struct {
 		name  string

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/salvage"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/released"
 )
 
@@ -100,6 +101,7 @@ func wantBest(t *testing.T, c *salvage.Comparison, voters int, acknowledged haws
 // Claim: from every subset of five directories the best is taken, and what is said to be lost is
 // true.
 func TestCompare_EverySubsetOfFive(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	dirs, acknowledged := scatter(t, 5)
 	all, err := salvage.Compare(t.Context(), dirs, t.TempDir(), nil, nil)
@@ -123,6 +125,7 @@ func TestCompare_EverySubsetOfFive(t *testing.T) {
 // Claim: from every subset of three directories a new cluster can be made, which has all that the
 // best one has and takes the place of the old one; the old directories are closed, by name.
 func TestFound_EverySubsetOfThree(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	dirs, acknowledged := scatter(t, 3)
 	for _, some := range subsets(dirs) {
@@ -176,6 +179,7 @@ func TestFound_EverySubsetOfThree(t *testing.T) {
 // Claim: directories that cannot be used are named, with what to do, and nothing is made; damaged
 // ones are left out.
 func TestCompare_UnusableDirectories(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	here, other := hawsertest.StartCluster(t, 1), hawsertest.StartCluster(t, 1)
 	for _, c := range []*hawsertest.Cluster{here, other} {

@@ -19,6 +19,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm/trail"
 	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // book takes what a Gatherer sends.
@@ -44,6 +45,7 @@ func (b *book) send(_ context.Context, r *trail.Record) error {
 // Claim: a stranger who is refused 100 times a second for an hour, from ever new addresses, causes
 // 65 notes a minute at most, which count every call, also over a time without a leader.
 func TestGatherer_BoundsWhatIsRefused(t *testing.T) {
+	long.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
 		b := &book{}
 		g := Start(Config{

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // names returns what was found about something, "name" or "name about".
@@ -28,6 +29,7 @@ func (e examinationView) names() []string {
 // Claim: a node that is dead and one that hangs are named, by an endpoint that knows them, and
 // hold up nothing: the third tells of itself. Without any there is another exit code.
 func TestDoctor_DeadAndHungNodes(t *testing.T) {
+	long.Medium(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	ids := []string{c.Node(0).ID(), c.Node(1).ID(), c.Node(2).ID()}

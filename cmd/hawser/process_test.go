@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client/recovery"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
 )
 
@@ -58,13 +59,10 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// builtBinary returns the built program. Tests with real processes are not for
-// -short.
+// builtBinary returns the built program. It marks the test as medium.
 func builtBinary(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds a program")
-	}
+	long.Medium(t)
 	path, err := build()
 	if err != nil {
 		t.Fatal(err)

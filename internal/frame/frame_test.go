@@ -13,6 +13,8 @@ import (
 	"testing/iotest"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // text returns n bytes that pack like an agent's state.
@@ -37,6 +39,7 @@ func encode(tb testing.TB, b []byte, opts ...zstd.EOption) []byte {
 // Whatever is packed, at once or as a stream, at either effort, on both sides
 // of the window, comes back both ways.
 func TestPack_RoundTrip(t *testing.T) {
+	long.Medium(t)
 	for _, n := range []int{0, 1, 255, 256, 5000, 300 << 10, MaxWindow, MaxWindow + 7} {
 		for _, e := range []Effort{Fast, Thorough} {
 			src := text(n)

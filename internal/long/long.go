@@ -1,47 +1,27 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package long marks the tests that "make test" leaves out: those that need more than two
-// seconds, or build a program. "make long" runs all of them, and CI runs a share.
+// Package long marks the tests that "make test" leaves out. "make long" runs all of them.
 package long
 
 import (
-	"fmt"
-	"hash/crc32"
 	"os"
-	"strings"
 	"testing"
 )
 
-// share names the environment variable that selects long tests. With 2/5 the tests are divided
-// into five shares by their names, and the second share runs.
-const share = "LONG_SHARE"
-
-// Test skips a long test under -short, and when another share is selected.
-func Test(t testing.TB) {
+// Medium marks a test that needs more than two seconds, or builds a program. CI always runs it.
+func Medium(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("a long test")
-	}
-	selected := os.Getenv(share) //nolint:forbidigo // tests have no other common setting
-	runs, err := isIn(t.Name(), selected)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !runs {
-		t.Skip("a long test outside share " + selected)
+		t.Skip("left to make long")
 	}
 }
 
-// isIn reports whether a test belongs to a share. A subtest goes with its test.
-func isIn(name, selected string) (bool, error) {
-	if selected == "" {
-		return true, nil
+// Test marks a test that needs more than eight seconds. CI runs a share of these tests, one at a
+// time. Call Test in the test function itself, where .ci/long finds it.
+func Test(t testing.TB) {
+	t.Helper()
+	if testing.Short() || os.Getenv("LONG_TESTS") == "off" { //nolint:forbidigo // go test has no second flag like -short
+		t.Skip("left to make long")
 	}
-	var number, shares uint32
-	if _, err := fmt.Sscanf(selected, "%d/%d", &number, &shares); err != nil || number < 1 || number > shares {
-		return false, fmt.Errorf("%s is %q: write 2/5 for the second of five shares", share, selected)
-	}
-	name, _, _ = strings.Cut(name, "/")
-	return crc32.ChecksumIEEE([]byte(name))%shares == number-1, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // pack returns the content of a state and its parts, put together.
@@ -43,6 +44,7 @@ func pack(t *testing.T, state []byte) Content {
 // A state of any size and texture that is packed in parts decodes, verifies
 // as a whole and in pieces, and is not stored longer than it is.
 func TestPack_RoundTrip(t *testing.T) {
+	long.Medium(t)
 	const limit = 16 << 20
 	for name, tc := range map[string]struct {
 		state []byte

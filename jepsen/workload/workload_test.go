@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/rest"
@@ -33,6 +34,7 @@ const (
 // Claim: what every workload does and sees in a cluster whose leader dies is what
 // its own checkers allow, and they have looked at something.
 func TestWorkloads(t *testing.T) {
+	long.Medium(t)
 	cluster := hawsertest.StartCluster(t, 3)
 	recorder, err := history.Create(filepath.Join(t.TempDir(), "history.jsonl"))
 	if err != nil {

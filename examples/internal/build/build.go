@@ -8,14 +8,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/long"
 )
 
-// Program builds a package and returns the path of the program. It skips the test under -short.
+// Program builds a package and returns the path of the program. It marks the test as medium.
 func Program(t testing.TB, pkg string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds a program")
-	}
+	long.Medium(t)
 	program := filepath.Join(t.TempDir(), "program")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", program, pkg).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
