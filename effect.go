@@ -106,6 +106,9 @@ type Effect struct {
 	// [MaxEffectResults]. ResultSize is its length in any case.
 	Result     []byte
 	ResultSize int64
+	// ResultGone is set for an effect that is done and whose result the journal does not
+	// have: the result was dropped as old, or could not be kept.
+	ResultGone bool
 	// Revision of the last change.
 	Revision Revision
 	// Inherited is set for one that a fork has of its source.
@@ -118,20 +121,36 @@ const (
 	MaxEffectID = 128
 	// MaxEffectDescription is the longest description in bytes.
 	MaxEffectDescription = 256
-	// MaxEffectResult bounds the result of an effect, and those that one save
-	// records together, in bytes.
+	// MaxEffectResult bounds the results that one save records together, and a result
+	// that is recorded by hand, in bytes.
 	MaxEffectResult = 64 << 10
+	// MaxLongEffectResult is the longest result that a journal keeps, in bytes.
+	MaxLongEffectResult = 1_000_000
 	// MaxEffectsPerSave is the most effects that one save records the end of.
 	MaxEffectsPerSave = 16
-	// MaxEffects is the most effects in an agent's journal, inherited ones
-	// included.
+	// MaxEffects is how many of its newest effects a journal always remembers, and the
+	// most effects that a restore lists. Older effects stay while a rollback can reach them.
 	MaxEffects = 10_000
-	// MaxEffectResults bounds the results in an agent's journal in bytes. One
-	// that is open counts as [MaxEffectResult], so that its result has room.
+	// MaxEffectResults is how many bytes of results a journal keeps. Beyond that it drops
+	// the oldest results.
 	MaxEffectResults = 16 << 20
 	// MaxForkDepth is how many forks of forks inherit effects of each other.
 	MaxForkDepth = 64
 )
+
+// EffectResultNotKept is recorded in place of a result that is too long or cannot be encoded.
+// The journal then reports the effect as done, with [Effect].ResultGone.
+const EffectResultNotKept = "hawser: this effect has happened, and its result is not kept"
+
+// EffectResultGoneError returns the error for an effect that is done and whose result the
+// journal does not have. It matches [ErrEffectResultGone].
+func EffectResultGoneError(agent AgentID, id string) error {
+	return &Error{
+		Code: CodeEffectResultGone, Op: "effect", Key: agent.String() + " " + id,
+		Msg: "it has happened and does not run again, but its result was dropped as old or could not be kept; " +
+			"go on without the result, or supply one: hawser effect resolve AGENT EFFECT --done -f FILE --reason TEXT",
+	}
+}
 
 // CheckEffectID returns an error that matches [ErrInvalid] unless id can name an
 // effect: 1 to 128 bytes of UTF-8 without control characters.

@@ -111,6 +111,10 @@ const (
 	// executed. Take its address out of the list of endpoints; if the caller is to
 	// work with that cluster from now on, start it again.
 	CodeWrongCluster
+	// CodeEffectResultGone is an effect that has happened, and whose result the journal
+	// does not have. It does not run again. Go on without the result, or resolve the
+	// effect with one.
+	CodeEffectResultGone
 
 	codeEnd = iota // keep last; untyped, so that no switch has to name it
 )
@@ -128,7 +132,7 @@ var codeNames = [...]string{
 	CodeTxnLocked: "locked by a transaction", CodeTxnAborted: "transaction aborted",
 	CodeMessageGone:   "message gone",
 	CodeEffectUnknown: "effect unknown", CodeEffectSkipped: "effect skipped", CodeEffectFailed: "effect failed",
-	CodeWrongCluster: "wrong cluster",
+	CodeWrongCluster: "wrong cluster", CodeEffectResultGone: "effect result gone",
 }
 
 // Codes returns every code but [CodeOK], in order.
@@ -183,7 +187,7 @@ func (c Code) Retry() Retry {
 		CodeStorageFull, CodeRequestExpired, CodeRequestMismatch, CodeWrongGeneration, CodeCorrupt, CodeUnauthenticated,
 		CodePermissionDenied, CodeUnimplemented, CodeDeadline, CodeCanceled, CodeRefused, CodeKeyframeNeeded,
 		CodeCompacted, CodeLeaseExpired, CodeOwnershipLost, CodeBusy, CodeTxnLocked, CodeTxnAborted,
-		CodeMessageGone, CodeEffectUnknown, CodeEffectSkipped, CodeEffectFailed:
+		CodeMessageGone, CodeEffectUnknown, CodeEffectSkipped, CodeEffectFailed, CodeEffectResultGone:
 		return RetryNever
 	}
 	return RetryNever // a code of a newer server
@@ -225,6 +229,7 @@ var (
 	ErrEffectSkipped    error = &Error{Code: CodeEffectSkipped}
 	ErrEffectFailed     error = &Error{Code: CodeEffectFailed}
 	ErrWrongCluster     error = &Error{Code: CodeWrongCluster}
+	ErrEffectResultGone error = &Error{Code: CodeEffectResultGone}
 )
 
 // Error is the error of every Hawser operation. All fields but Code may be

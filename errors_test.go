@@ -57,6 +57,7 @@ var sentinels = []struct {
 	{32, hawser.CodeEffectSkipped, hawser.ErrEffectSkipped, hawser.RetryNever},
 	{33, hawser.CodeEffectFailed, hawser.ErrEffectFailed, hawser.RetryNever},
 	{34, hawser.CodeWrongCluster, hawser.ErrWrongCluster, hawser.RetryBackoff},
+	{35, hawser.CodeEffectResultGone, hawser.ErrEffectResultGone, hawser.RetryNever},
 }
 
 // Claim: every code has its own fixed number, words, sentinel and advice, and

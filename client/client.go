@@ -32,6 +32,8 @@ type shared struct {
 	cache   *cache
 	keeper  *keeper
 	effects effectGate
+	// receipts outlive claims: the next owner may be this client again.
+	receipts receipts
 }
 
 // Dial returns a client for the cluster at cfg.Endpoints. It does not wait:

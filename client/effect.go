@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"sync"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -45,6 +44,8 @@ func EffectInput(input []byte) EffectOption {
 
 // EffectNonce is for those who pass on the calls of others: [Agent.BeginEffect] with the same
 // nonce is a repetition, and is told to run the effect if the first call was told so.
+// [Agent.FinishEffect] and [Agent.FailEffect] with that nonce succeed after the claim has ended,
+// unless the agent was claimed again.
 func EffectNonce(nonce hawser.Nonce) EffectOption {
 	return effectOption(func(o *effectOptions) { o.nonce = nonce })
 }
@@ -93,39 +94,51 @@ func NotDone(err error) error {
 // *hawser.FailedEffectError.
 //
 // When run returns an error, the effect stays open, because nobody can tell
-// whether it has happened, unless the error is marked by [NotDone]. When the
-// result cannot be recorded it is returned, with the error that says so.
+// whether it has happened, unless the error is marked by [NotDone].
+//
+// While the cluster is away, Effect tries to record the outcome for up to five
+// minutes, even if ctx has ended; closing the client ends the wait. If it does not
+// succeed, it returns the result with an error. The client then keeps the outcome
+// in memory, and its next Effect with this id records the outcome and runs nothing.
+//
+// A result of more than hawser.MaxLongEffectResult bytes is returned, and the journal
+// records only that the effect has happened. A journal also drops old results. For
+// such an effect the error matches hawser.ErrEffectResultGone, unless this client
+// still has the result in memory.
 //
 // In one client, calls for the same effect wait for each other.
 func (a *Agent) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...EffectOption,
 ) ([]byte, error) {
-	leave, err := a.client.effects.enter(ctx, a.id.String()+" "+id)
+	name := a.id.String() + " " + id
+	leave, err := a.client.effects.enter(ctx, name)
 	if err != nil {
-		return nil, notStarted("effect", a.id.String()+" "+id, err)
+		return nil, notStarted("effect", name, err)
 	}
 	defer leave()
-	e, may, err := a.BeginEffect(ctx, id, policy, opts...)
-	if err != nil {
+	if err := a.checkEffect(id); err != nil {
 		return nil, err
 	}
-	if !may {
+	r := a.client.receipts.take(name)
+	defer a.client.receipts.keep(name, r)
+	o := effectOptionsOf(opts)
+	e, may, err := r.begin(ctx, a, id, policy, o)
+	switch {
+	case errors.Is(err, hawser.ErrEffectResultGone) && r.stage == notKept:
+		return slices.Clone(r.end.GetResult()), nil
+	case err != nil:
+		return nil, err
+	case !may:
 		return known(e, policy)
 	}
 	result, err := run(ctx, e.Key)
-	// What has happened is recorded, though the caller may not wait for it.
-	recording, cancel := context.WithTimeout(context.WithoutCancel(ctx), a.client.cfg.RequestTimeout)
-	defer cancel()
-	fence := effectOptionsOf(opts).fence
-	var failed notDoneError
-	switch {
-	case errors.As(err, &failed):
-		_, recordErr := a.finishEffect(recording, &hawserv1.EffectEnd{Id: id, Failed: true, Reason: reasonOf(failed.error)}, fence)
-		return nil, errors.Join(err, recordErr)
-	case err != nil:
+	if failed, ok := errors.AsType[notDoneError](err); ok {
+		return nil, errors.Join(err, r.record(ctx, a, &hawserv1.EffectEnd{Id: id, Failed: true, Reason: reasonOf(failed.error)}, o))
+	}
+	if err != nil {
 		return nil, err
 	}
-	if _, err := a.finishEffect(recording, &hawserv1.EffectEnd{Id: id, Result: result}, fence); err != nil {
+	if err := r.record(ctx, a, &hawserv1.EffectEnd{Id: id, Result: slices.Clone(result)}, o); err != nil {
 		return result, fmt.Errorf("effect %q has run, and its result is not recorded: %w", id, err)
 	}
 	return result, nil
@@ -146,12 +159,16 @@ func known(e hawser.Effect, policy hawser.EffectPolicy) ([]byte, error) {
 // BeginEffect is the first half of [Agent.Effect], for those who record the end
 // together with a save: see [EffectDone]. If it returns true the caller may run
 // the effect, with its key, and nobody else was told so. Else the effect says what
-// is known: its result, or that it is unknown.
+// is known: its result, or that it is unknown. The error matches
+// hawser.ErrEffectResultGone if the effect is done and the journal lacks its result.
 func (a *Agent) BeginEffect(ctx context.Context, id string, policy hawser.EffectPolicy, opts ...EffectOption) (e hawser.Effect, run bool, err error) {
 	if err := a.checkEffect(id); err != nil {
 		return e, false, err
 	}
-	o := effectOptionsOf(opts)
+	return a.beginEffect(ctx, id, policy, effectOptionsOf(opts))
+}
+
+func (a *Agent) beginEffect(ctx context.Context, id string, policy hawser.EffectPolicy, o effectOptions) (e hawser.Effect, run bool, err error) {
 	nonce := o.nonce
 	if nonce == (hawser.Nonce{}) {
 		nonce = hawser.NewNonce()
@@ -172,30 +189,74 @@ func (a *Agent) BeginEffect(ctx context.Context, id string, policy hawser.Effect
 	if err != nil {
 		return e, false, err
 	}
-	return wire.EffectFromProto(resp.GetEffect()), resp.GetRun(), nil
+	if e = wire.EffectFromProto(resp.GetEffect()); e.ResultGone { // an upgraded cluster refuses by itself
+		return hawser.Effect{}, false, hawser.EffectResultGoneError(a.id, id)
+	}
+	return e, resp.GetRun(), nil
 }
 
 // FinishEffect records that an effect has run, on its own. Repeating it is
-// harmless.
+// harmless. The result may have hawser.MaxEffectResult bytes, or with [EffectNonce]
+// hawser.MaxLongEffectResult; a longer one is refused with hawser.ErrTooLarge. Record
+// hawser.EffectResultNotKept in its place then.
 func (a *Agent) FinishEffect(ctx context.Context, id string, result []byte, opts ...EffectOption) (hawser.Effect, error) {
-	return a.finishEffect(ctx, &hawserv1.EffectEnd{Id: id, Result: result}, effectOptionsOf(opts).fence)
+	return a.finishEffect(ctx, &hawserv1.EffectEnd{Id: id, Result: result}, effectOptionsOf(opts))
 }
 
 // FailEffect records that an effect is known not to have happened.
 func (a *Agent) FailEffect(ctx context.Context, id, reason string, opts ...EffectOption) (hawser.Effect, error) {
-	return a.finishEffect(ctx, &hawserv1.EffectEnd{Id: id, Failed: true, Reason: reason}, effectOptionsOf(opts).fence)
+	return a.finishEffect(ctx, &hawserv1.EffectEnd{Id: id, Failed: true, Reason: reason}, effectOptionsOf(opts))
 }
 
-func (a *Agent) finishEffect(ctx context.Context, end *hawserv1.EffectEnd, fence uint64) (e hawser.Effect, err error) {
+func (a *Agent) finishEffect(ctx context.Context, end *hawserv1.EffectEnd, o effectOptions) (e hawser.Effect, err error) {
 	if err := a.checkEffect(end.GetId()); err != nil {
 		return e, err
+	}
+	req := &hawserv1.FinishEffectRequest{Agent: wire.AgentToProto(a.id), End: end, Fence: a.fence(o.fence), Generation: a.client.generation.Load()}
+	if o.nonce != (hawser.Nonce{}) {
+		if req.Nonce = o.nonce[:]; len(end.GetResult()) > hawser.MaxEffectResult {
+			return a.finishInPieces(ctx, req)
+		}
 	}
 	if err := checkEnds(a.id, []*hawserv1.EffectEnd{end}); err != nil {
 		return e, err
 	}
-	req := &hawserv1.FinishEffectRequest{Agent: wire.AgentToProto(a.id), End: end, Fence: a.fence(fence), Generation: a.client.generation.Load()}
 	resp, err := hawserv1.NewEffectsClient(a.effectCall("finish effect", end.GetId())).FinishEffect(ctx, req)
 	return wire.EffectFromProto(resp.GetEffect()), err
+}
+
+// effectPiece is the bytes of a long result that one call carries. Nodes that know no pieces
+// refuse the first one, because it is longer than hawser.MaxEffectResult.
+const effectPiece = 256 << 10
+
+// finishInPieces sends a request with a long result.
+func (a *Agent) finishInPieces(ctx context.Context, req *hawserv1.FinishEffectRequest) (e hawser.Effect, err error) {
+	id, result := req.GetEnd().GetId(), req.GetEnd().GetResult()
+	if len(result) > hawser.MaxLongEffectResult {
+		return e, &hawser.Error{
+			Code: hawser.CodeTooLarge, Op: "finish effect", Key: a.id.String() + " " + id,
+			Msg: fmt.Sprintf("a result of %d bytes, the limit is %d; keep it elsewhere and record where", len(result), hawser.MaxLongEffectResult),
+		}
+	}
+	digest := sha256.Sum256(result)
+	for offset := 0; offset < len(result) && !e.State.Finished(); offset += effectPiece {
+		piece := &hawserv1.FinishEffectRequest{
+			Agent: req.GetAgent(), Fence: req.GetFence(), Generation: req.GetGeneration(), Nonce: req.GetNonce(),
+			End:   &hawserv1.EffectEnd{Id: id, Result: result[offset:min(offset+effectPiece, len(result))]},
+			Piece: &hawserv1.EffectPiece{Offset: uint64(offset), Size: uint64(len(result)), Sha256: digest[:]},
+		}
+		cl := a.effectCall("finish effect", id)
+		cl.bytes = effectPiece
+		resp, err := hawserv1.NewEffectsClient(cl).FinishEffect(ctx, piece)
+		if err != nil {
+			return hawser.Effect{}, err
+		}
+		e = wire.EffectFromProto(resp.GetEffect())
+	}
+	if !e.ResultGone {
+		e.Result = result
+	}
+	return e, nil
 }
 
 // Resolution tells how an unknown effect has ended.
@@ -213,8 +274,8 @@ type Resolution struct {
 }
 
 // ResolveEffect records how an unknown effect ended. It needs no claim. It fails
-// with hawser.ErrRefused if the effect is done, or if the instance that began it
-// still owns the agent.
+// with hawser.ErrRefused if the effect is done and has its result, or if the instance
+// that began it still owns the agent.
 func (a *Agent) ResolveEffect(ctx context.Context, id string, r Resolution) (e hawser.Effect, err error) {
 	if err := a.checkEffect(id); err != nil {
 		return e, err
@@ -229,7 +290,7 @@ func (a *Agent) ResolveEffect(ctx context.Context, id string, r Resolution) (e h
 // ForgetEffects removes from the journal what ended up to a version, and returns
 // how many that were. Begun again, they are new: forget what no version that
 // anybody goes back to will ask for. What is open, was rolled back, or is
-// inherited by a fork stays.
+// inherited by a fork stays. It needs no claim. A journal also makes room by itself.
 func (a *Agent) ForgetEffects(ctx context.Context, version uint64, opts ...EffectOption) (forgotten uint64, err error) {
 	if a.err != nil {
 		return 0, a.err
@@ -320,8 +381,8 @@ func effectOptionsOf(opts []EffectOption) (o effectOptions) {
 }
 
 // Effect is [Agent.Effect] under the claim. The context of run ends when the claim
-// can no longer be counted on. A result that comes after that cannot be recorded:
-// the effect is unknown to the next owner.
+// can no longer be counted on. A result that comes after that is still recorded,
+// unless the agent was claimed again: then the effect is unknown to the new owner.
 func (c *Claim) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...EffectOption,
 ) (result []byte, err error) {
@@ -364,39 +425,4 @@ func (c *Claim) ForgetEffects(ctx context.Context, version uint64) (uint64, erro
 		return 0, err
 	}
 	return c.agent.ForgetEffects(ctx, version, WithFence(c.grant.GetToken()))
-}
-
-// effectGate lets one call for an effect run at a time.
-type effectGate struct {
-	mu sync.Mutex
-	// running is closed when the call for the effect has ended.
-	running map[string]chan struct{} // guarded by mu
-}
-
-// enter waits for the effect's turn; leave ends it.
-func (g *effectGate) enter(ctx context.Context, effect string) (leave func(), err error) {
-	for {
-		g.mu.Lock()
-		other, busy := g.running[effect]
-		if !busy {
-			if g.running == nil {
-				g.running = make(map[string]chan struct{})
-			}
-			ended := make(chan struct{})
-			g.running[effect] = ended
-			g.mu.Unlock()
-			return func() {
-				g.mu.Lock()
-				delete(g.running, effect)
-				g.mu.Unlock()
-				close(ended)
-			}, nil
-		}
-		g.mu.Unlock()
-		select {
-		case <-other:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
-	}
 }

@@ -21,7 +21,7 @@ import (
 // firstParts is the memory that the first part of a content takes in bytes.
 const firstParts = 8 * record.PartSize
 
-// maxIncomingEffects is more than any agent can have.
+// maxIncomingEffects is more than any restore lists.
 const maxIncomingEffects = 2 * hawser.MaxEffects
 
 // incoming is a version on its way from a node.

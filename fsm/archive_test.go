@@ -155,7 +155,7 @@ func restoreItems(t *testing.T, m *fsm.Machine, items [][]byte) *importer {
 	i := newImporter(t, max(1, m.Info().Time.UnixNano()))
 	i.revision = uint64(m.Info().Revision)
 	i.start()
-	i.must(&fsm.RaiseLevel{Level: table.Level2})
+	i.must(&fsm.RaiseLevel{Level: max(table.Level2, m.Info().Level)})
 	i.fill(rand.New(rand.NewPCG(1, 2)), items)
 	i.must(i.end(items))
 	return i

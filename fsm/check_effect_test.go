@@ -4,7 +4,9 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/binary"
+	"strings"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -16,6 +18,7 @@ type effectChecker struct {
 	newest   uint64
 	journals map[uint64]*storedJournal
 	effects  map[uint64]map[string]*storedEffect
+	pieces   map[uint64][]storedPiece
 	rest     map[string]string // results and indexes, by key
 }
 
@@ -23,7 +26,7 @@ type effectChecker struct {
 type storedJournal struct {
 	owned                                                                                   bool
 	children, parent, position, depth, from, inherited, inheritedBytes, next, shared, count uint64
-	open, bytes, last                                                                       uint64
+	open, bytes, last, droppedSince, droppedSequence, staged                                uint64
 }
 
 type storedEffect struct {
@@ -31,8 +34,15 @@ type storedEffect struct {
 	sequence, since, size uint64
 }
 
+type storedPiece struct {
+	id   string
+	size uint64
+}
+
 func newEffectChecker() effectChecker {
-	return effectChecker{journals: map[uint64]*storedJournal{}, effects: map[uint64]map[string]*storedEffect{}, rest: map[string]string{}}
+	return effectChecker{
+		journals: map[uint64]*storedJournal{}, effects: map[uint64]map[string]*storedEffect{}, pieces: map[uint64][]storedPiece{}, rest: map[string]string{},
+	}
 }
 
 func (x *effectChecker) value(key, value []byte) error {
@@ -47,7 +57,17 @@ func (x *effectChecker) value(key, value []byte) error {
 		f.Format()
 		f.Bool(&j.owned)
 		f.Uint(&j.children, &j.parent, &j.position, &j.depth, &j.from, &j.inherited, &j.inheritedBytes, &j.next, &j.shared, &j.count, &j.open, &j.bytes, &j.last)
+		var unused uint64
+		for range 3 * f.Count(3) { // rollbacks
+			f.Uint(&unused)
+		}
+		if f.More(false) {
+			f.Uint(&j.droppedSince, &j.droppedSequence, &unused, &unused, &j.staged)
+		}
 		x.journals[number] = j
+	case key[9] == 'p':
+		id, _, _ := strings.Cut(string(key[10:]), "\x00")
+		x.pieces[number] = append(x.pieces[number], storedPiece{id, uint64(len(value))})
 	case key[9] == 'e':
 		e := &storedEffect{}
 		var policy byte
@@ -115,12 +135,22 @@ func (k *checker) checkEffects() {
 			delete(x.rest, found)
 			delete(x.rest, result)
 			k.equal(e.since <= j.last, true, "effect %q ended later than any", id)
+			isBehind := cmp.Or(cmp.Compare(e.since, j.droppedSince), cmp.Compare(e.sequence, j.droppedSequence)) < 0
+			k.equal(isBehind && e.size > 0, false, "the result of effect %q would never be dropped", id)
 			if bytes += e.size; !e.state.Finished() {
 				open++
 			}
 		}
 		k.equal([]uint64{j.count, j.open, j.bytes}, []uint64{uint64(len(x.effects[number])), open, bytes}, "journal %d: effects, open, bytes", number)
+		staged := uint64(0)
+		for _, p := range x.pieces[number] {
+			e := x.effects[number][p.id] // nil if it is inherited
+			k.equal(e != nil && e.state.Finished(), false, "effect %q has ended and has pieces", p.id)
+			staged += p.size
+		}
+		k.equal(j.staged, staged, "journal %d: bytes of pieces", number)
 		delete(x.effects, number)
+		delete(x.pieces, number)
 	}
-	k.equal(len(x.effects)+len(x.rest), 0, "effects that nothing leads to: %v %v", x.effects, x.rest)
+	k.equal(len(x.effects)+len(x.pieces)+len(x.rest), 0, "effects that nothing leads to: %v %v", x.effects, x.rest)
 }

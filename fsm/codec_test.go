@@ -85,6 +85,10 @@ var (
 		&commit.ForgetTxn{ID: sampleTxnID, Generation: 300},
 		&effect.BeginEffect{ID: "pay", Agent: sampleSave.Agent, Nonce: hawser.Nonce{3}, Policy: hawser.OnUnknownSkip, Description: "d", Input: hawser.Hash{4}, Instance: "i", Fence: 1 << 40, Generation: 300},
 		&effect.FinishEffect{Agent: sampleSave.Agent, End: effect.EffectEnd{ID: "pay", Result: []byte("paid")}, Fence: 1 << 40, Generation: 300},
+		&effect.FinishEffect{
+			Agent: sampleSave.Agent, End: effect.EffectEnd{ID: "pay", Result: []byte("pa")}, Nonce: hawser.Nonce{3},
+			Piece: &effect.Piece{Offset: 300, Size: 400, SHA256: hawser.Hash{4}},
+		},
 		&effect.ResolveEffect{Agent: sampleSave.Agent, ID: "pay", State: hawser.EffectDone, Result: []byte("paid"), Reason: "r", Force: true, Generation: 300},
 		&effect.ForgetEffects{Agent: sampleSave.Agent, Version: 300, Fence: 1 << 40, Generation: 300},
 		&claim.ClaimFree{Lease: sampleLease, Namespace: "n", Names: []string{"a", "crew/b"}, Generation: 300},

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,6 +31,9 @@ type effectModel struct {
 	agents map[hawser.AgentID]*effectAgent
 	// heads are the newest numbers of agents that were deleted.
 	heads map[hawser.AgentID]uint64
+	level uint32
+	// first is the number of the first of the twelve effects that steps choose from.
+	first int
 }
 
 type effectAgent struct {
@@ -46,6 +50,7 @@ type modelEffect struct {
 	result string
 	nonce  hawser.Nonce
 	key    string
+	gone   bool // the journal has dropped its result
 }
 
 func (a *effectAgent) write(id string, e modelEffect) {
@@ -59,56 +64,88 @@ func (a *effectAgent) write(id string, e modelEffect) {
 // Claim: over random histories with rollbacks, forks and deletes an effect that is
 // done is never let run again, by nobody who had it or inherited it; its key stays
 // the same; and whoever restores a version is told of all that is open and all
-// that ended and is not in it. Method: a model with a map for each agent.
+// that ended and is not in it. In a long life a journal forgets only what no rollback
+// and no fork can reach. Method: a model with a map for each agent.
 func TestEffects_Model(t *testing.T) {
 	long.Test(t)
 	names := []hawser.AgentID{agentID("a"), agentID("b"), agentID("c"), agentID("d")}
-	t.Run("four agents", func(t *testing.T) {
-		testEffectModel(t, names, "begun", "known", "retried", "finished", "saved", "committed", "aborted", "rollback", "fork", "delete", "mismatch")
-	})
+	all := []string{"begun", "known", "retried", "finished", "saved", "committed", "aborted", "rollback", "fork", "delete", "mismatch"}
+	t.Run("four agents", func(t *testing.T) { testEffectModel(t, table.Level1, names, all...) })
+	t.Run("four agents at level 3", func(t *testing.T) { testEffectModel(t, table.Level3, names, append(all, "in pieces")...) })
+	t.Run("a long life", func(t *testing.T) { testEffectLife(t, names[:3]) })
 	// More rollbacks of one agent than a journal tells apart.
-	t.Run("one agent", func(t *testing.T) { testEffectModel(t, names[:1], "begun", "rollback") })
+	t.Run("one agent", func(t *testing.T) { testEffectModel(t, table.Level3, names[:1], "begun", "rollback") })
 }
 
-func testEffectModel(t *testing.T, names []hawser.AgentID, wanted ...string) {
+// effectRun is a machine with its model.
+type effectRun struct {
+	*effectModel
+
+	t      *testing.T
+	rng    *rand.Rand
+	m      *fsm.Machine
+	index  uint64
+	counts map[string]int
+}
+
+func newEffectRun(t *testing.T, level uint32, m *fsm.Machine) *effectRun {
 	t.Helper()
 	seed := testseed.Of(t)
-	rng := rand.New(rand.NewPCG(seed, 0))
-	m := open(t, "state", smallEngine(vfs.NewMem()))
-	model := &effectModel{agents: map[hawser.AgentID]*effectAgent{}, heads: map[hawser.AgentID]uint64{}}
-	index := uint64(0)
-	apply := func(c fsm.Command) table.Result {
-		index++
-		out, err := m.Apply([]fsm.Entry{command(index, int64(index)*1e6, c)})
-		if err != nil {
-			t.Fatalf("%T %+v: %v", c, c, err)
-		}
-		return out[0].Results[0]
+	r := &effectRun{
+		effectModel: &effectModel{agents: map[hawser.AgentID]*effectAgent{}, heads: map[hawser.AgentID]uint64{}, level: level},
+		t:           t, rng: rand.New(rand.NewPCG(seed, 0)), m: m, counts: map[string]int{},
 	}
-	apply(&fsm.LeaderStart{Term: 1, Node: "n", ClusterID: [16]byte{7}, Generation: 7})
-	counts := map[string]int{}
-	for n := range 2000 {
-		model.step(t, rng, n, names[rng.IntN(len(names))], names, apply, counts)
-		if n%10 == 0 {
-			fsm.CheckStore(t, m)
-			model.compare(t, m)
+	r.all(&fsm.LeaderStart{Term: 1, Node: "n", ClusterID: [16]byte{7}, Generation: 7}, &fsm.RaiseLevel{Level: level})
+	return r
+}
+
+// all applies commands in one entry.
+func (r *effectRun) all(commands ...fsm.Command) []table.Result {
+	r.index++
+	out, err := r.m.Apply([]fsm.Entry{command(r.index, int64(r.index)*1e6, commands...)})
+	if err != nil {
+		r.t.Fatalf("%T: %v", commands[0], err)
+	}
+	return out[0].Results
+}
+
+func (r *effectRun) apply(c fsm.Command) table.Result { return r.all(c)[0] }
+
+// restore goes on in a cluster that is restored from an archive.
+func (r *effectRun) restore() {
+	checkArchive(r.t, r.m)
+	i := restore(r.t, r.m)
+	r.m, r.index = i.m, i.index
+	r.compare(r.t, r.m)
+}
+
+// saw fails unless the run has come to all of these cases.
+func (r *effectRun) saw(wanted ...string) {
+	r.t.Log(r.counts)
+	for _, what := range wanted {
+		if r.counts[what] == 0 {
+			r.t.Errorf("nothing was %s: the model saw nothing", what)
 		}
-		if n%500 == 499 { // and all that follows works in a restored cluster, too
-			checkArchive(t, m)
-			i := restore(t, m)
-			m, index = i.m, i.index
-			model.compare(t, m)
+	}
+}
+
+func testEffectModel(t *testing.T, level uint32, names []hawser.AgentID, wanted ...string) {
+	t.Helper()
+	r := newEffectRun(t, level, open(t, "state", smallEngine(vfs.NewMem())))
+	for n := range 2000 {
+		r.step(t, r.rng, n, names[r.rng.IntN(len(names))], names, r.apply, r.counts)
+		if n%10 == 0 {
+			fsm.CheckStore(t, r.m)
+			r.compare(t, r.m)
+		}
+		if n%500 == 499 {
+			r.restore()
 		}
 		if t.Failed() {
 			t.Fatalf("after step %d", n)
 		}
 	}
-	t.Log(counts)
-	for _, what := range wanted {
-		if counts[what] == 0 {
-			t.Errorf("nothing was %s: the model saw nothing", what)
-		}
-	}
+	r.saw(wanted...)
 }
 
 func (x *effectModel) step(
@@ -133,12 +170,18 @@ func (x *effectModel) step(
 		return
 	}
 	q.Seen = a.head
-	call := fmt.Sprint("e", rng.IntN(12))
+	call := fmt.Sprint("e", x.first+rng.IntN(12))
 	e := a.effects[call]
 	switch k := rng.IntN(100); {
 	case k < 35:
 		policy := []hawser.EffectPolicy{hawser.OnUnknownAsk, hawser.OnUnknownRetry}[rng.IntN(2)]
 		res := apply(&effect.BeginEffect{Agent: id, ID: call, Nonce: q.Nonce, Policy: policy})
+		if e != nil && e.gone {
+			if res.Begun || !errors.Is(res.Err, hawser.ErrEffectResultGone) {
+				t.Fatalf("%s %s has lost its result: %+v", id, call, res)
+			}
+			return
+		}
 		run := e == nil || e.state == hawser.EffectRetry || e.state == hawser.EffectOpen && policy == hawser.OnUnknownRetry
 		if res.Err != nil || res.Begun != run || e != nil && e.key != res.Effect.Key || e != nil && !run && e.state == hawser.EffectDone && string(res.Effect.Result) != e.result {
 			t.Fatalf("%s %s was %+v: %+v %+v", id, call, e, res, res.Effect)
@@ -148,14 +191,23 @@ func (x *effectModel) step(
 			if e != nil {
 				counts["retried"]++
 			}
-			a.write(call, modelEffect{hawser.EffectOpen, "", q.Nonce, res.Effect.Key})
+			a.write(call, modelEffect{state: hawser.EffectOpen, nonce: q.Nonce, key: res.Effect.Key})
 		}
 	case k < 55:
 		end := effect.EffectEnd{ID: call, Result: fmt.Append(nil, rng.IntN(2))}
-		res := apply(&effect.FinishEffect{Agent: id, End: end})
+		finish := &effect.FinishEffect{Agent: id, End: end}
+		if x.level >= table.Level3 && rng.IntN(2) == 0 {
+			end.Result = append(end.Result, " and more"...)
+			if apply(pieceOf(id, call, end.Result, 0, 4, 0)); rng.IntN(3) == 0 {
+				return // the caller dies between two pieces
+			}
+			finish = pieceOf(id, call, end.Result, 4, uint64(len(end.Result)), 0)
+			counts["in pieces"]++
+		}
+		res := apply(finish)
 		a.ends(t, res.Err, end, counts, func() { a.pending[call] = true })
 	case k < 60:
-		a.transact(t, rng, n, id, apply, counts)
+		a.transact(t, rng, n, x.first, id, apply, counts)
 	case k < 75:
 		save := newSaveAt(id, n, q)
 		if rng.IntN(2) == 0 {
@@ -218,7 +270,7 @@ func (x *effectModel) step(
 // transact has the agent vote for a state, ends effects before the decision, which
 // that state cannot reflect, and commits or aborts.
 func (a *effectAgent) transact(
-	t *testing.T, rng *rand.Rand, n int, id hawser.AgentID, apply func(fsm.Command) table.Result, counts map[string]int,
+	t *testing.T, rng *rand.Rand, n, first int, id hawser.AgentID, apply func(fsm.Command) table.Result, counts map[string]int,
 ) {
 	t.Helper()
 	txn, state := txnID(fmt.Sprint("t", n)), newSaveAt(id, n, history.Request{})
@@ -234,7 +286,7 @@ func (a *effectAgent) transact(
 	before := a.pending
 	a.pending = map[string]bool{}
 	for range rng.IntN(3) {
-		end := effect.EffectEnd{ID: fmt.Sprint("e", rng.IntN(12)), Result: fmt.Append(nil, rng.IntN(2))}
+		end := effect.EffectEnd{ID: fmt.Sprint("e", first+rng.IntN(12)), Result: fmt.Append(nil, rng.IntN(2))}
 		res := apply(&effect.FinishEffect{Agent: id, End: end})
 		a.ends(t, res.Err, end, counts, func() { a.pending[end.ID] = true })
 	}
@@ -262,11 +314,11 @@ func (a *effectAgent) ends(t *testing.T, got error, end effect.EffectEnd, counts
 	switch {
 	case e == nil:
 		want = hawser.ErrNotFound
-	case e.state == hawser.EffectDone && e.result != string(end.Result):
+	case e.state == hawser.EffectDone && e.result != string(end.Result) && !e.gone:
 		want = hawser.ErrRequestMismatch
 		counts["mismatch"]++
 	case e.state != hawser.EffectDone:
-		a.write(end.ID, modelEffect{hawser.EffectDone, string(end.Result), e.nonce, e.key})
+		a.write(end.ID, modelEffect{state: hawser.EffectDone, result: string(end.Result), nonce: e.nonce, key: e.key})
 		pending()
 		counts["finished"]++
 	}
@@ -299,11 +351,15 @@ func (x *effectModel) compare(t *testing.T, m *fsm.Machine) {
 	}
 	defer v.Close()
 	for id, a := range x.agents {
-		listed, err := v.Journals().Effects(id, "", 0)
+		listed, err := v.Journals().Effects(id, "", hawser.MaxPage)
+		listed = slices.DeleteFunc(listed, func(e hawser.Effect) bool { return strings.HasPrefix(e.ID, filler) })
 		if err != nil || len(listed) != len(a.effects) || !slices.IsSortedFunc(listed, func(a, b hawser.Effect) int { return cmpText(a.ID, b.ID) }) {
 			t.Fatalf("%s: %v %v, want %d", id, listed, err, len(a.effects))
 		}
 		for number, reflects := range a.versions {
+			if x.first > 0 && number%8 != 0 && number != a.head {
+				continue // in a long life each list is long
+			}
 			told := map[string]hawser.Effect{}
 			err := v.Journals().EffectsAt(id, number, func(e hawser.Effect) error {
 				if _, twice := told[e.ID]; twice {
@@ -318,10 +374,11 @@ func (x *effectModel) compare(t *testing.T, m *fsm.Machine) {
 			for call, e := range a.effects {
 				// What is told again though it is reflected does no harm.
 				got, is := told[call]
-				if must := e.state == hawser.EffectOpen || !reflects[call]; must && !is {
+				if must := e.state == hawser.EffectOpen || !reflects[call]; must && !is && len(told) < hawser.MaxEffects {
 					t.Errorf("%s@%d: nothing is told of %s, which is %v", id, number, call, e.state)
 				}
-				if is && (got.State != e.state || e.state == hawser.EffectDone && string(got.Result) != e.result || got.Key != e.key) {
+				if is && (got.State != e.state || got.ResultGone != e.gone || got.Result != nil && string(got.Result) != e.result ||
+					x.first == 0 && string(got.Result) != e.result || got.Key != e.key) {
 					t.Errorf("%s@%d: %s is told as %+v, and is %+v", id, number, call, got, e)
 				}
 			}
@@ -331,7 +388,7 @@ func (x *effectModel) compare(t *testing.T, m *fsm.Machine) {
 
 func cmpText(a, b string) int { return slices.Compare([]byte(a), []byte(b)) }
 
-// Claim: a journal is bounded (G10): by its effects, and by their results, of
+// Claim: below level 3 a journal is bounded (G10): by its effects, and by their results, of
 // which an open one has its part reserved; and forks of forks that begin effects
 // are bounded in depth. At each bound there is an error that says so, and what was
 // begun can still be ended.

@@ -23,7 +23,8 @@ func effectEnd(id, text string, failed bool) effect.EffectEnd {
 // effect reads
 //
 //	run AGENT ID [call=C] [policy=ask|retry|skip] [input=I] [fence=N] [generation=N]
-//	done AGENT ID RESULT · failed AGENT ID REASON [fence=N] [generation=N]
+//	done AGENT ID RESULT · failed AGENT ID REASON [call=C] [fence=N] [generation=N]
+//	piece AGENT ID RESULT FROM TO [fence=N] · unkept AGENT ID
 //	resolve-effect AGENT ID done|failed|retry [RESULT] [reason=R] [force=1]
 //	forget-effects AGENT VERSION [fence=N]
 //
@@ -55,7 +56,15 @@ func (p *parser) effect() fsm.Command {
 		}
 		return b
 	case "done", "failed":
-		return &effect.FinishEffect{Agent: agentID(w[1]), End: effectEnd(id, w[3], w[0] == "failed"), Fence: p.fence(), Generation: generation}
+		q := &effect.FinishEffect{Agent: agentID(w[1]), End: effectEnd(id, w[3], w[0] == "failed"), Fence: p.fence(), Generation: generation}
+		if call := p.texts["call"]; call != "" {
+			q.Nonce = nonce(call)
+		}
+		return q
+	case "piece":
+		return pieceOf(agentID(w[1]), id, state(w[3]), p.number(4), p.number(5), p.fence())
+	case "unkept":
+		return &effect.FinishEffect{Agent: agentID(w[1]), End: effect.EffectEnd{ID: id, Result: []byte(hawser.EffectResultNotKept)}}
 	case "resolve-effect":
 		q := &effect.ResolveEffect{Agent: agentID(w[1]), ID: id, Reason: p.texts["reason"], Force: p.values["force"] > 0, Generation: generation}
 		for s := hawser.EffectOpen; s <= hawser.EffectRetry; s++ {
@@ -71,6 +80,14 @@ func (p *parser) effect() fsm.Command {
 		return &effect.ForgetEffects{Agent: agentID(w[1]), Version: p.number(2), Fence: p.fence(), Generation: generation}
 	}
 	return nil
+}
+
+// pieceOf carries the bytes of a result from one offset to another.
+func pieceOf(agent hawser.AgentID, id string, result []byte, from, to, fence uint64) *effect.FinishEffect {
+	return &effect.FinishEffect{
+		Agent: agent, End: effect.EffectEnd{ID: id, Result: result[from:to]}, Fence: fence,
+		Piece: &effect.Piece{Offset: from, Size: uint64(len(result)), SHA256: sha256.Sum256(result)},
+	}
 }
 
 func effectID(word string) string {
@@ -89,6 +106,9 @@ func effectLine(e hawser.Effect) string {
 	}
 	if e.ResultSize > 0 {
 		line += ", result " + brief(e.Result)
+	}
+	if e.ResultGone {
+		line += ", result gone"
 	}
 	if e.Reason != "" {
 		line += fmt.Sprintf(", %q", e.Reason)

@@ -29,6 +29,7 @@ type effect struct {
 	Reason      string     `json:"reason" doc:"why it failed, or how somebody found out"`
 	Resolved    bool       `json:"resolved" doc:"whether somebody found out later how it ended"`
 	Inherited   bool       `json:"inherited" doc:"whether a fork has it of its source"`
+	ResultGone  bool       `json:"result_gone,omitempty" doc:"whether it is done and the journal does not have its result"`
 	result
 }
 
@@ -42,12 +43,13 @@ func viewEffect(e hawser.Effect) effect {
 	view := effect{
 		ID: e.ID, State: e.State.String(), Policy: e.Policy.String(), Key: e.Key, Description: e.Description, Attempts: e.Attempts,
 		Instance: e.Instance, BegunAt: e.BegunAt.UTC(), Version: e.Version, Reason: e.Reason, Resolved: e.Resolved, Inherited: e.Inherited,
+		ResultGone: e.ResultGone,
 	}
 	if !e.FinishedAt.IsZero() {
 		at := e.FinishedAt.UTC()
 		view.FinishedAt = &at
 	}
-	if e.State == hawser.EffectDone {
+	if e.State == hawser.EffectDone && !e.ResultGone {
 		view.Text, view.Bytes = textOr(e.Result)
 	}
 	return view
@@ -104,7 +106,8 @@ func (s *Server) beginEffect(ctx context.Context, in *beginRequest) (*beginAnswe
 type finishRequest struct {
 	effectName
 	Failed string `query:"failed" doc:"why it is certain that it did not happen; missing for one that has run"`
-	Result []byte `body:"bytes" doc:"what to record, up to 64 KiB"`
+	Key    nonce  `header:"Idempotency-Key" doc:"the key with which the caller began the effect: the end is then recorded after the claim has ended, unless the agent was claimed again"`
+	Result []byte `body:"bytes" doc:"what to record, up to 1,000,000 bytes"`
 }
 
 func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*effect, error) {
@@ -112,11 +115,13 @@ func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*effect, 
 	if err != nil {
 		return nil, err
 	}
+	// A nonce that began nothing only allows a long result.
+	options := []client.EffectOption{client.WithFence(uint64(in.Fence)), client.EffectNonce(cmp.Or(hawser.Nonce(in.Key), hawser.NewNonce()))}
 	var e hawser.Effect
 	if in.Failed != "" {
-		e, err = a.FailEffect(ctx, in.ID, in.Failed, client.WithFence(uint64(in.Fence)))
+		e, err = a.FailEffect(ctx, in.ID, in.Failed, options...)
 	} else {
-		e, err = a.FinishEffect(ctx, in.ID, in.Result, client.WithFence(uint64(in.Fence)))
+		e, err = a.FinishEffect(ctx, in.ID, in.Result, options...)
 	}
 	view := viewEffect(e)
 	return &view, err

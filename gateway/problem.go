@@ -56,6 +56,7 @@ var faults = map[hawser.Code]fault{
 	hawser.CodeEffectSkipped:    {"effect_skipped", http.StatusConflict},
 	hawser.CodeEffectFailed:     {"effect_failed", http.StatusConflict},
 	hawser.CodeWrongCluster:     {"wrong_cluster", http.StatusServiceUnavailable},
+	hawser.CodeEffectResultGone: {"effect_result_gone", http.StatusGone},
 }
 
 // advice is the name of a retry advice.

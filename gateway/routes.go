@@ -98,7 +98,7 @@ var routes = []route{
 	on("GET", "/v1/locks", http.StatusOK, "List locks that somebody holds or waits for", (*Server).lockList, hawser.CodeWrongGeneration),
 
 	on("POST", "/v1/effects/{name...}", http.StatusOK, "Begin an effect, or hear how it ended", (*Server).beginEffect,
-		hawser.CodeFenced, hawser.CodeRequestMismatch, hawser.CodeRefused, hawser.CodeOutcomeUnknown, hawser.CodeTooLarge, hawser.CodeStorageFull),
+		hawser.CodeEffectResultGone, hawser.CodeFenced, hawser.CodeRequestMismatch, hawser.CodeRefused, hawser.CodeOutcomeUnknown, hawser.CodeTooLarge, hawser.CodeStorageFull),
 	on("PUT", "/v1/effects/{name...}", http.StatusOK, "Record how an effect ended", (*Server).finishEffect,
 		hawser.CodeNotFound, hawser.CodeFenced, hawser.CodeRequestMismatch, hawser.CodeRefused, hawser.CodeOutcomeUnknown, hawser.CodeTooLarge, hawser.CodeStorageFull),
 

@@ -154,13 +154,15 @@ func (s *Summary) merge(o *Summary) {
 
 // addWork counts an item of the work of agents in.
 func (s *Summary) addWork(item Item) {
-	switch item.(type) {
+	switch item := item.(type) {
 	case *Message:
 		s.Messages++
 	case *Session:
 		s.Sessions++
 	case *Effect:
-		s.Effects++
+		if !item.Continues {
+			s.Effects++
+		}
 	case *Transaction:
 		s.Transactions++
 	case *Cut:

@@ -58,13 +58,16 @@ type Rewind struct{ Start, At, To uint64 }
 
 // Effect is an effect of a journal. Those of a journal come in the order of their sequences.
 type Effect struct {
-	// Effect has no Agent, and Inherited is not set. Result is all of the result.
+	// Effect has no Agent, and Inherited is not set. Result is the result, or its first 64 KiB.
+	// It is [hawser.EffectResultNotKept] if the result is gone.
 	hawser.Effect
 	Journal, Sequence uint64
 	// Nonce is of the call that began it last. Since is the first version that could reflect
 	// the end, 0 for an effect that has not ended.
 	Nonce hawser.Nonce
 	Since uint64
+	// Continues is set if the item repeats the item before, with the next piece of a long result.
+	Continues bool
 }
 
 // Transaction is one that is not over, or one that was committed and is remembered. One that was

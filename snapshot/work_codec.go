@@ -91,7 +91,7 @@ func (j *Journal) parseBody(r *itemReader) {
 
 func (e *Effect) appendBody(dst []byte) []byte {
 	dst = appendString(appendUvarints(dst, e.Journal, e.Sequence), e.ID)
-	dst = append(dst, byte(e.State), byte(e.Policy), flags(e.Resolved))
+	dst = append(dst, byte(e.State), byte(e.Policy), flags(e.Resolved, e.Continues))
 	dst = append(append(dst, e.Nonce[:]...), e.Input[:]...)
 	dst = appendString(appendString(appendString(appendString(dst, e.Key), e.Description), e.Instance), e.Reason)
 	dst = appendUvarints(dst, uint64(e.Attempts), e.Epoch, e.Head, uint64(nanos(e.BegunAt)), uint64(nanos(e.FinishedAt)), e.Version, e.Since, uint64(e.Revision))
@@ -101,7 +101,8 @@ func (e *Effect) appendBody(dst []byte) []byte {
 func (e *Effect) parseBody(r *itemReader) {
 	e.Journal, e.Sequence, e.ID = r.counter(), r.counter(), r.name()
 	e.State, e.Policy = hawser.EffectState(r.byte()), hawser.EffectPolicy(r.byte())
-	e.Resolved = r.flags(1) != 0
+	set := r.flags(2)
+	e.Resolved, e.Continues = set&1 != 0, set&2 != 0
 	copy(e.Nonce[:], r.take(len(e.Nonce)))
 	copy(e.Input[:], r.take(len(e.Input)))
 	e.Key, e.Description, e.Instance, e.Reason = r.string(), r.string(), r.string(), r.string()

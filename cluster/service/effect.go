@@ -55,14 +55,57 @@ func (s *Service) FinishEffect(ctx context.Context, r *hawserv1.FinishEffectRequ
 	if err != nil {
 		return nil, err
 	}
-	ends, err := effectEnds("finish effect", agent, []*hawserv1.EffectEnd{r.GetEnd()})
+	c, err := finishCommand(agent, r)
 	if err != nil {
 		return nil, err
 	}
-	c := &effect.FinishEffect{Agent: agent, End: ends[0], Fence: r.GetFence(), Generation: r.GetGeneration()}
-	return execute(ctx, s, r, "finish effect", effectKey{agent, ends[0].ID}.String(), c, func(h *hawserv1.Header, res fsm.Result) *hawserv1.FinishEffectResponse {
-		return &hawserv1.FinishEffectResponse{Header: h, Effect: wire.EffectToProto(*res.Effect)}
+	const op = "finish effect"
+	key := effectKey{agent, c.End.ID}
+	return routeCommand(ctx, s, command[*hawserv1.FinishEffectResponse]{
+		request: r, op: op, key: key.String(), Command: c,
+		older: func() (fsm.Command, error) {
+			if c.Piece != nil {
+				return nil, tooLarge(op, key, "a result of %d bytes, at most %d are possible until all nodes are upgraded", c.Piece.Size, hawser.MaxEffectResult)
+			}
+			return &effect.FinishEffect{Agent: agent, End: c.End, Fence: c.Fence, Generation: c.Generation}, nil // it needs a live claim
+		},
+		answer: func(h *hawserv1.Header, res fsm.Result) *hawserv1.FinishEffectResponse {
+			e := wire.EffectToProto(*res.Effect)
+			if c.Piece != nil {
+				e.Result = nil
+			}
+			return &hawserv1.FinishEffectResponse{Header: h, Effect: e}
+		},
 	})
+}
+
+// finishCommand checks a request, and returns its command.
+func finishCommand(agent hawser.AgentID, r *hawserv1.FinishEffectRequest) (*effect.FinishEffect, error) {
+	const op = "finish effect"
+	c := &effect.FinishEffect{Agent: agent, Fence: r.GetFence(), Generation: r.GetGeneration()}
+	end, piece := r.GetEnd(), r.GetPiece()
+	key := effectKey{agent, end.GetId()}
+	if n := len(r.GetNonce()); n != 0 && n != len(c.Nonce) {
+		return nil, invalid(op, key, "a nonce has %d bytes, and this one has %d", len(c.Nonce), n)
+	}
+	copy(c.Nonce[:], r.GetNonce())
+	if piece != nil {
+		switch {
+		case piece.GetSize() > hawser.MaxLongEffectResult:
+			return nil, tooLarge(op, key, "a result of %d bytes, at most %d are possible; keep it elsewhere and record where", piece.GetSize(), hawser.MaxLongEffectResult)
+		case len(piece.GetSha256()) != len(hawser.Hash{}):
+			return nil, invalid(op, key, "a piece needs the SHA-256 of the whole result")
+		}
+		c.Piece = &effect.Piece{Offset: piece.GetOffset(), Size: piece.GetSize(), SHA256: hawser.Hash(piece.GetSha256())}
+		end = &hawserv1.EffectEnd{Id: end.GetId(), Failed: end.GetFailed(), Reason: end.GetReason()} // the machine checks the piece
+	}
+	ends, err := effectEnds(op, agent, []*hawserv1.EffectEnd{end})
+	if err != nil {
+		return nil, err
+	}
+	c.End = ends[0]
+	c.End.Result = r.GetEnd().GetResult()
+	return c, nil
 }
 
 // ResolveEffect implements hawserv1.EffectsServer.

@@ -117,6 +117,9 @@ type command[T proto.Message] struct {
 	fsm.Command
 	// before runs at the leader, ahead of the command; it may be nil.
 	before func(*Backend)
+	// older returns what to propose instead while the cluster is below the command's feature
+	// level; nil refuses the command until then.
+	older  func() (fsm.Command, error)
 	answer func(*hawserv1.Header, fsm.Result) T
 	// settles is as of call.
 	settles func(err error) bool
@@ -145,7 +148,11 @@ func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]
 			if c.before != nil {
 				c.before(b)
 			}
-			result, err := b.submit(ctx, c.Command)
+			proposed, err := c.atLevel(ctx, b)
+			if err != nil {
+				return none, err
+			}
+			result, err := b.submit(ctx, proposed)
 			if err != nil {
 				return none, err
 			}
@@ -157,6 +164,19 @@ func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]
 			}
 		},
 	})
+}
+
+// atLevel returns the command to propose at the cluster's feature level.
+func (c command[T]) atLevel(ctx context.Context, b *Backend) (fsm.Command, error) {
+	isKnown := func() bool { return c.older == nil || b.Machine.Info().Level >= fsm.LevelOf(c.Command) }
+	if isKnown() {
+		return c.Command, nil
+	}
+	// A leader that has just started may not have applied the entry that raised the level.
+	if err := b.Reads.Wait(ctx); err != nil || isKnown() {
+		return c.Command, err
+	}
+	return c.older()
 }
 
 // stillOpen is the answer to a delta that cannot follow the head when an

@@ -68,6 +68,9 @@ func effectState(e hawser.Effect) string {
 	if e.Resolved {
 		state += ", by hand"
 	}
+	if e.ResultGone {
+		state += ", result gone"
+	}
 	if e.Inherited {
 		state += ", inherited"
 	}
@@ -90,6 +93,8 @@ func (p *program) effectShow() *cli.Command {
 					return p.printEffect(c, e)
 				case e.State != hawser.EffectDone:
 					return &hawser.Error{Code: hawser.CodeNotFound, Op: "effect", Key: e.ID, Msg: "it is " + e.State.String() + " and has no result"}
+				case e.ResultGone:
+					return hawser.EffectResultGoneError(e.Agent, e.ID)
 				case path == "-":
 					_, err := p.stdout.Write(e.Result)
 					return err
@@ -120,7 +125,7 @@ func (p *program) printEffect(c *cli.Context, e hawser.Effect) error {
 	if e.Reason != "" {
 		pairs = append(pairs, "reason", e.Reason)
 	}
-	if e.State == hawser.EffectDone {
+	if e.State == hawser.EffectDone && !e.ResultGone {
 		pairs = append(pairs, "result", fmt.Sprintf("%d bytes", e.ResultSize))
 	}
 	return fields(p.stdout, pairs...)
@@ -133,7 +138,8 @@ func (p *program) effectResolve() *cli.Command {
 --done with the result that the agent would have got; --failed if it did not
 happen and is not to; --retry if it did not happen, and the agent is to run it when
 it comes by again. Refused while the one that has begun it owns the agent, because
-it may be running: --force. What is done stays done.
+it may be running: --force. What is done stays done, but --done gives a result to an
+effect whose result is gone.
 
 Examples:
    hawser effect resolve researcher-7 charge-4711 --done -f receipt.json \
@@ -212,13 +218,13 @@ func (p *program) effectForget() *cli.Command {
 		Name: "forget", Usage: "remove effects that ended long ago", ArgsUsage: "AGENT",
 		Description: `Removes those that ended with the version of --through or before. Under the same ids
 they run again: keep effects that a version needs to which you may roll back. Open,
-rolled back and inherited ones stay.
+rolled back and inherited ones stay. A journal also makes room by itself.
 
 Examples:
    hawser effect forget researcher-7 --through 4000`,
 		Flags: []cli.Flag{
 			&cli.Uint64Flag{Name: flagBefore, Usage: "those that ended with version `N` or before; required"},
-			&cli.Uint64Flag{Name: flagFence, Usage: "the `TOKEN` of the claim, if the agent is or was claimed"},
+			&cli.Uint64Flag{Name: flagFence, Usage: "do it only while the claim with the fence `TOKEN` lasts"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Uint64(flagBefore) == 0 {
@@ -257,6 +263,7 @@ type effectView struct {
 	Reason      string `json:"reason,omitempty"`
 	Resolved    bool   `json:"resolved"`
 	ResultSize  int64  `json:"result_size"`
+	ResultGone  bool   `json:"result_gone,omitempty"`
 	Revision    uint64 `json:"revision"`
 	Inherited   bool   `json:"inherited"`
 }
@@ -266,6 +273,7 @@ func viewEffect(e hawser.Effect) effectView {
 		Namespace: e.Agent.Namespace, Agent: e.Agent.Name, Effect: e.ID, State: e.State.String(), Policy: e.Policy.String(), Key: e.Key,
 		Description: e.Description, Attempts: e.Attempts, Instance: e.Instance, Epoch: e.Epoch, Head: e.Head, BegunAt: timestamp(e.BegunAt),
 		Version: e.Version, Reason: e.Reason, Resolved: e.Resolved, ResultSize: e.ResultSize, Revision: uint64(e.Revision), Inherited: e.Inherited,
+		ResultGone: e.ResultGone,
 	}
 	if e.Input != (hawser.Hash{}) {
 		v.InputSHA256 = e.Input.String()

@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -31,9 +32,11 @@ const (
 func (p *program) effectRun() *cli.Command {
 	return &cli.Command{
 		Name: "run", Usage: "run a command that must not run twice, or print what it has printed", ArgsUsage: "AGENT EFFECT COMMAND [ARG...]",
-		Description: `Runs COMMAND and records what it writes to stdout, up to 64 KiB, under the id EFFECT.
+		Description: `Runs COMMAND and records what it writes to stdout, up to 1 MB, under the id EFFECT.
 Once it has ended with exit code 0, the same call prints the recorded output and runs
-nothing, in any process and after a rollback of the agent.
+nothing, in any process and after a rollback of the agent. If the output was longer, or
+the journal has dropped it as old, the call runs nothing and fails (exit code 4). While
+the cluster is away, the outcome waits for up to five minutes to be recorded.
 
 If it ended otherwise, or this process died, nobody knows what it did. --on-unknown says
 what the next call does: ask fails until somebody records the outcome ("hawser effect
@@ -73,33 +76,53 @@ func (p *program) runEffect(c *cli.Context) error {
 		return err
 	}
 	options := []client.EffectOption{client.EffectDescription(c.String(flagDescription)), client.WithFence(fence)}
-	return withCalls(c, p.getenv(envInstance), func(conn *client.Client, call caller) error {
-		agent, id := conn.Agent(c.Args().First()), c.Args().Get(1)
-		var e hawser.Effect
-		var run bool
-		err := call(func(ctx context.Context) (err error) {
-			e, run, err = agent.BeginEffect(ctx, id, policy, options...)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		if !run {
-			return p.recall(e, policy)
-		}
-		child := exec.Command(path, c.Args().Slice()[3:]...)
-		out := &recording{also: p.childOut()}
+	return withCalls(c, p.getenv(envInstance), func(conn *client.Client, _ caller) error {
 		unread := make(chan os.Signal, 1) // a SIGPIPE that nobody takes would end this process
 		signal.Notify(unread, syscall.SIGPIPE)
 		defer signal.Stop(unread)
-		child.Stdin, child.Stdout, child.Stderr = p.stdin, out, p.stderr
-		child.Env = append(child.Environ(), envEffectKey+"="+e.Key)
-		end := p.supervise(c.Context, child, nobody{}, limits{grace: c.Duration(flagGrace)})
-		// What has happened is recorded, though this process is told to end.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), c.Duration(flagTimeout))
+		ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout)) // for the beginning
 		defer cancel()
-		return explain(recordEnd(ctx, c, agent, e, out, end, options), endpoints(c))
+		var hasRun bool
+		var end error
+		output, err := conn.Agent(c.Args().First()).Effect(ctx, c.Args().Get(1), policy, func(_ context.Context, key string) (output []byte, err error) {
+			hasRun = true
+			output, end = p.runRecorded(c, path, key)
+			if exit, ok := errors.AsType[*exitError](end); ok && slices.Contains(c.IntSlice(flagFailedCode), exit.code) {
+				return nil, client.NotDone(end)
+			}
+			return output, end
+		}, options...)
+		switch {
+		case !hasRun:
+			return p.recall(output, explain(err, endpoints(c)))
+		case end != nil:
+			return explain(failure(c.Args().Get(1), end, err), endpoints(c))
+		}
+		return explain(err, endpoints(c))
 	})
+}
+
+// failure returns the end of a command that did not succeed, or why that end is not recorded.
+// [client.Agent.Effect] has joined both in err.
+func failure(id string, end, err error) error {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok && len(joined.Unwrap()) == 2 {
+		return fmt.Errorf("effect %q did not happen, and that is not recorded: %w", id, joined.Unwrap()[1])
+	}
+	return end
+}
+
+// runRecorded runs the command of an effect, and returns its output and its end.
+func (p *program) runRecorded(c *cli.Context, path, key string) ([]byte, error) {
+	child := exec.Command(path, c.Args().Slice()[3:]...)
+	out := &recording{also: p.childOut()}
+	child.Stdin, child.Stdout, child.Stderr = p.stdin, out, p.stderr
+	child.Env = append(child.Environ(), envEffectKey+"="+key)
+	end := p.supervise(c.Context, child, nobody{}, limits{grace: c.Duration(flagGrace)})
+	if end == nil && len(out.text) > hawser.MaxLongEffectResult {
+		say(p.stderr, "hawser: the output has more than %d bytes and is not kept; the command will not run again\n", hawser.MaxLongEffectResult)
+		return []byte(hawser.EffectResultNotKept), nil
+	}
+	return out.text, end
 }
 
 func parsePolicy(text string) (hawser.EffectPolicy, error) {
@@ -112,43 +135,18 @@ func parsePolicy(text string) (hawser.EffectPolicy, error) {
 }
 
 // recall tells how an effect ended that is not run now.
-func (p *program) recall(e hawser.Effect, policy hawser.EffectPolicy) error {
+func (p *program) recall(output []byte, err error) error {
+	unknown, isUnknown := errors.AsType[*hawser.UnknownEffectError](err)
 	switch {
-	case e.State == hawser.EffectDone:
-		_, err := p.stdout.Write(e.Result)
-		return err
-	case e.State == hawser.EffectFailed:
-		return &hawser.FailedEffectError{Effect: e}
-	case policy == hawser.OnUnknownSkip:
-		say(p.stderr, "hawser: nobody knows whether effect %s has run; it is skipped\n", escape(e.ID))
+	case err == nil:
+		_, err = p.stdout.Write(output)
+	case isUnknown && unknown.Skipped:
+		say(p.stderr, "hawser: nobody knows whether effect %s has run; it is skipped\n", escape(unknown.Effect.ID))
 		return nil
+	case isUnknown:
+		return hint(unknown, "find out by its key, %s, then record the outcome with \"hawser effect resolve\"", unknown.Effect.Key)
 	}
-	return hint(&hawser.UnknownEffectError{Effect: e}, "find out by its key, %s, then record the outcome with \"hawser effect resolve\"", e.Key)
-}
-
-// recordEnd records how the command ended that was an effect, and returns that end. After an
-// end that tells nothing the effect stays open.
-func recordEnd(
-	ctx context.Context, c *cli.Context, agent *client.Agent, e hawser.Effect, out *recording, end error, options []client.EffectOption,
-) error {
-	exit, ended := end.(*exitError) //nolint:errorlint // supervise returns it as it is
-	switch {
-	case ended && slices.Contains(c.IntSlice(flagFailedCode), exit.code):
-		if _, err := agent.FailEffect(ctx, e.ID, exit.Error(), options...); err != nil {
-			return fmt.Errorf("effect %q did not happen, and that is not recorded: %w", e.ID, err)
-		}
-		return end
-	case end != nil:
-		return end
-	case len(out.text) > hawser.MaxEffectResult:
-		err := &hawser.Error{Code: hawser.CodeTooLarge, Op: "effect", Key: e.ID, Msg: fmt.Sprintf(
-			"the command has run, and its output of more than %d bytes is not recorded", hawser.MaxEffectResult)}
-		return hint(err, "have it write to a file, and record the outcome with \"hawser effect resolve --done\"")
-	}
-	if _, err := agent.FinishEffect(ctx, e.ID, out.text, options...); err != nil {
-		return fmt.Errorf("effect %q has run, and its result is not recorded: %w", e.ID, err)
-	}
-	return nil
+	return err
 }
 
 // recording keeps what a command writes, up to a byte more than can be recorded. Whether
@@ -160,7 +158,7 @@ type recording struct {
 
 // Write implements io.Writer.
 func (r *recording) Write(b []byte) (int, error) {
-	r.text = append(r.text, b[:min(len(b), hawser.MaxEffectResult+1-len(r.text))]...)
+	r.text = append(r.text, b[:min(len(b), hawser.MaxLongEffectResult+1-len(r.text))]...)
 	if r.also != nil {
 		if _, err := r.also.Write(b); err != nil {
 			r.also = nil

@@ -40,6 +40,7 @@ func TestProcesses_EffectRun(t *testing.T) {
 		}
 		return got, len(keys)
 	}
+	long := strings.Repeat("x", hawser.MaxEffectResult+1)
 	for _, tt := range []struct {
 		id, answer, exit string
 		flags            []string
@@ -53,7 +54,7 @@ func TestProcesses_EffectRun(t *testing.T) {
 		{"retry", "half", "7", []string{"--on-unknown", "retry"}, 7, 7, "half", 2},
 		{"skip", "half", "7", []string{"--on-unknown", "skip"}, 7, 0, "", 1},
 		{"failed", "no", "3", []string{"--failed-code", "3", "--on-unknown", "retry"}, 3, codeConflict, "", 1},
-		{"long", strings.Repeat("x", hawser.MaxEffectResult+1), "0", nil, codeError, codeConflict, "", 1},
+		{"long", long, "0", nil, 0, 0, long, 1},
 	} {
 		if got, _ := run(tt.code, tt.id, tt.answer, tt.exit, tt.flags...); got.stdout != tt.answer {
 			t.Errorf("%s printed %.80q", tt.id, got.stdout)
@@ -65,6 +66,19 @@ func TestProcesses_EffectRun(t *testing.T) {
 	f.want(t, 0, "", "effect", "resolve", "buyer", "ask", "--retry", "--reason", "the shop never saw it")
 	if _, times := run(0, "ask", "receipt", "0"); times != 2 {
 		t.Errorf("after it was resolved it was called %d times, want 2", times)
+	}
+
+	// An output that is too long is passed on, and the command does not run again.
+	flood := []string{"effect", "run", "buyer", "flood", "--on-unknown", "retry", "--", "head", "-c", "1000001", "/dev/zero"}
+	if got := f.want(t, 0, "", flood...); len(got.stdout) != hawser.MaxLongEffectResult+1 || !strings.Contains(got.stderr, "is not kept") {
+		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
+	}
+	if got := f.want(t, codeConflict, "", flood...); got.stdout != "" || !strings.Contains(got.stderr, "effect resolve AGENT EFFECT --done -f FILE --reason TEXT") {
+		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
+	}
+	f.want(t, 0, "short", "effect", "resolve", "buyer", "flood", "--done", "-f", "-", "--reason", "from the log")
+	if got := f.want(t, 0, "", flood...); got.stdout != "short" {
+		t.Errorf("after it was resolved it printed %.80q", got.stdout)
 	}
 
 	// What has happened is recorded, though nobody reads along.
@@ -88,4 +102,5 @@ func TestProcesses_EffectRun(t *testing.T) {
 	// The owner's fence comes along; without it an agent that was claimed begins nothing.
 	f.want(t, 0, "", "agent", "run", "buyer", "--", f.bin, "effect", "run", "buyer", "owned", "--", "true")
 	f.want(t, codeConflict, "", "effect", "run", "buyer", "late", "--", "true")
+	f.want(t, 0, "", "effect", "forget", "buyer", "--through", "1") // people need no fence for that
 }

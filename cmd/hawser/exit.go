@@ -114,7 +114,7 @@ func exitCode(err error) int {
 		return codeNotFound
 	case hawser.CodeConflict, hawser.CodeFenced, hawser.CodeWrongGeneration, hawser.CodeBusy, hawser.CodeTxnLocked, hawser.CodeTxnAborted,
 		hawser.CodeLeaseExpired, hawser.CodeOwnershipLost, hawser.CodeMessageGone,
-		hawser.CodeEffectUnknown, hawser.CodeEffectSkipped, hawser.CodeEffectFailed:
+		hawser.CodeEffectUnknown, hawser.CodeEffectSkipped, hawser.CodeEffectFailed, hawser.CodeEffectResultGone:
 		return codeConflict
 	case hawser.CodeUnavailable, hawser.CodeOverloaded, hawser.CodeNotLeader, hawser.CodeDeadline, hawser.CodeStorageFull,
 		hawser.CodeWrongCluster:

@@ -5,6 +5,7 @@ package effect
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -124,34 +125,61 @@ func (x *exporter) journal(number uint64, owner hawser.AgentID) error {
 	return x.effects(number, below)
 }
 
+// exportWindow is how many sequences of a journal an export sorts in memory at a time.
+const exportWindow = 1 << 20
+
 // effects yields the effects of a journal below a sequence, in the order of their sequences.
 func (x *exporter) effects(journal, below uint64) error {
-	type place struct {
+	type entry struct {
 		sequence uint64
 		id       string
 	}
-	var places []place
-	for _, index := range [...]byte{journalOpen, journalEnded} {
-		lower := append(journalKey(journal), index)
-		if err := x.c.Scan(lower, table.KeyAfter(lower), func(key, value []byte) (bool, error) {
-			if sequence := binary.BigEndian.Uint64(key[len(key)-8:]); sequence < below {
-				places = append(places, place{sequence, string(value)})
+	for from := uint64(0); from < below; {
+		var entries []entry
+		next := below
+		for _, index := range [...]byte{journalOpen, journalEnded} {
+			lower := append(journalKey(journal), index)
+			if err := x.c.Scan(lower, table.KeyAfter(lower), func(key, value []byte) (bool, error) {
+				switch sequence := binary.BigEndian.Uint64(key[len(key)-8:]); {
+				case sequence < from || sequence >= below:
+				case sequence-from < exportWindow:
+					entries = append(entries, entry{sequence, string(value)})
+				default:
+					next = min(next, sequence)
+				}
+				return true, nil
+			}); err != nil {
+				return err
 			}
-			return true, nil
-		}); err != nil {
-			return err
 		}
+		slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(a.sequence, b.sequence) })
+		for _, e := range entries {
+			if err := x.effect(journal, e.id); err != nil {
+				return err
+			}
+		}
+		from = next
 	}
-	slices.SortFunc(places, func(a, b place) int { return cmp.Compare(a.sequence, b.sequence) })
-	for _, at := range places {
-		e, err := x.c.effect(journal, at.id)
-		if err != nil || e == nil {
-			return cmp.Or(err, table.Damaged("effect "+at.id, table.ErrMalformed))
-		}
-		item := &snapshot.Effect{Effect: e.info(hawser.AgentID{}, at.id, false), Journal: journal, Sequence: e.sequence, Nonce: e.nonce, Since: e.since}
-		if item.Result, err = x.c.result(journal, at.id, e); err != nil {
-			return err
-		}
+	return nil
+}
+
+// effect yields an effect. A long result takes several items.
+func (x *exporter) effect(journal uint64, id string) error {
+	e, err := x.c.indexed(journal, id)
+	if err != nil {
+		return err
+	}
+	rest, err := x.c.result(journal, id, e)
+	if err != nil {
+		return err
+	}
+	if e.isGone() {
+		rest = []byte(hawser.EffectResultNotKept)
+	}
+	for continues := false; !continues || len(rest) > 0; continues = true {
+		item := &snapshot.Effect{Effect: e.info(hawser.AgentID{}, id, false), Journal: journal, Sequence: e.sequence, Nonce: e.nonce, Since: e.since, Continues: continues}
+		n := min(len(rest), maxEffectResult)
+		item.Result, item.ResultSize, item.ResultGone, rest = rest[:n], int64(n), false, rest[n:]
 		if err := x.yield(item); err != nil {
 			return err
 		}
@@ -248,17 +276,19 @@ func (c Journals) ImportEffect(item *snapshot.Effect) (refusal, err error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case item.Continues:
+		return c.continueResult(j, before, item)
 	case before != nil || item.Sequence < j.next:
 		return fmt.Errorf("effect %q comes twice, or is out of order", item.ID), nil
 	case !validEffect(item.ID) || len(item.Description) > maxEffectDescription || len(item.Result) > maxEffectResult:
 		return fmt.Errorf("effect %q has an id, a description or a result that is too long", item.ID), nil
-	case j.count >= maxEffects:
-		return fmt.Errorf("journal %d has more effects than it can have", item.Journal), nil
+	case j.count >= maxEffects && c.State.Level < table.Level3:
+		return fmt.Errorf("journal %d has more effects than it can have before all nodes are upgraded", item.Journal), nil
 	}
 	e := &effectRecord{
 		sequence: item.Sequence, state: item.State, policy: item.Policy, nonce: item.Nonce, key: item.Key, description: item.Description, input: item.Input,
 		attempts: item.Attempts, instance: item.Instance, epoch: item.Epoch, head: item.Head, begun: stamp(item.BegunAt), version: item.Version, since: item.Since,
-		finished: stamp(item.FinishedAt), reason: item.Reason, resolved: item.Resolved, size: uint64(len(item.Result)), revision: uint64(item.Revision),
+		finished: stamp(item.FinishedAt), reason: item.Reason, resolved: item.Resolved, revision: uint64(item.Revision),
 	}
 	if e.state.Finished() {
 		e.digest = (&end{failed: e.state == hawser.EffectFailed, result: item.Result}).digest()
@@ -266,12 +296,34 @@ func (c Journals) ImportEffect(item *snapshot.Effect) (refusal, err error) {
 	} else {
 		j.open++
 	}
+	e.size = uint64(len(c.keep(j, e, item.Result)))
 	j.count, j.bytes, j.next = j.count+1, j.bytes+e.size, item.Sequence+1
 	if e.size > 0 {
 		c.Put(effectKey(item.Journal, journalResult, item.ID), item.Result)
 	}
 	c.Put(effectKey(item.Journal, journalEffect, item.ID), table.Encode(nil, e))
-	c.Put(e.indexKey(item.Journal), []byte(item.ID))
+	c.PutListed(e.indexKey(item.Journal), []byte(item.ID))
+	c.putJournal(item.Journal, j)
+	return nil, nil
+}
+
+// continueResult appends to the result of the effect that was imported last.
+func (c Journals) continueResult(j *journalRecord, e *effectRecord, item *snapshot.Effect) (refusal, err error) {
+	switch {
+	case c.State.Level < table.Level3:
+		return fmt.Errorf("effect %q has a longer result than it can have before all nodes are upgraded", item.ID), nil
+	case e == nil || e.sequence != item.Sequence || e.sequence+1 != j.next || e.size == 0 || e.size+uint64(len(item.Result)) > maxLongResult:
+		return fmt.Errorf("a piece of the result of effect %q is out of order, or one too many", item.ID), nil
+	}
+	result, err := c.result(item.Journal, item.ID, e)
+	if err != nil {
+		return nil, err
+	}
+	result = slices.Concat(result, item.Result)
+	e.size, e.digest = uint64(len(result)), sha256.Sum256(result)
+	j.bytes += uint64(len(item.Result))
+	c.Put(effectKey(item.Journal, journalResult, item.ID), result)
+	c.Put(effectKey(item.Journal, journalEffect, item.ID), table.Encode(nil, e))
 	c.putJournal(item.Journal, j)
 	return nil, nil
 }

@@ -49,7 +49,7 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 	case !b.Policy.Valid() || len(b.Description) > maxEffectDescription:
 		return c.Refuse(table.Invalid("begin effect", "the policy is unknown, or the description too long"))
 	}
-	f, epoch, refusal, err := c.under("begin effect", b.Agent, b.Fence, b.Generation)
+	f, epoch, refusal, err := c.under("begin effect", b.Agent, claim.Authority{Fence: b.Fence}, b.Generation)
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -66,8 +66,8 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 	none := hawser.Hash{}
 	switch {
 	case e == nil:
-		if refusal := f.checkRoom(b.ID); refusal != nil {
-			return c.Refuse(refusal)
+		if refusal, err := f.makeRoom(b.ID); refusal != nil || err != nil {
+			return c.RefuseOr(refusal, err)
 		}
 		e = &effectRecord{key: c.effectKeyOf(b.Agent, b.ID)}
 		return b.run(f, nil, e, epoch)
@@ -79,6 +79,8 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 		return res, err
 	case e.state == hawser.EffectRetry, e.state == hawser.EffectOpen && b.Policy == hawser.OnUnknownRetry:
 		return b.run(f, before(e, inherited), e, epoch)
+	case e.isGone() && c.State.Level >= table.Level3: // a refusal, or old clients would take an empty result
+		return c.Refuse(hawser.EffectResultGoneError(b.Agent, b.ID))
 	}
 	return f.answer(b.ID)
 }

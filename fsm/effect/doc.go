@@ -11,4 +11,9 @@
 // A fork has a journal of its own, which names the journal of its source and a position in it. The
 // fork sees what is before that position, as it is now. A journal counts its readers and goes with
 // the last one.
+//
+// From [table.Level3] on a journal is never full. Each new effect makes room: the oldest results
+// are dropped, and effects that no rollback can reach are forgotten (trim.go). An effect that has
+// lost its result is still done. A result that is too long for one command comes in pieces
+// (piece.go).
 package effect

@@ -80,6 +80,12 @@ func (f *Effects) put(id string, before *effectRecord, e effectRecord, result []
 		}
 	}
 	e.revision = f.c.State.Revision
+	result = f.c.keep(j.journalRecord, &e, result)
+	if e.state.Finished() {
+		if err := f.c.dropPieces(j, id); err != nil {
+			return err
+		}
+	}
 	if e.size = uint64(len(result)); e.size > 0 {
 		f.c.PutListed(effectKey(j.number, journalResult, id), result)
 	} else if before != nil && before.size > 0 {
@@ -103,11 +109,10 @@ func before(e *effectRecord, inherited bool) *effectRecord {
 	return e
 }
 
-// checkRoom returns an error if the journal has no room for another effect.
+// checkRoom returns an error if the journal has no room for another effect. It is the rule below
+// [table.Level3].
 func (f *Effects) checkRoom(id string) error {
-	if len(f.links) == 0 {
-		return nil
-	}
+	const advice = "journals make room by themselves once all nodes run the new version: finish the upgrade"
 	j := f.links[0]
 	full := hawser.CodeRefused
 	if j.open > 0 { // there may be room when they end
@@ -116,11 +121,11 @@ func (f *Effects) checkRoom(id string) error {
 	switch reserved := j.bytes + j.inheritedBytes + (j.open+1)*maxEffectResult; {
 	case j.count+j.inherited >= maxEffects:
 		return effectError(hawser.CodeRefused, "begin effect", f.a.ID, id,
-			"the journal holds %d effects, the most there can be; forget what ended long ago (hawser effect forget)", j.count+j.inherited)
+			"the journal holds %d effects, the most there can be; %s", j.count+j.inherited, advice)
 	case reserved > maxEffectResults:
 		return effectError(full, "begin effect", f.a.ID, id,
-			"the results in the journal, with %d bytes for each of %d that are open, leave no room; finish those, or forget what ended long ago (hawser effect forget)",
-			maxEffectResult, j.open)
+			"the results in the journal, with %d bytes for each of %d that are open, leave no room; %s",
+			maxEffectResult, j.open, advice)
 	}
 	return nil
 }
@@ -141,6 +146,8 @@ type end struct {
 	failed bool
 	reason string
 	result []byte
+	// whole is the digest of a result of which result is a piece, zero for none.
+	whole hawser.Hash
 	// version is saved with the end, 0 for none. resolved is set if the end is recorded by hand.
 	version  uint64
 	resolved bool
@@ -155,14 +162,20 @@ func (d *end) state() hawser.EffectState {
 
 // digest identifies the result.
 func (d *end) digest() hawser.Hash {
-	if d.failed {
-		return hawser.Hash{}
+	if d.failed || d.whole != (hawser.Hash{}) {
+		return d.whole
 	}
 	return sha256.Sum256(d.result)
 }
 
 // is reports whether an effect ended in this way.
 func (d *end) is(e *effectRecord) bool { return e.state == d.state() && e.digest == d.digest() }
+
+// repeats reports whether d repeats the end of an effect. A result that is gone cannot be compared,
+// so any result repeats it.
+func (c Journals) repeats(d end, e *effectRecord) bool {
+	return d.is(e) || c.State.Level >= table.Level3 && e.isGone() && !d.failed
+}
 
 // finish records the end of an effect.
 func (f *Effects) finish(id string, e *effectRecord, inherited bool, d end) error {
@@ -260,9 +273,9 @@ func (c Journals) of(a *table.Agent) (*Effects, error) {
 	return &Effects{c: c, a: a, links: links}, err
 }
 
-// under returns the effects of an agent for a caller that has a fence. It refuses another
+// under returns the effects of an agent for a caller that has some authority. It refuses another
 // generation, then a fence that is not good.
-func (c Journals) under(op string, id hawser.AgentID, fence, generation uint64) (f *Effects, epoch uint64, refusal, err error) {
+func (c Journals) under(op string, id hawser.AgentID, by claim.Authority, generation uint64) (f *Effects, epoch uint64, refusal, err error) {
 	if generation != 0 && generation != c.State.Generation {
 		return nil, 0, table.WrongGeneration(op, id, generation, c.State.Generation), nil
 	}
@@ -270,7 +283,7 @@ func (c Journals) under(op string, id hawser.AgentID, fence, generation uint64) 
 	if err != nil {
 		return nil, 0, nil, err
 	}
-	epoch, refusal, err = c.Authorise(op, a, claim.Authority{Fence: fence})
+	epoch, refusal, err = c.Authorise(op, a, by)
 	if err != nil || refusal != nil {
 		return nil, 0, refusal, err
 	}

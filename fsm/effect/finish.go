@@ -17,6 +17,23 @@ type FinishEffect struct {
 	End        EffectEnd
 	Fence      uint64
 	Generation uint64
+
+	// The fields that follow are of [table.Level3].
+
+	// Nonce is that of the [BeginEffect] that let the caller run the effect, zero if that is not
+	// said. With it the end is taken after the caller's claim has ended, unless the agent was
+	// claimed again.
+	Nonce hawser.Nonce
+	// Piece is set if End.Result is a piece of a longer result.
+	Piece *Piece
+}
+
+// FieldLevel returns the level of the newest field that is set.
+func (q *FinishEffect) FieldLevel() uint32 {
+	if q.Nonce != (hawser.Nonce{}) || q.Piece != nil {
+		return table.Level3
+	}
+	return 0
 }
 
 // EffectEnd says how an effect ended.
@@ -33,6 +50,14 @@ func (q *FinishEffect) Fields(f *table.Fields) {
 	f.Agent(&q.Agent)
 	q.End.Fields(f)
 	f.Uint(&q.Fence, &q.Generation)
+	if f.More(q.FieldLevel() != 0) {
+		f.Raw(q.Nonce[:])
+		if table.Some(f, &q.Piece) {
+			f.Uint(&q.Piece.Offset, &q.Piece.Size)
+			f.Raw(q.Piece.SHA256[:])
+		}
+		f.Check(q.FieldLevel() != 0)
+	}
 }
 
 // Fields implements [table.Record].
@@ -47,10 +72,7 @@ func (e *EffectEnd) Fields(f *table.Fields) {
 // repeat, fence, that it has no other end.
 func (q *FinishEffect) Apply(tx *table.Tx) (table.Result, error) {
 	c := Journals{claim.Claims{Tx: tx}}
-	if !table.ValidAgent(q.Agent) {
-		return c.Refuse(table.Invalid("finish effect", "the agent's name is not valid"))
-	}
-	if refusal := CheckEnds("finish effect", []EffectEnd{q.End}); refusal != nil {
+	if refusal := q.check(); refusal != nil {
 		return c.Refuse(refusal)
 	}
 	if q.Generation != 0 && q.Generation != c.State.Generation {
@@ -69,7 +91,10 @@ func (q *FinishEffect) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	d := q.End.end(0)
-	if e != nil && d.is(e) {
+	if q.Piece != nil {
+		d.whole = q.Piece.SHA256
+	}
+	if e != nil && c.repeats(d, e) {
 		res, err := of.answer(q.End.ID)
 		res.Repeated = true
 		return res, err
@@ -78,19 +103,57 @@ func (q *FinishEffect) Apply(tx *table.Tx) (table.Result, error) {
 	switch {
 	case err != nil:
 		return table.Result{}, err
-	case refusal != nil:
+	case refusal != nil && !q.isLate(c, a, e):
 		return c.Refuse(refusal)
 	case e == nil:
 		return c.Refuse(unknownEffect("finish effect", q.Agent, q.End.ID))
 	case e.state.Finished():
 		return c.Refuse(otherEnd("finish effect", q.Agent, q.End.ID, e))
 	}
-	c.Revise()
-	if err := of.finish(q.End.ID, e, inherited, d); err != nil {
+	return q.record(of, e, inherited, d, epoch)
+}
+
+// check refuses a command that no node proposes.
+func (q *FinishEffect) check() error {
+	if !table.ValidAgent(q.Agent) {
+		return table.Invalid("finish effect", "the agent's name is not valid")
+	}
+	end := q.End
+	if q.Piece != nil {
+		if !q.Piece.holds(end.Result) || end.Failed {
+			return table.Invalid("finish effect", "the piece is not one of a result")
+		}
+		end.Result = nil
+	}
+	return CheckEnds("finish effect", []EffectEnd{end})
+}
+
+// isLate reports whether the caller ran the effect under a claim after which nobody has claimed the
+// agent. The end of a claim raises the epoch by one, and so does the next grant.
+func (q *FinishEffect) isLate(c Journals, a *table.Agent, e *effectRecord) bool {
+	if e == nil || q.Nonce == (hawser.Nonce{}) || q.Nonce != e.nonce || q.Fence == 0 {
+		return false
+	}
+	return q.Fence == c.Token(a.Epoch) || a.Epoch > 0 && q.Fence == c.Token(a.Epoch-1)
+}
+
+// record ends the effect, unless more pieces of its result are to come.
+func (q *FinishEffect) record(f *Effects, e *effectRecord, inherited bool, d end, epoch uint64) (table.Result, error) {
+	if q.Piece != nil {
+		whole, refusal, err := f.assemble(q.End.ID, q.Piece, d.result)
+		if refusal != nil || err != nil {
+			return f.c.RefuseOr(refusal, err)
+		}
+		if d.result = whole; whole == nil {
+			return f.answer(q.End.ID)
+		}
+	}
+	f.c.Revise()
+	if err := f.finish(q.End.ID, e, inherited, d); err != nil {
 		return table.Result{}, err
 	}
-	of.ended(q.End.ID, d, epoch)
-	return of.answer(q.End.ID)
+	f.ended(q.End.ID, d, epoch)
+	return f.answer(q.End.ID)
 }
 
 func (e *EffectEnd) end(version uint64) end {
@@ -142,7 +205,7 @@ func (c Journals) Ended(agent hawser.AgentID, ends []EffectEnd) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if d := ends[i].end(0); e != nil && !d.is(e) {
+		if d := ends[i].end(0); e != nil && !c.repeats(d, e) {
 			return false, nil
 		}
 	}
@@ -172,7 +235,7 @@ func (f *Effects) check(ends []EffectEnd) (refusal, err error) {
 		if e == nil {
 			return unknownEffect("save", f.a.ID, ends[i].ID), nil
 		}
-		if e.state.Finished() && !d.is(e) {
+		if e.state.Finished() && !f.c.repeats(d, e) {
 			return otherEnd("save", f.a.ID, ends[i].ID, e), nil
 		}
 	}
@@ -193,6 +256,9 @@ func (f *Effects) Saved(ends []EffectEnd, version uint64) error {
 				continue
 			}
 			d.resolved, d.reason = e.resolved, e.reason
+			if e.isGone() {
+				d.result = []byte(hawser.EffectResultNotKept)
+			}
 		} else {
 			f.ended(ends[i].ID, d, f.a.Under)
 		}

@@ -4,15 +4,14 @@
 package effect
 
 import (
-	"encoding/binary"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
 // ForgetEffects removes up to 1,000 effects that ended and that a version reflects. Result.More is
-// set if there are others. Effects that forks inherit stay.
+// set if there are others. Effects that forks inherit stay. From [table.Level3] on it needs no
+// fence, so that people can use it while the agent runs.
 type ForgetEffects struct {
 	Agent      hawser.AgentID
 	Version    uint64
@@ -32,7 +31,8 @@ func (q *ForgetEffects) Apply(tx *table.Tx) (table.Result, error) {
 	if !table.ValidAgent(q.Agent) || q.Version == 0 {
 		return c.Refuse(table.Invalid("forget effects", "the agent's name is not valid, or no version is named"))
 	}
-	f, _, refusal, err := c.under("forget effects", q.Agent, q.Fence, q.Generation)
+	by := claim.Authority{Fence: q.Fence, Force: c.State.Level >= table.Level3}
+	f, _, refusal, err := c.under("forget effects", q.Agent, by, q.Generation)
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -46,8 +46,7 @@ func (q *ForgetEffects) Apply(tx *table.Tx) (table.Result, error) {
 	var ids []string
 	more := false
 	err = c.Scan(endedKey(j.number, 0), endedKey(j.number, min(q.Version, f.a.Live)+1), func(key, value []byte) (bool, error) {
-		since, sequence := binary.BigEndian.Uint64(key[len(key)-16:]), binary.BigEndian.Uint64(key[len(key)-8:])
-		if sequence < j.shared || !j.reflects(f.a.Live, since) {
+		if at := placeOf(key); at.sequence < j.shared || !j.reflects(f.a.Live, at.since) {
 			return true, nil
 		}
 		if more = len(ids) == maxForget; !more {
@@ -60,17 +59,25 @@ func (q *ForgetEffects) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	c.Revise()
 	for _, id := range ids {
-		e, err := c.effect(j.number, id)
-		if err != nil || e == nil {
-			return table.Result{}, table.Damaged("effect "+id, table.ErrMalformed)
-		}
-		j.count, j.bytes = j.count-1, j.bytes-e.size
-		for _, key := range [...][]byte{effectKey(j.number, journalEffect, id), effectKey(j.number, journalResult, id), e.indexKey(j.number)} {
-			c.Drop(key)
+		if err := c.forget(&j, id); err != nil {
+			return table.Result{}, err
 		}
 	}
 	c.putJournal(j.number, j.journalRecord)
 	res := c.Result()
 	res.Pruned, res.More = uint64(len(ids)), more
 	return res, nil
+}
+
+// forget removes an effect that has ended. The caller stores the journal.
+func (c Journals) forget(j *journalLink, id string) error {
+	e, err := c.indexed(j.number, id)
+	if err != nil {
+		return err
+	}
+	j.count, j.bytes = j.count-1, j.bytes-e.size
+	for _, key := range [...][]byte{effectKey(j.number, journalEffect, id), effectKey(j.number, journalResult, id), e.indexKey(j.number)} {
+		c.Drop(key)
+	}
+	return nil
 }

@@ -4,6 +4,7 @@
 package effect
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -51,6 +52,30 @@ type journalRecord struct {
 	// rewinds are the rollbacks of the agent, in ascending order, that went back before the end of
 	// an effect or before an earlier rollback.
 	rewinds []rewind
+
+	// The fields that follow are of [table.Level3].
+
+	// dropped is a place before which no effect has a result. forgotten is a place before which
+	// all effects are gone, except those that were rolled back or are shared with another journal.
+	dropped, forgotten place
+	// staged sums up the pieces of results that are not complete.
+	staged uint64
+}
+
+// place is a position in the index of the effects that ended.
+type place struct{ since, sequence uint64 }
+
+func (p place) key(journal uint64) []byte {
+	return binary.BigEndian.AppendUint64(endedKey(journal, p.since), p.sequence)
+}
+
+func (p place) before(q place) bool {
+	return p.since < q.since || p.since == q.since && p.sequence < q.sequence
+}
+
+// placeOf returns the place of a key of the index.
+func placeOf(key []byte) place {
+	return place{binary.BigEndian.Uint64(key[len(key)-16:]), binary.BigEndian.Uint64(key[len(key)-8:])}
 }
 
 // rewind is a rollback: version at repeats version to. It may stand for several, the first of which
@@ -66,6 +91,11 @@ func (j *journalRecord) Fields(f *table.Fields) {
 	for i := range table.Items(f, 3, &j.rewinds) {
 		w := &j.rewinds[i]
 		f.Uint(&w.start, &w.at, &w.to)
+	}
+	isTrimmed := func() bool { return j.dropped != place{} || j.forgotten != place{} || j.staged != 0 }
+	if f.More(isTrimmed()) {
+		f.Uint(&j.dropped.since, &j.dropped.sequence, &j.forgotten.since, &j.forgotten.sequence, &j.staged)
+		f.Check(isTrimmed())
 	}
 	f.Check((j.owned || j.children > 0) && j.next > 0 && j.open <= j.count && j.shared <= j.next)
 }
@@ -84,6 +114,28 @@ func (j *journalRecord) reflects(number, since uint64) bool {
 		number = min(number, w.to)
 	}
 	return since <= number
+}
+
+// span is the effects that ended with a since from low to high, both included.
+type span struct{ low, high uint64 }
+
+// unreflected returns the ends that version number does not reflect, newest first. It agrees with
+// [journalRecord.reflects].
+func (j *journalRecord) unreflected(number uint64) (spans []span) {
+	high := uint64(math.MaxUint64 - 1)
+	above := func(since uint64) {
+		if since < high {
+			spans = append(spans, span{since + 1, high})
+		}
+	}
+	for _, w := range slices.Backward(j.rewinds) {
+		if w.start <= number {
+			above(max(w.at, number))
+			high, number = min(high, w.at), min(number, w.to)
+		}
+	}
+	above(number)
+	return spans
 }
 
 // effectRecord is the stored form of an effect, without its result.
@@ -107,7 +159,7 @@ type effectRecord struct {
 	finished       int64
 	reason         string
 	resolved       bool
-	// digest and size describe the result.
+	// digest and size describe the result. The digest is notKept if the result is gone.
 	digest   hawser.Hash
 	size     uint64
 	revision uint64
@@ -133,12 +185,23 @@ func (e *effectRecord) Fields(f *table.Fields) {
 	f.Check(e.sequence > 0 && e.state >= hawser.EffectOpen && e.state <= hawser.EffectRetry && e.state.Finished() == (e.since != 0))
 }
 
+// notKept is the digest of an effect whose result is gone. The text behind it is frozen at
+// [table.Level3].
+var notKept = hawser.Hash(sha256.Sum256([]byte(hawser.EffectResultNotKept)))
+
+// isGone reports whether the effect is done and has lost its result. An effect that ended below
+// [table.Level3] may have [hawser.EffectResultNotKept] stored in its place.
+func (e *effectRecord) isGone() bool { return e.digest == notKept }
+
 // info describes an effect of an agent, without its result.
 func (e *effectRecord) info(agent hawser.AgentID, id string, inherited bool) hawser.Effect {
 	info := hawser.Effect{
 		Agent: agent, ID: id, State: e.state, Policy: e.policy, Key: e.key, Description: e.description, Input: e.input, Attempts: e.attempts,
 		Instance: e.instance, Epoch: e.epoch, Head: e.head, BegunAt: table.Unix(e.begun), Version: e.version, Reason: e.reason, Resolved: e.resolved,
 		ResultSize: int64(e.size), Revision: hawser.Revision(e.revision), Inherited: inherited,
+	}
+	if e.isGone() {
+		info.ResultSize, info.ResultGone = 0, true
 	}
 	if e.finished != 0 {
 		info.FinishedAt = table.Unix(e.finished)
@@ -152,6 +215,7 @@ const (
 	journalResult = 'r' // id
 	journalOpen   = 'o' // sequence
 	journalEnded  = 'd' // since, sequence
+	journalPieces = 'p' // id, 0, digest
 )
 
 func journalKey(journal uint64) []byte {
@@ -168,7 +232,7 @@ func effectKey(journal uint64, kind byte, id string) []byte {
 // indexKey finds an effect by its state.
 func (e *effectRecord) indexKey(journal uint64) []byte {
 	if e.state.Finished() {
-		return binary.BigEndian.AppendUint64(endedKey(journal, e.since), e.sequence)
+		return place{e.since, e.sequence}.key(journal)
 	}
 	return binary.BigEndian.AppendUint64(append(journalKey(journal), journalOpen), e.sequence)
 }
@@ -202,9 +266,18 @@ func (c Journals) effect(journal uint64, id string) (*effectRecord, error) {
 	return e, nil
 }
 
+// indexed returns an effect that an index of its journal names.
+func (c Journals) indexed(journal uint64, id string) (*effectRecord, error) {
+	e, err := c.effect(journal, id)
+	if err == nil && e == nil {
+		err = table.Damaged("effect "+id, table.ErrMalformed)
+	}
+	return e, err
+}
+
 // result returns the result of an effect of a journal.
 func (c Journals) result(journal uint64, id string, e *effectRecord) ([]byte, error) {
-	if e.size == 0 {
+	if e.size == 0 || e.isGone() {
 		return nil, nil
 	}
 	result, err := c.Get(effectKey(journal, journalResult, id))

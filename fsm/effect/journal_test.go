@@ -4,6 +4,7 @@
 package effect
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/hawserdb/hawser"
@@ -43,6 +44,14 @@ func TestJournal_Reflects(t *testing.T) {
 			t.Errorf("version %d reflects what ended at %d: %t", c.number, c.since, got)
 		}
 	}
+	for number := range uint64(20) {
+		for since := uint64(1); since < 20; since++ {
+			listed := slices.ContainsFunc(j.unreflected(number), func(s span) bool { return s.low <= since && since <= s.high })
+			if listed == j.reflects(number, since) {
+				t.Errorf("version %d lists what ended at %d as not reflected: %t", number, since, listed)
+			}
+		}
+	}
 }
 
 // Claim: decoding a record, whatever the bytes, neither panics nor loses anything: what decodes
@@ -52,6 +61,7 @@ func FuzzStored(f *testing.F) {
 		owned: true, children: 300, parent: 2, position: 301, depth: 3, from: 302, inherited: 303, inheritedBytes: 1 << 20,
 		next: 304, shared: 300, count: 305, open: 4, bytes: 1 << 19, last: 306, rewinds: []rewind{{200, 300, 2}, {400, 400, 300}},
 	}))
+	f.Add(table.Encode(nil, &journalRecord{owned: true, next: 304, dropped: place{300, 301}, forgotten: place{200, 201}, staged: 1 << 18}))
 	f.Add(table.Encode(nil, &effectRecord{
 		sequence: 300, state: hawser.EffectDone, policy: hawser.OnUnknownAsk, nonce: hawser.Nonce{3}, key: "k", description: "d", input: hawser.Hash{4},
 		attempts: 2, instance: "i", epoch: 3, head: 301, begun: 1e18, version: 302, since: 302, finished: 1e18 + 1, reason: "r", resolved: true,

@@ -111,10 +111,7 @@ func (c Journals) redate(journal uint64, j *journalRecord, at uint64) error {
 		return err
 	}
 	for _, id := range ids {
-		e, err := c.effect(journal, id)
-		if err == nil && e == nil {
-			err = table.Damaged("effect "+id, table.ErrMalformed)
-		}
+		e, err := c.indexed(journal, id)
 		if err != nil {
 			return err
 		}
@@ -123,7 +120,9 @@ func (c Journals) redate(journal uint64, j *journalRecord, at uint64) error {
 		c.PutListed(effectKey(journal, journalEffect, id), table.Encode(nil, e))
 		c.PutListed(e.indexKey(journal), []byte(id))
 	}
-	j.last = at
+	if j.last = at; j.dropped.since >= at {
+		j.dropped = place{since: at}
+	}
 	return nil
 }
 
@@ -143,7 +142,7 @@ func (c Journals) Leave(a *table.Agent) error {
 		if owner {
 			j.owned = false
 		} else if j.children--; j.children == 0 {
-			j.shared = 0
+			j.shared, j.forgotten = 0, place{}
 		}
 		if j.owned || j.children > 0 {
 			c.putJournal(number, j)

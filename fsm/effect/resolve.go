@@ -9,7 +9,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// ResolveEffect records by hand how an effect ended, or lets it run again.
+// ResolveEffect records by hand how an effect ended, or lets it run again. From [table.Level3] on it
+// also gives a result to an effect whose result is gone.
 type ResolveEffect struct {
 	Agent hawser.AgentID
 	ID    string
@@ -67,6 +68,7 @@ func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 		res, err := f.answer(q.ID)
 		res.Repeated = true
 		return res, err
+	case e.isGone() && q.State == hawser.EffectDone && c.State.Level >= table.Level3:
 	case e.state == hawser.EffectDone, e.state == hawser.EffectFailed && q.State == hawser.EffectDone:
 		return c.Refuse(effectError(hawser.CodeRefused, "resolve effect", q.Agent, q.ID, "it is %s; to call once more is another effect, with another id", e.state))
 	}

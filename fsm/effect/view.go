@@ -47,12 +47,9 @@ func (c Journals) Open(agent hawser.AgentID, limit int) ([]hawser.Effect, error)
 	open := append(journalKey(links[0].number), journalOpen)
 	err = c.Scan(open, table.KeyAfter(open), func(_, value []byte) (bool, error) {
 		id := string(value)
-		e, err := c.effect(links[0].number, id)
+		e, err := c.indexed(links[0].number, id)
 		if err != nil {
 			return false, err
-		}
-		if e == nil {
-			return false, table.Damaged("effect "+id, table.ErrMalformed)
 		}
 		if e.state == hawser.EffectOpen {
 			found = append(found, e.info(agent, id, false))
@@ -106,7 +103,7 @@ func (c Journals) Effects(agent hawser.AgentID, after string, limit int) ([]haws
 			if err != nil {
 				return false, table.Damaged("effect "+id, err)
 			}
-			if visible, err := c.sees(links[:depth], l, id, e); err != nil || !visible {
+			if visible, err := c.sees(links[:depth], l, id, e.sequence); err != nil || !visible {
 				return true, err
 			}
 			found = append(found, e.info(agent, id, depth > 0))
@@ -122,8 +119,8 @@ func (c Journals) Effects(agent hawser.AgentID, after string, limit int) ([]haws
 }
 
 // sees reports whether an agent sees an effect of a journal. Effects of nearer journals hide it.
-func (c Journals) sees(nearer []journalLink, l journalLink, id string, e *effectRecord) (bool, error) {
-	if e.sequence >= l.below {
+func (c Journals) sees(nearer []journalLink, l journalLink, id string, sequence uint64) (bool, error) {
+	if sequence >= l.below {
 		return false, nil
 	}
 	other, _, err := c.find(nearer, id)
@@ -132,52 +129,68 @@ func (c Journals) sees(nearer []journalLink, l journalLink, id string, e *effect
 
 // EffectsAt yields the effects that matter to an instance that restores a version: those that are
 // open or to be run again, and those that ended and that the version does not reflect. Results are
-// left out once they exceed hawser.MaxEffectResults together.
+// left out once they exceed hawser.MaxEffectResults together. It yields at most hawser.MaxEffects:
+// effects that were rolled back long ago are the first to be left out.
 func (c Journals) EffectsAt(agent hawser.AgentID, number uint64, yield func(hawser.Effect) error) error {
 	links, err := c.seenFrom(agent, number)
 	if err != nil {
 		return err
 	}
-	left := int64(maxEffectResults)
+	room, bytes := maxEffects, int64(maxEffectResults)
 	for depth, l := range links {
-		one := func(_, value []byte) (bool, error) {
-			id := string(value)
-			e, err := c.effect(l.number, id)
-			if err != nil {
-				return false, err
-			}
-			if e == nil {
-				return false, table.Damaged("effect "+id, table.ErrMalformed)
-			}
-			if visible, err := c.sees(links[:depth], l, id, e); err != nil || !visible {
-				return true, err
-			}
-			info := e.info(agent, id, depth > 0)
-			if left -= info.ResultSize; left >= 0 {
-				if info.Result, err = c.result(l.number, id, e); err != nil {
-					return false, err
-				}
-			}
-			return true, yield(info)
-		}
-		open := append(journalKey(l.number), journalOpen)
-		if err := c.Scan(open, table.KeyAfter(open), one); err != nil {
-			return err
-		}
-		lower := uint64(0)
-		if len(l.rewinds) == 0 {
-			lower = l.at + 1 // the version reflects what ended before
-		}
-		ended := append(journalKey(l.number), journalEnded)
-		err := c.Scan(endedKey(l.number, lower), table.KeyAfter(ended), func(key, value []byte) (bool, error) {
-			if l.reflects(l.at, binary.BigEndian.Uint64(key[len(key)-16:])) {
-				return true, nil
-			}
-			return one(key, value)
-		})
+		ids, err := c.untold(links[:depth], l, room)
 		if err != nil {
 			return err
 		}
+		room -= len(ids)
+		for _, id := range ids {
+			e, err := c.indexed(l.number, id)
+			if err != nil {
+				return err
+			}
+			info := e.info(agent, id, depth > 0)
+			if bytes -= info.ResultSize; bytes >= 0 {
+				if info.Result, err = c.result(l.number, id, e); err != nil {
+					return err
+				}
+			}
+			if err := yield(info); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
+}
+
+// untold returns the ids of at most limit effects of a journal for [Journals.EffectsAt]: the open
+// effects, then those that ended, the oldest first.
+func (c Journals) untold(nearer []journalLink, l journalLink, limit int) ([]string, error) {
+	scan := func(lower, upper []byte) (ids []string, err error) {
+		err = c.Scan(lower, upper, func(key, value []byte) (bool, error) {
+			if len(ids) == limit {
+				return false, nil
+			}
+			visible, err := c.sees(nearer, l, string(value), binary.BigEndian.Uint64(key[len(key)-8:]))
+			if visible {
+				ids = append(ids, string(value))
+			}
+			return true, err
+		})
+		limit -= len(ids)
+		return ids, err
+	}
+	lower := append(journalKey(l.number), journalOpen)
+	open, err := scan(lower, table.KeyAfter(lower))
+	if err != nil {
+		return nil, err
+	}
+	var ended []string
+	for _, s := range l.unreflected(l.at) {
+		older, err := scan(endedKey(l.number, s.low), endedKey(l.number, s.high+1))
+		if err != nil {
+			return nil, err
+		}
+		ended = append(older, ended...)
+	}
+	return append(open, ended...), nil
 }

@@ -55,6 +55,22 @@ func Check(tx *table.Tx, op string, versions ...Growth) (refusal, err error) {
 	return nil, nil
 }
 
+// CheckJournal refuses a new effect if its agent's journal, which holds so many bytes more than any
+// journal may, does not fit beside the versions of the namespace.
+func CheckJournal(tx *table.Tx, op string, a *table.Agent, bytes uint64) (refusal, err error) {
+	if tx.State.Counts == 0 || bytes == 0 {
+		return nil, nil
+	}
+	u, err := table.Usages.Get(tx, a.ID.Namespace)
+	if err != nil || !u.IsThere() || !u.Complete || u.Count != tx.State.Counts || u.Most.Bytes == 0 || u.Bytes+bytes <= u.Most.Bytes {
+		return nil, err
+	}
+	return &hawser.Error{Code: hawser.CodeStorageFull, Op: op, Key: a.ID.String(), Msg: fmt.Sprintf(
+		"namespace %q has %d bytes of versions and this journal adds %d, which is more than the %d that it may have; "+
+			"raise the limit (hawser limits set), or forget old effects (hawser effect forget AGENT --through VERSION)",
+		a.ID.Namespace, u.Bytes, bytes, u.Most.Bytes)}, nil
+}
+
 func full(op string, a *table.Agent, has, most uint64, what string) error {
 	return &hawser.Error{
 		Code: hawser.CodeStorageFull, Op: op, Key: a.ID.String(), Msg: fmt.Sprintf(

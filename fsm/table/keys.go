@@ -32,6 +32,7 @@ import (
 //	                         effect that ended: the first version that may reflect it
 //	j journal e id           effect
 //	j journal o sequence     effect that is open
+//	j journal p id 0 digest  the first pieces of a long result
 //	j journal r id           result of an effect
 //	k time ns 0 txn          transaction with something due at a time
 //	l lease                  lease

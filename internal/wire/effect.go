@@ -16,7 +16,10 @@ func EffectToProto(e hawser.Effect) *hawserv1.Effect {
 		Agent: AgentToProto(e.Agent), Id: e.ID, State: hawserv1.EffectState(e.State), Policy: hawserv1.EffectPolicy(e.Policy), Key: e.Key,
 		Description: e.Description, Attempts: e.Attempts, Instance: e.Instance, Epoch: e.Epoch, Head: e.Head, BegunAt: timestamppb.New(e.BegunAt),
 		Version: e.Version, Reason: e.Reason, Resolved: e.Resolved, Result: e.Result, ResultSize: uint64(e.ResultSize), Revision: uint64(e.Revision),
-		Inherited: e.Inherited,
+		Inherited: e.Inherited, ResultGone: e.ResultGone,
+	}
+	if e.ResultGone { // older clients then see a result that was left out
+		m.ResultSize = uint64(len(hawser.EffectResultNotKept))
 	}
 	if e.Input != (hawser.Hash{}) {
 		m.Input = e.Input[:]
@@ -34,6 +37,9 @@ func EffectFromProto(m *hawserv1.Effect) hawser.Effect {
 		Description: m.GetDescription(), Attempts: m.GetAttempts(), Instance: m.GetInstance(), Epoch: m.GetEpoch(), Head: m.GetHead(),
 		BegunAt: timeFromProto(m.GetBegunAt()), Version: m.GetVersion(), Reason: m.GetReason(), Resolved: m.GetResolved(), Result: m.GetResult(),
 		ResultSize: int64(m.GetResultSize()), Revision: hawser.Revision(m.GetRevision()), Inherited: m.GetInherited(),
+	}
+	if m.GetResultGone() || string(e.Result) == hawser.EffectResultNotKept { // as older nodes return it
+		e.Result, e.ResultSize, e.ResultGone = nil, 0, true
 	}
 	if len(m.GetInput()) == len(e.Input) {
 		e.Input = hawser.Hash(m.GetInput())

@@ -23,11 +23,24 @@ func TestConvert_EffectRoundTrips(t *testing.T) {
 	if got := EffectFromProto(EffectToProto(e)); !reflect.DeepEqual(got, e) {
 		t.Errorf("got %+v, want %+v", got, e)
 	}
-	if n := reflect.TypeFor[hawser.Effect]().NumField(); n != 20 {
+	if n := reflect.TypeFor[hawser.Effect]().NumField(); n != 21 {
 		t.Errorf("Effect has %d fields: add the new one to the conversion and to this test", n)
 	}
 	if got := EffectFromProto(EffectToProto(hawser.Effect{BegunAt: at(1)})); !got.FinishedAt.IsZero() || got.Input != (hawser.Hash{}) {
 		t.Errorf("one that is open came back as %+v", got)
+	}
+}
+
+// Claim: a result that is gone is no empty result, for older clients and from older nodes.
+func TestConvert_EffectResultGone(t *testing.T) {
+	m := EffectToProto(hawser.Effect{State: hawser.EffectDone, ResultGone: true})
+	if m.GetResultSize() == 0 {
+		t.Error("older clients see an empty result")
+	}
+	for _, m := range []*hawserv1.Effect{m, {Result: []byte(hawser.EffectResultNotKept), ResultSize: uint64(len(hawser.EffectResultNotKept))}} {
+		if e := EffectFromProto(m); !e.ResultGone || e.Result != nil || e.ResultSize != 0 {
+			t.Errorf("%v came back as %+v", m, e)
+		}
 	}
 }
 

@@ -52,6 +52,7 @@ var statusCodes = map[hawser.Code]codes.Code{
 	hawser.CodeEffectSkipped:    codes.FailedPrecondition,
 	hawser.CodeEffectFailed:     codes.FailedPrecondition,
 	hawser.CodeWrongCluster:     codes.FailedPrecondition,
+	hawser.CodeEffectResultGone: codes.FailedPrecondition,
 }
 
 // bareCodes is what a status without detail means, which is one that the

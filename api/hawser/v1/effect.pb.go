@@ -200,11 +200,18 @@ func (x *BeginEffectResponse) GetRun() bool {
 }
 
 type FinishEffectRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Agent         *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
-	End           *EffectEnd             `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
-	Fence         uint64                 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
-	Generation    uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Agent      *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	End        *EffectEnd             `protobuf:"bytes,2,opt,name=end,proto3" json:"end,omitempty"`
+	Fence      uint64                 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
+	Generation uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
+	// The nonce with which the caller began the effect. With it the end is taken
+	// after the caller's claim has ended, unless the agent was claimed again.
+	Nonce []byte `protobuf:"bytes,5,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	// Set if end.result is a piece of a result of up to 1,000,000 bytes. Send
+	// pieces of 256 KiB in order; the last one may be shorter, and ends the
+	// effect. A cluster that is not upgraded refuses the first as too large.
+	Piece         *EffectPiece `protobuf:"bytes,6,opt,name=piece,proto3" json:"piece,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -267,17 +274,94 @@ func (x *FinishEffectRequest) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *FinishEffectRequest) GetNonce() []byte {
+	if x != nil {
+		return x.Nonce
+	}
+	return nil
+}
+
+func (x *FinishEffectRequest) GetPiece() *EffectPiece {
+	if x != nil {
+		return x.Piece
+	}
+	return nil
+}
+
+type EffectPiece struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Where the piece begins in the result.
+	Offset uint64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
+	// Of the whole result.
+	Size          uint64 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Sha256        []byte `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EffectPiece) Reset() {
+	*x = EffectPiece{}
+	mi := &file_hawser_v1_effect_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EffectPiece) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EffectPiece) ProtoMessage() {}
+
+func (x *EffectPiece) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_effect_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EffectPiece.ProtoReflect.Descriptor instead.
+func (*EffectPiece) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *EffectPiece) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *EffectPiece) GetSize() uint64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *EffectPiece) GetSha256() []byte {
+	if x != nil {
+		return x.Sha256
+	}
+	return nil
+}
+
 type FinishEffectResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Effect        *Effect                `protobuf:"bytes,2,opt,name=effect,proto3" json:"effect,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Without its result if that came in pieces.
+	Effect        *Effect `protobuf:"bytes,2,opt,name=effect,proto3" json:"effect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FinishEffectResponse) Reset() {
 	*x = FinishEffectResponse{}
-	mi := &file_hawser_v1_effect_proto_msgTypes[3]
+	mi := &file_hawser_v1_effect_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -289,7 +373,7 @@ func (x *FinishEffectResponse) String() string {
 func (*FinishEffectResponse) ProtoMessage() {}
 
 func (x *FinishEffectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_effect_proto_msgTypes[3]
+	mi := &file_hawser_v1_effect_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -302,7 +386,7 @@ func (x *FinishEffectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishEffectResponse.ProtoReflect.Descriptor instead.
 func (*FinishEffectResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{3}
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *FinishEffectResponse) GetHeader() *Header {
@@ -339,7 +423,7 @@ type ResolveEffectRequest struct {
 
 func (x *ResolveEffectRequest) Reset() {
 	*x = ResolveEffectRequest{}
-	mi := &file_hawser_v1_effect_proto_msgTypes[4]
+	mi := &file_hawser_v1_effect_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -351,7 +435,7 @@ func (x *ResolveEffectRequest) String() string {
 func (*ResolveEffectRequest) ProtoMessage() {}
 
 func (x *ResolveEffectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_effect_proto_msgTypes[4]
+	mi := &file_hawser_v1_effect_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -364,7 +448,7 @@ func (x *ResolveEffectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveEffectRequest.ProtoReflect.Descriptor instead.
 func (*ResolveEffectRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{4}
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ResolveEffectRequest) GetAgent() *Agent {
@@ -426,7 +510,7 @@ type ResolveEffectResponse struct {
 
 func (x *ResolveEffectResponse) Reset() {
 	*x = ResolveEffectResponse{}
-	mi := &file_hawser_v1_effect_proto_msgTypes[5]
+	mi := &file_hawser_v1_effect_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -438,7 +522,7 @@ func (x *ResolveEffectResponse) String() string {
 func (*ResolveEffectResponse) ProtoMessage() {}
 
 func (x *ResolveEffectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_effect_proto_msgTypes[5]
+	mi := &file_hawser_v1_effect_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -451,7 +535,7 @@ func (x *ResolveEffectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveEffectResponse.ProtoReflect.Descriptor instead.
 func (*ResolveEffectResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{5}
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ResolveEffectResponse) GetHeader() *Header {
@@ -481,7 +565,7 @@ type ForgetEffectsRequest struct {
 
 func (x *ForgetEffectsRequest) Reset() {
 	*x = ForgetEffectsRequest{}
-	mi := &file_hawser_v1_effect_proto_msgTypes[6]
+	mi := &file_hawser_v1_effect_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -493,7 +577,7 @@ func (x *ForgetEffectsRequest) String() string {
 func (*ForgetEffectsRequest) ProtoMessage() {}
 
 func (x *ForgetEffectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_effect_proto_msgTypes[6]
+	mi := &file_hawser_v1_effect_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -506,7 +590,7 @@ func (x *ForgetEffectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEffectsRequest.ProtoReflect.Descriptor instead.
 func (*ForgetEffectsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{6}
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ForgetEffectsRequest) GetAgent() *Agent {
@@ -549,7 +633,7 @@ type ForgetEffectsResponse struct {
 
 func (x *ForgetEffectsResponse) Reset() {
 	*x = ForgetEffectsResponse{}
-	mi := &file_hawser_v1_effect_proto_msgTypes[7]
+	mi := &file_hawser_v1_effect_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -561,7 +645,7 @@ func (x *ForgetEffectsResponse) String() string {
 func (*ForgetEffectsResponse) ProtoMessage() {}
 
 func (x *ForgetEffectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_effect_proto_msgTypes[7]
+	mi := &file_hawser_v1_effect_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -574,7 +658,7 @@ func (x *ForgetEffectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetEffectsResponse.ProtoReflect.Descriptor instead.
 func (*ForgetEffectsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{7}
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ForgetEffectsResponse) GetHeader() *Header {
@@ -610,7 +694,7 @@ type ListEffectsRequest struct {
 
 func (x *ListEffectsRequest) Reset() {
 	*x = ListEffectsRequest{}
-	mi := &file_hawser_v1_effect_proto_msgTypes[8]
+	mi := &file_hawser_v1_effect_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -622,7 +706,7 @@ func (x *ListEffectsRequest) String() string {
 func (*ListEffectsRequest) ProtoMessage() {}
 
 func (x *ListEffectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_effect_proto_msgTypes[8]
+	mi := &file_hawser_v1_effect_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -635,7 +719,7 @@ func (x *ListEffectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEffectsRequest.ProtoReflect.Descriptor instead.
 func (*ListEffectsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{8}
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListEffectsRequest) GetAgent() *Agent {
@@ -677,7 +761,7 @@ type ListEffectsResponse struct {
 
 func (x *ListEffectsResponse) Reset() {
 	*x = ListEffectsResponse{}
-	mi := &file_hawser_v1_effect_proto_msgTypes[9]
+	mi := &file_hawser_v1_effect_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +773,7 @@ func (x *ListEffectsResponse) String() string {
 func (*ListEffectsResponse) ProtoMessage() {}
 
 func (x *ListEffectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_effect_proto_msgTypes[9]
+	mi := &file_hawser_v1_effect_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +786,7 @@ func (x *ListEffectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEffectsResponse.ProtoReflect.Descriptor instead.
 func (*ListEffectsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{9}
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListEffectsResponse) GetHeader() *Header {
@@ -737,7 +821,7 @@ type ShowEffectRequest struct {
 
 func (x *ShowEffectRequest) Reset() {
 	*x = ShowEffectRequest{}
-	mi := &file_hawser_v1_effect_proto_msgTypes[10]
+	mi := &file_hawser_v1_effect_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -749,7 +833,7 @@ func (x *ShowEffectRequest) String() string {
 func (*ShowEffectRequest) ProtoMessage() {}
 
 func (x *ShowEffectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_effect_proto_msgTypes[10]
+	mi := &file_hawser_v1_effect_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -762,7 +846,7 @@ func (x *ShowEffectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowEffectRequest.ProtoReflect.Descriptor instead.
 func (*ShowEffectRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{10}
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ShowEffectRequest) GetAgent() *Agent {
@@ -796,7 +880,7 @@ type ShowEffectResponse struct {
 
 func (x *ShowEffectResponse) Reset() {
 	*x = ShowEffectResponse{}
-	mi := &file_hawser_v1_effect_proto_msgTypes[11]
+	mi := &file_hawser_v1_effect_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +892,7 @@ func (x *ShowEffectResponse) String() string {
 func (*ShowEffectResponse) ProtoMessage() {}
 
 func (x *ShowEffectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_effect_proto_msgTypes[11]
+	mi := &file_hawser_v1_effect_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +905,7 @@ func (x *ShowEffectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowEffectResponse.ProtoReflect.Descriptor instead.
 func (*ShowEffectResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{11}
+	return file_hawser_v1_effect_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ShowEffectResponse) GetHeader() *Header {
@@ -858,14 +942,20 @@ const file_hawser_v1_effect_proto_rawDesc = "" +
 	"\x13BeginEffectResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12)\n" +
 	"\x06effect\x18\x02 \x01(\v2\x11.hawser.v1.EffectR\x06effect\x12\x10\n" +
-	"\x03run\x18\x03 \x01(\bR\x03run\"\x9b\x01\n" +
+	"\x03run\x18\x03 \x01(\bR\x03run\"\xdf\x01\n" +
 	"\x13FinishEffectRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12&\n" +
 	"\x03end\x18\x02 \x01(\v2\x14.hawser.v1.EffectEndR\x03end\x12\x14\n" +
 	"\x05fence\x18\x03 \x01(\x04R\x05fence\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x04 \x01(\x04R\n" +
-	"generation\"l\n" +
+	"generation\x12\x14\n" +
+	"\x05nonce\x18\x05 \x01(\fR\x05nonce\x12,\n" +
+	"\x05piece\x18\x06 \x01(\v2\x16.hawser.v1.EffectPieceR\x05piece\"Q\n" +
+	"\vEffectPiece\x12\x16\n" +
+	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x16\n" +
+	"\x06sha256\x18\x03 \x01(\fR\x06sha256\"l\n" +
 	"\x14FinishEffectResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12)\n" +
 	"\x06effect\x18\x02 \x01(\v2\x11.hawser.v1.EffectR\x06effect\"\xe2\x01\n" +
@@ -931,68 +1021,70 @@ func file_hawser_v1_effect_proto_rawDescGZIP() []byte {
 	return file_hawser_v1_effect_proto_rawDescData
 }
 
-var file_hawser_v1_effect_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_hawser_v1_effect_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_hawser_v1_effect_proto_goTypes = []any{
 	(*BeginEffectRequest)(nil),    // 0: hawser.v1.BeginEffectRequest
 	(*BeginEffectResponse)(nil),   // 1: hawser.v1.BeginEffectResponse
 	(*FinishEffectRequest)(nil),   // 2: hawser.v1.FinishEffectRequest
-	(*FinishEffectResponse)(nil),  // 3: hawser.v1.FinishEffectResponse
-	(*ResolveEffectRequest)(nil),  // 4: hawser.v1.ResolveEffectRequest
-	(*ResolveEffectResponse)(nil), // 5: hawser.v1.ResolveEffectResponse
-	(*ForgetEffectsRequest)(nil),  // 6: hawser.v1.ForgetEffectsRequest
-	(*ForgetEffectsResponse)(nil), // 7: hawser.v1.ForgetEffectsResponse
-	(*ListEffectsRequest)(nil),    // 8: hawser.v1.ListEffectsRequest
-	(*ListEffectsResponse)(nil),   // 9: hawser.v1.ListEffectsResponse
-	(*ShowEffectRequest)(nil),     // 10: hawser.v1.ShowEffectRequest
-	(*ShowEffectResponse)(nil),    // 11: hawser.v1.ShowEffectResponse
-	(*Agent)(nil),                 // 12: hawser.v1.Agent
-	(EffectPolicy)(0),             // 13: hawser.v1.EffectPolicy
-	(*Header)(nil),                // 14: hawser.v1.Header
-	(*Effect)(nil),                // 15: hawser.v1.Effect
-	(*EffectEnd)(nil),             // 16: hawser.v1.EffectEnd
-	(EffectState)(0),              // 17: hawser.v1.EffectState
-	(*ReadOptions)(nil),           // 18: hawser.v1.ReadOptions
+	(*EffectPiece)(nil),           // 3: hawser.v1.EffectPiece
+	(*FinishEffectResponse)(nil),  // 4: hawser.v1.FinishEffectResponse
+	(*ResolveEffectRequest)(nil),  // 5: hawser.v1.ResolveEffectRequest
+	(*ResolveEffectResponse)(nil), // 6: hawser.v1.ResolveEffectResponse
+	(*ForgetEffectsRequest)(nil),  // 7: hawser.v1.ForgetEffectsRequest
+	(*ForgetEffectsResponse)(nil), // 8: hawser.v1.ForgetEffectsResponse
+	(*ListEffectsRequest)(nil),    // 9: hawser.v1.ListEffectsRequest
+	(*ListEffectsResponse)(nil),   // 10: hawser.v1.ListEffectsResponse
+	(*ShowEffectRequest)(nil),     // 11: hawser.v1.ShowEffectRequest
+	(*ShowEffectResponse)(nil),    // 12: hawser.v1.ShowEffectResponse
+	(*Agent)(nil),                 // 13: hawser.v1.Agent
+	(EffectPolicy)(0),             // 14: hawser.v1.EffectPolicy
+	(*Header)(nil),                // 15: hawser.v1.Header
+	(*Effect)(nil),                // 16: hawser.v1.Effect
+	(*EffectEnd)(nil),             // 17: hawser.v1.EffectEnd
+	(EffectState)(0),              // 18: hawser.v1.EffectState
+	(*ReadOptions)(nil),           // 19: hawser.v1.ReadOptions
 }
 var file_hawser_v1_effect_proto_depIdxs = []int32{
-	12, // 0: hawser.v1.BeginEffectRequest.agent:type_name -> hawser.v1.Agent
-	13, // 1: hawser.v1.BeginEffectRequest.policy:type_name -> hawser.v1.EffectPolicy
-	14, // 2: hawser.v1.BeginEffectResponse.header:type_name -> hawser.v1.Header
-	15, // 3: hawser.v1.BeginEffectResponse.effect:type_name -> hawser.v1.Effect
-	12, // 4: hawser.v1.FinishEffectRequest.agent:type_name -> hawser.v1.Agent
-	16, // 5: hawser.v1.FinishEffectRequest.end:type_name -> hawser.v1.EffectEnd
-	14, // 6: hawser.v1.FinishEffectResponse.header:type_name -> hawser.v1.Header
-	15, // 7: hawser.v1.FinishEffectResponse.effect:type_name -> hawser.v1.Effect
-	12, // 8: hawser.v1.ResolveEffectRequest.agent:type_name -> hawser.v1.Agent
-	17, // 9: hawser.v1.ResolveEffectRequest.state:type_name -> hawser.v1.EffectState
-	14, // 10: hawser.v1.ResolveEffectResponse.header:type_name -> hawser.v1.Header
-	15, // 11: hawser.v1.ResolveEffectResponse.effect:type_name -> hawser.v1.Effect
-	12, // 12: hawser.v1.ForgetEffectsRequest.agent:type_name -> hawser.v1.Agent
-	14, // 13: hawser.v1.ForgetEffectsResponse.header:type_name -> hawser.v1.Header
-	12, // 14: hawser.v1.ListEffectsRequest.agent:type_name -> hawser.v1.Agent
-	18, // 15: hawser.v1.ListEffectsRequest.read:type_name -> hawser.v1.ReadOptions
-	14, // 16: hawser.v1.ListEffectsResponse.header:type_name -> hawser.v1.Header
-	15, // 17: hawser.v1.ListEffectsResponse.effects:type_name -> hawser.v1.Effect
-	12, // 18: hawser.v1.ShowEffectRequest.agent:type_name -> hawser.v1.Agent
-	18, // 19: hawser.v1.ShowEffectRequest.read:type_name -> hawser.v1.ReadOptions
-	14, // 20: hawser.v1.ShowEffectResponse.header:type_name -> hawser.v1.Header
-	15, // 21: hawser.v1.ShowEffectResponse.effect:type_name -> hawser.v1.Effect
-	0,  // 22: hawser.v1.Effects.BeginEffect:input_type -> hawser.v1.BeginEffectRequest
-	2,  // 23: hawser.v1.Effects.FinishEffect:input_type -> hawser.v1.FinishEffectRequest
-	4,  // 24: hawser.v1.Effects.ResolveEffect:input_type -> hawser.v1.ResolveEffectRequest
-	6,  // 25: hawser.v1.Effects.ForgetEffects:input_type -> hawser.v1.ForgetEffectsRequest
-	8,  // 26: hawser.v1.Effects.ListEffects:input_type -> hawser.v1.ListEffectsRequest
-	10, // 27: hawser.v1.Effects.ShowEffect:input_type -> hawser.v1.ShowEffectRequest
-	1,  // 28: hawser.v1.Effects.BeginEffect:output_type -> hawser.v1.BeginEffectResponse
-	3,  // 29: hawser.v1.Effects.FinishEffect:output_type -> hawser.v1.FinishEffectResponse
-	5,  // 30: hawser.v1.Effects.ResolveEffect:output_type -> hawser.v1.ResolveEffectResponse
-	7,  // 31: hawser.v1.Effects.ForgetEffects:output_type -> hawser.v1.ForgetEffectsResponse
-	9,  // 32: hawser.v1.Effects.ListEffects:output_type -> hawser.v1.ListEffectsResponse
-	11, // 33: hawser.v1.Effects.ShowEffect:output_type -> hawser.v1.ShowEffectResponse
-	28, // [28:34] is the sub-list for method output_type
-	22, // [22:28] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	13, // 0: hawser.v1.BeginEffectRequest.agent:type_name -> hawser.v1.Agent
+	14, // 1: hawser.v1.BeginEffectRequest.policy:type_name -> hawser.v1.EffectPolicy
+	15, // 2: hawser.v1.BeginEffectResponse.header:type_name -> hawser.v1.Header
+	16, // 3: hawser.v1.BeginEffectResponse.effect:type_name -> hawser.v1.Effect
+	13, // 4: hawser.v1.FinishEffectRequest.agent:type_name -> hawser.v1.Agent
+	17, // 5: hawser.v1.FinishEffectRequest.end:type_name -> hawser.v1.EffectEnd
+	3,  // 6: hawser.v1.FinishEffectRequest.piece:type_name -> hawser.v1.EffectPiece
+	15, // 7: hawser.v1.FinishEffectResponse.header:type_name -> hawser.v1.Header
+	16, // 8: hawser.v1.FinishEffectResponse.effect:type_name -> hawser.v1.Effect
+	13, // 9: hawser.v1.ResolveEffectRequest.agent:type_name -> hawser.v1.Agent
+	18, // 10: hawser.v1.ResolveEffectRequest.state:type_name -> hawser.v1.EffectState
+	15, // 11: hawser.v1.ResolveEffectResponse.header:type_name -> hawser.v1.Header
+	16, // 12: hawser.v1.ResolveEffectResponse.effect:type_name -> hawser.v1.Effect
+	13, // 13: hawser.v1.ForgetEffectsRequest.agent:type_name -> hawser.v1.Agent
+	15, // 14: hawser.v1.ForgetEffectsResponse.header:type_name -> hawser.v1.Header
+	13, // 15: hawser.v1.ListEffectsRequest.agent:type_name -> hawser.v1.Agent
+	19, // 16: hawser.v1.ListEffectsRequest.read:type_name -> hawser.v1.ReadOptions
+	15, // 17: hawser.v1.ListEffectsResponse.header:type_name -> hawser.v1.Header
+	16, // 18: hawser.v1.ListEffectsResponse.effects:type_name -> hawser.v1.Effect
+	13, // 19: hawser.v1.ShowEffectRequest.agent:type_name -> hawser.v1.Agent
+	19, // 20: hawser.v1.ShowEffectRequest.read:type_name -> hawser.v1.ReadOptions
+	15, // 21: hawser.v1.ShowEffectResponse.header:type_name -> hawser.v1.Header
+	16, // 22: hawser.v1.ShowEffectResponse.effect:type_name -> hawser.v1.Effect
+	0,  // 23: hawser.v1.Effects.BeginEffect:input_type -> hawser.v1.BeginEffectRequest
+	2,  // 24: hawser.v1.Effects.FinishEffect:input_type -> hawser.v1.FinishEffectRequest
+	5,  // 25: hawser.v1.Effects.ResolveEffect:input_type -> hawser.v1.ResolveEffectRequest
+	7,  // 26: hawser.v1.Effects.ForgetEffects:input_type -> hawser.v1.ForgetEffectsRequest
+	9,  // 27: hawser.v1.Effects.ListEffects:input_type -> hawser.v1.ListEffectsRequest
+	11, // 28: hawser.v1.Effects.ShowEffect:input_type -> hawser.v1.ShowEffectRequest
+	1,  // 29: hawser.v1.Effects.BeginEffect:output_type -> hawser.v1.BeginEffectResponse
+	4,  // 30: hawser.v1.Effects.FinishEffect:output_type -> hawser.v1.FinishEffectResponse
+	6,  // 31: hawser.v1.Effects.ResolveEffect:output_type -> hawser.v1.ResolveEffectResponse
+	8,  // 32: hawser.v1.Effects.ForgetEffects:output_type -> hawser.v1.ForgetEffectsResponse
+	10, // 33: hawser.v1.Effects.ListEffects:output_type -> hawser.v1.ListEffectsResponse
+	12, // 34: hawser.v1.Effects.ShowEffect:output_type -> hawser.v1.ShowEffectResponse
+	29, // [29:35] is the sub-list for method output_type
+	23, // [23:29] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_effect_proto_init() }
@@ -1008,7 +1100,7 @@ func file_hawser_v1_effect_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_effect_proto_rawDesc), len(file_hawser_v1_effect_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -40,7 +40,9 @@ const (
 type EffectsClient interface {
 	// BeginEffect asks whether the caller may run an effect. It may if nobody has
 	// begun it, if it is to be retried, or if it is open and the caller's policy
-	// is to retry; else the answer says what is known of it.
+	// is to retry; else the answer says what is known of it. The call
+	// fails with the code "effect result gone" if the effect is done and the
+	// journal does not have its result.
 	BeginEffect(ctx context.Context, in *BeginEffectRequest, opts ...grpc.CallOption) (*BeginEffectResponse, error)
 	// FinishEffect records how an effect ended. To record that together with a
 	// save, see SaveRequest.effects.
@@ -134,7 +136,9 @@ func (c *effectsClient) ShowEffect(ctx context.Context, in *ShowEffectRequest, o
 type EffectsServer interface {
 	// BeginEffect asks whether the caller may run an effect. It may if nobody has
 	// begun it, if it is to be retried, or if it is open and the caller's policy
-	// is to retry; else the answer says what is known of it.
+	// is to retry; else the answer says what is known of it. The call
+	// fails with the code "effect result gone" if the effect is done and the
+	// journal does not have its result.
 	BeginEffect(context.Context, *BeginEffectRequest) (*BeginEffectResponse, error)
 	// FinishEffect records how an effect ended. To record that together with a
 	// save, see SaveRequest.effects.

@@ -1391,7 +1391,10 @@ type Effect struct {
 	ResultSize uint64 `protobuf:"varint,18,opt,name=result_size,json=resultSize,proto3" json:"result_size,omitempty"`
 	Revision   uint64 `protobuf:"varint,19,opt,name=revision,proto3" json:"revision,omitempty"`
 	// A fork has it of its source.
-	Inherited     bool `protobuf:"varint,20,opt,name=inherited,proto3" json:"inherited,omitempty"`
+	Inherited bool `protobuf:"varint,20,opt,name=inherited,proto3" json:"inherited,omitempty"`
+	// It is done, and the journal does not have its result. result_size is not 0
+	// then, so that clients that lack this field take no empty result for it.
+	ResultGone    bool `protobuf:"varint,21,opt,name=result_gone,json=resultGone,proto3" json:"result_gone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1566,6 +1569,13 @@ func (x *Effect) GetInherited() bool {
 	return false
 }
 
+func (x *Effect) GetResultGone() bool {
+	if x != nil {
+		return x.ResultGone
+	}
+	return false
+}
+
 // EffectEnd says how an effect ended.
 type EffectEnd struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1573,7 +1583,8 @@ type EffectEnd struct {
 	// It is known not to have happened, for this reason.
 	Failed bool   `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"`
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// At most 64 KiB, and all of a save together.
+	// At most 64 KiB, and all of a save together. For longer results see
+	// FinishEffectRequest.piece.
 	Result        []byte `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1760,7 +1771,7 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\roldest_cursor\x18\f \x01(\tR\foldestCursor\x12\x10\n" +
 	"\x03txn\x18\r \x01(\tR\x03txn\x12=\n" +
 	"\ftxn_deadline\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\vtxnDeadlineB\x11\n" +
-	"\x0f_expect_versionJ\x04\b\x10\x10\x15\"\x80\x05\n" +
+	"\x0f_expect_versionJ\x04\b\x10\x10\x15\"\xa1\x05\n" +
 	"\x06Effect\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12,\n" +
@@ -1784,7 +1795,9 @@ const file_hawser_v1_types_proto_rawDesc = "" +
 	"\vresult_size\x18\x12 \x01(\x04R\n" +
 	"resultSize\x12\x1a\n" +
 	"\brevision\x18\x13 \x01(\x04R\brevision\x12\x1c\n" +
-	"\tinherited\x18\x14 \x01(\bR\tinherited\"c\n" +
+	"\tinherited\x18\x14 \x01(\bR\tinherited\x12\x1f\n" +
+	"\vresult_gone\x18\x15 \x01(\bR\n" +
+	"resultGone\"c\n" +
 	"\tEffectEnd\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06failed\x18\x02 \x01(\bR\x06failed\x12\x16\n" +

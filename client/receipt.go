@@ -1,0 +1,182 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+)
+
+const (
+	// recordTime is how long [Agent.Effect] tries to record an outcome while the cluster is away.
+	recordTime = 5 * time.Minute
+	// maxReceipts and maxReceiptBytes bound the receipts of a client.
+	maxReceipts     = 10_000
+	maxReceiptBytes = 64 << 20
+)
+
+// receiptStage says what a client knows of an effect beyond the journal. Later stages cost more
+// to lose.
+type receiptStage uint8
+
+const (
+	// nothingKnown means that the journal has all there is to know.
+	nothingKnown receiptStage = iota
+	// notKept means that the effect is recorded without its result.
+	notKept
+	// notCalled means that the effect may be begun, and that its function has not run.
+	notCalled
+	// notRecorded means that the function has run, and that the journal may not know.
+	notRecorded
+)
+
+// receipt is what a client knows of an effect beyond the journal. It belongs to the call that has
+// passed the [effectGate].
+type receipt struct {
+	stage receiptStage
+	// nonce began the effect. end is its outcome, nil before the function has run.
+	nonce hawser.Nonce
+	end   *hawserv1.EffectEnd
+	// age orders the receipts of a client.
+	age uint64
+}
+
+// begin begins an effect, after it has told the journal what an earlier call could not.
+func (r *receipt) begin(ctx context.Context, a *Agent, id string, policy hawser.EffectPolicy, o effectOptions) (hawser.Effect, bool, error) {
+	if r.stage == notRecorded {
+		if err := r.finish(ctx, a, o); r.stage == notRecorded {
+			return hawser.Effect{}, false, err
+		}
+	}
+	if o.nonce == (hawser.Nonce{}) {
+		if o.nonce = r.nonce; r.stage != notCalled { // else the journal recognises the earlier call
+			o.nonce = hawser.NewNonce()
+		}
+	}
+	e, may, err := a.beginEffect(ctx, id, policy, o)
+	switch {
+	case err == nil:
+		*r = receipt{nonce: o.nonce}
+	case r.stage == nothingKnown && !errors.Is(err, hawser.ErrEffectResultGone):
+		*r = receipt{stage: notCalled, nonce: o.nonce} // an attempt may have been executed
+	}
+	return e, may, err
+}
+
+// record records an outcome, and waits for the cluster if that is away.
+func (r *receipt) record(ctx context.Context, a *Agent, end *hawserv1.EffectEnd, o effectOptions) (err error) {
+	r.stage, r.end = notRecorded, end
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTime)
+	defer cancel()
+	_ = insist(ctx, isPassing, func() error { // the last attempt says more than the timeout
+		err = r.finish(ctx, a, o)
+		return err
+	})
+	return err
+}
+
+// finish sends the outcome to the journal. A result that is too long is recorded as not kept.
+func (r *receipt) finish(ctx context.Context, a *Agent, o effectOptions) error {
+	o.nonce = r.nonce
+	e, err := a.finishEffect(ctx, r.end, o)
+	if errors.Is(err, hawser.ErrTooLarge) {
+		e, err = a.finishEffect(ctx, &hawserv1.EffectEnd{Id: r.end.GetId(), Result: []byte(hawser.EffectResultNotKept)}, o)
+	}
+	switch {
+	case err == nil && e.ResultGone:
+		r.stage = notKept
+	case err == nil, errors.Is(err, hawser.ErrRequestMismatch), errors.Is(err, hawser.ErrNotFound), errors.Is(err, hawser.ErrInvalid):
+		*r = receipt{} // the journal has an outcome, or will never take this one
+	}
+	return err
+}
+
+// receipts are the receipts of a client, by agent and effect.
+type receipts struct {
+	mu    sync.Mutex
+	kept  map[string]*receipt // guarded by mu
+	bytes int                 // of the results in kept; guarded by mu
+	age   uint64              // of the newest receipt; guarded by mu
+}
+
+// take removes the receipt of an effect and returns it, or an empty receipt.
+func (s *receipts) take(effect string) *receipt {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.takeLocked(effect)
+}
+
+func (s *receipts) takeLocked(effect string) *receipt {
+	r := s.kept[effect]
+	if r == nil {
+		return &receipt{}
+	}
+	delete(s.kept, effect)
+	s.bytes -= len(r.end.GetResult())
+	return r
+}
+
+// keep keeps a receipt that knows something. At the bounds it drops the oldest receipt of the
+// lowest stage; the policy of that effect then decides, as after a crash.
+func (s *receipts) keep(effect string, r *receipt) {
+	if r.stage == nothingKnown {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.kept == nil {
+		s.kept = make(map[string]*receipt)
+	}
+	s.age++
+	s.kept[effect], s.bytes, r.age = r, s.bytes+len(r.end.GetResult()), s.age
+	for len(s.kept) > maxReceipts || s.bytes > maxReceiptBytes && len(s.kept) > 1 {
+		cheapest := effect
+		for name, other := range s.kept {
+			if c := s.kept[cheapest]; other.stage < c.stage || other.stage == c.stage && other.age < c.age {
+				cheapest = name
+			}
+		}
+		s.takeLocked(cheapest)
+	}
+}
+
+// effectGate lets one call for an effect run at a time.
+type effectGate struct {
+	mu sync.Mutex
+	// running is closed when the call for the effect has ended.
+	running map[string]chan struct{} // guarded by mu
+}
+
+// enter waits for the effect's turn; leave ends it.
+func (g *effectGate) enter(ctx context.Context, effect string) (leave func(), err error) {
+	for {
+		g.mu.Lock()
+		other, busy := g.running[effect]
+		if !busy {
+			if g.running == nil {
+				g.running = make(map[string]chan struct{})
+			}
+			ended := make(chan struct{})
+			g.running[effect] = ended
+			g.mu.Unlock()
+			return func() {
+				g.mu.Lock()
+				delete(g.running, effect)
+				g.mu.Unlock()
+				close(ended)
+			}, nil
+		}
+		g.mu.Unlock()
+		select {
+		case <-other:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}

@@ -1,0 +1,29 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"fmt"
+	"testing"
+
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+)
+
+// Claim: the receipts of a client are bounded, and an outcome that is not recorded goes last.
+func TestReceipts_DropTheCheapestFirst(t *testing.T) {
+	var s receipts
+	large := &hawserv1.EffectEnd{Result: make([]byte, maxReceiptBytes/2)}
+	s.keep("paid", &receipt{stage: notRecorded, end: &hawserv1.EffectEnd{Result: []byte("receipt")}})
+	s.keep("old", &receipt{stage: notKept, end: large})
+	s.keep("new", &receipt{stage: notKept, end: large})
+	if s.kept["old"] != nil || s.kept["new"] == nil {
+		t.Errorf("%d receipts with %d bytes", len(s.kept), s.bytes)
+	}
+	for i := range maxReceipts + 1 {
+		s.keep(fmt.Sprint(i), &receipt{stage: notCalled})
+	}
+	if len(s.kept) != maxReceipts || s.kept["1"] != nil || s.take("paid").stage != notRecorded || s.bytes != 0 {
+		t.Errorf("%d receipts with %d bytes", len(s.kept), s.bytes)
+	}
+}

@@ -1,0 +1,86 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package effect
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"slices"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// Rules frozen at [table.Level3].
+const (
+	maxLongResult = 1_000_000
+	maxPiece      = 256 << 10
+	// maxStagedPieces bounds the pieces in a journal. Pieces of a caller that died stay until
+	// somebody ends the effect.
+	maxStagedPieces = 256 << 20
+)
+
+// Piece says which part of a long result a [FinishEffect] carries. Pieces come in order, and the
+// last one ends the effect.
+type Piece struct {
+	// Offset is where the piece begins. Size and SHA256 describe the whole result.
+	Offset, Size uint64
+	SHA256       hawser.Hash
+}
+
+// holds reports whether data can be this piece.
+func (p *Piece) holds(data []byte) bool {
+	n := uint64(len(data))
+	return n > 0 && n <= maxPiece && p.Size <= maxLongResult && p.Offset < p.Size && n <= p.Size-p.Offset && p.SHA256 != hawser.Hash{}
+}
+
+// piecesKey is the prefix of the keys of an effect's pieces. The digest of the result follows, so
+// that two callers do not mix their pieces.
+func piecesKey(journal uint64, id string) []byte {
+	return append(effectKey(journal, journalPieces, id), 0)
+}
+
+// assemble adds a piece to those that came before. It returns the whole result after the last piece,
+// else nil. A piece that comes again changes nothing.
+func (f *Effects) assemble(id string, p *Piece, data []byte) (whole []byte, refusal, err error) {
+	j := &f.links[0] // the effect exists, so the agent has a journal
+	key := append(piecesKey(j.number, id), p.SHA256[:]...)
+	staged, err := f.c.Get(key)
+	switch have := uint64(len(staged)); {
+	case err != nil || p.Offset < have:
+		return nil, nil, err
+	case p.Offset > have:
+		return nil, effectError(hawser.CodeInvalid, "finish effect", f.a.ID, id, "a piece begins at byte %d of the result, and %d bytes came before; send the pieces in order", p.Offset, have), nil
+	}
+	whole = slices.Concat(staged, data)
+	switch isLast := uint64(len(whole)) == p.Size; {
+	case isLast && sha256.Sum256(whole) != p.SHA256:
+		return nil, effectError(hawser.CodeInvalid, "finish effect", f.a.ID, id, "the pieces do not have the SHA-256 of the result"), nil
+	case isLast:
+		return whole, nil, nil
+	case j.staged+uint64(len(data)) > maxStagedPieces:
+		return nil, effectError(hawser.CodeTooLarge, "finish effect", f.a.ID, id, "open effects hold %d bytes of incomplete results; resolve those effects", j.staged), nil
+	}
+	j.staged += uint64(len(data))
+	f.c.PutListed(key, whole)
+	f.c.putJournal(j.number, j.journalRecord)
+	return nil, nil, nil
+}
+
+// dropPieces removes the pieces of an effect that ends. The caller stores the journal.
+func (c Journals) dropPieces(j *journalLink, id string) error {
+	if j.staged == 0 {
+		return nil
+	}
+	var keys [][]byte
+	lower := piecesKey(j.number, id)
+	err := c.Scan(lower, table.KeyAfter(lower), func(key, value []byte) (bool, error) {
+		keys, j.staged = append(keys, bytes.Clone(key)), j.staged-uint64(len(value))
+		return true, nil
+	})
+	for _, key := range keys {
+		c.Drop(key)
+	}
+	return err
+}

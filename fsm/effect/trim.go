@@ -1,0 +1,155 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package effect
+
+import (
+	"slices"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// Rules frozen at [table.Level3].
+const (
+	// maxUnsavedResults takes the place of maxEffectResults for effects that ended after the newest
+	// version: a step that is repeated needs their results. No state is larger.
+	maxUnsavedResults = 256 << 20
+	// maxTrimmed is how many effects a command looks at to drop results, and to forget. A command
+	// adds one effect, so a journal that is behind catches up.
+	maxTrimmed = 32
+	// maxSkipped is over how many removed versions a command moves an agent's oldest number.
+	maxSkipped = 512
+	// effectWeight is the bytes that an effect without its result counts for in a quota.
+	effectWeight = 256
+)
+
+// makeRoom prepares the agent's journal for a new effect, or refuses the effect.
+func (f *Effects) makeRoom(id string) (refusal, err error) {
+	switch {
+	case len(f.links) == 0:
+		return nil, nil
+	case f.c.State.Level < table.Level3:
+		return f.checkRoom(id), nil
+	}
+	j := &f.links[0]
+	if refusal, err := quota.CheckJournal(f.c.Tx, "begin effect", f.a, j.excess()); refusal != nil || err != nil {
+		return refusal, err
+	}
+	if err := f.forgetUnreachable(j); err != nil {
+		return nil, err
+	}
+	return nil, f.dropResults(j) // the new effect stores the journal
+}
+
+// excess returns the bytes that the journal holds beyond what any journal may hold.
+func (j *journalRecord) excess() uint64 {
+	return max(j.bytes+j.staged, maxEffectResults) - maxEffectResults + (max(j.count, maxEffects)-maxEffects)*effectWeight
+}
+
+// forgetUnreachable forgets the oldest effects that every version of the agent reflects, so that no
+// rollback leads to a state from before them. The newest maxEffects always stay.
+func (f *Effects) forgetUnreachable(j *journalLink) error {
+	if j.count < maxEffects {
+		return nil
+	}
+	oldest, err := f.oldest()
+	if err != nil {
+		return err
+	}
+	return f.c.walk(j, &j.forgotten, oldest, func(at place, id string) (bool, error) {
+		// An agent may come to an effect that was rolled back at any later version.
+		isRolledBack := slices.ContainsFunc(j.rewinds, func(w rewind) bool { return w.to < at.since && at.since <= w.at })
+		switch {
+		case isRolledBack || at.sequence < j.shared:
+			return true, nil
+		case j.count < maxEffects || at.sequence+maxEffects > j.next:
+			return false, nil
+		}
+		if hidden, _, err := f.c.find(f.links[1:], id); hidden != nil || err != nil {
+			return true, err // without it the inherited effect would be open again
+		}
+		return true, f.c.forget(j, id)
+	})
+}
+
+// oldest returns at most the number of the agent's oldest version, 0 if it has none. Retention
+// leaves Oldest behind at a version that was pinned for a time, so oldest moves it on.
+func (f *Effects) oldest() (uint64, error) {
+	a := f.a
+	for _, n := range [...]uint64{1, maxSkipped} { // mostly the first one is there
+		if a.Oldest >= a.Live {
+			break
+		}
+		versions, err := f.c.Records(a.ID, a.Oldest, min(a.Oldest+n, a.Live)-1)
+		if err != nil {
+			return 0, err
+		}
+		for _, v := range versions {
+			if v != nil && v.State != hawser.VersionGone {
+				return a.Oldest, nil
+			}
+			a.Oldest, a.Changed = a.Oldest+1, true
+		}
+	}
+	return min(a.Oldest, a.Live), nil
+}
+
+// dropResults drops the oldest results while the journal has too many bytes of them.
+func (f *Effects) dropResults(j *journalLink) error {
+	if j.bytes <= maxEffectResults {
+		return nil
+	}
+	return f.c.walk(j, &j.dropped, j.last, func(at place, id string) (bool, error) {
+		if j.bytes <= maxEffectResults || at.since > f.a.Live && j.bytes <= maxUnsavedResults {
+			return false, nil
+		}
+		e, err := f.c.indexed(j.number, id)
+		if err != nil || e.size == 0 {
+			return true, err
+		}
+		j.bytes -= e.size
+		e.size, e.digest = 0, notKept
+		f.c.Drop(effectKey(j.number, journalResult, id))
+		f.c.PutListed(effectKey(j.number, journalEffect, id), table.Encode(nil, e))
+		return true, nil
+	})
+}
+
+// walk visits up to maxTrimmed effects that ended, from a cursor on and with a since up to last,
+// until visit returns false. It moves the cursor past each effect for which visit returned true.
+func (c Journals) walk(j *journalLink, cursor *place, last uint64, visit func(at place, id string) (bool, error)) error {
+	if cursor.since > last {
+		return nil
+	}
+	var places []place
+	var ids []string
+	err := c.Scan(cursor.key(j.number), endedKey(j.number, last+1), func(key, value []byte) (bool, error) {
+		places, ids = append(places, placeOf(key)), append(ids, string(value))
+		return len(ids) < maxTrimmed, nil
+	})
+	if err != nil {
+		return err
+	}
+	for i, at := range places {
+		if more, err := visit(at, ids[i]); !more || err != nil {
+			return err
+		}
+		*cursor = place{at.since, at.sequence + 1}
+	}
+	return nil
+}
+
+// keep returns what is stored of the result of an effect that is about to be written, and makes
+// sure that dropResults finds the result.
+func (c Journals) keep(j *journalRecord, e *effectRecord, result []byte) []byte {
+	switch at := (place{e.since, e.sequence}); {
+	case c.State.Level < table.Level3 || len(result) == 0:
+	case e.isGone():
+		return nil
+	case j.bytes == 0 || at.before(j.dropped):
+		j.dropped = at
+	}
+	return result
+}
