@@ -321,16 +321,6 @@ def test_an_effect_without_a_function_never_begins(agent: Agent) -> None:
     assert agent.effect("pay", lambda: "paid") == "paid"
 
 
-def test_names_the_effect_whose_result_cannot_be_recorded(agent: Agent) -> None:
-    agent.save(0)
-    with pytest.raises(Invalid, match=r"the result of effect 'pay': set .*hawser effect resolve"):
-        agent.effect("pay", lambda: {1})
-    with pytest.raises(Invalid, match=r"the result of effect 'draw' is bytes.*hawser effect resolve"):
-        agent.effect("draw", lambda: b"\x89PNG")
-    with pytest.raises(EffectUnknown):  # it may have been paid
-        agent.effect("pay", lambda: 1)
-
-
 def test_effects_run_once(hawser: testing.Server, agent: Agent) -> None:
     agent.save(0)
     calls: list[str] = []

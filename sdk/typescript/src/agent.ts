@@ -365,7 +365,10 @@ export class Agent {
   /**
    * Makes a call that must not happen twice, such as a payment, and returns its result. If the
    * journal of the agent has a result for `id`, that is returned and the call is not made. `key` is
-   * an idempotency key for the other side. Results are kept as JSON.
+   * an idempotency key for the other side. Results are kept as JSON, and `Set`, `Map` and `Uint8Array`
+   * survive. A result of more than 1 MB, or one that cannot be kept, is returned, and other processes
+   * get the error `effect_result_gone`. While the cluster is away, the result waits for up to five
+   * minutes to be recorded.
    */
   async effect<T>(id: string, call: (key: string) => Promise<T> | T, options: EffectOptions = {}): Promise<T> {
     return runOnce(this, id, call, options);

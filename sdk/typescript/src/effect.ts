@@ -5,9 +5,21 @@
 
 import type { Agent } from "./agent.js";
 import { random } from "./bytes.js";
-import { HawserError } from "./errors.js";
+import { HawserError, hasCode } from "./errors.js";
+import { sleep } from "./http.js";
 import { payloadOf } from "./message.js";
-import { decode, json, parse, stringify } from "./state.js";
+import { type Receipt, Receipts } from "./receipt.js";
+import { decodeResult, encodeResult, unpack } from "./result.js";
+import { decodeJson, stringify } from "./state.js";
+
+/** ms that an outcome waits for a cluster that is away. */
+const recordTime = 300_000;
+const mostResult = 1_000_000;
+const mostReason = 256;
+/** Recorded in place of a result. */
+const notKept = "hawser: this effect has happened, and its result is not kept";
+/** The receipts of each client. */
+const receipts = new WeakMap<object, Receipts>();
 
 /** How to make a call that must not happen twice. */
 export interface EffectOptions {
@@ -45,42 +57,158 @@ export async function runOnce<T>(
   agent: Agent,
   id: string,
   call: (key: string) => Promise<T> | T,
-  { onUnknown, description, input }: EffectOptions,
+  options: EffectOptions,
 ): Promise<T> {
   if (typeof call !== "function") {
     throw new TypeError(
       `effect ${JSON.stringify(id)} needs a function: write effect(id, () => pay(order)), not effect(id, pay(order))`,
     );
   }
-  const { db } = agent;
-  const path = `effects/${agent.name}`;
-  const finish = (body: string, failed?: string) => db.call("PUT", path, { query: { id, failed }, headers: agent.fence(), body });
-  const headers = { ...agent.fence(), "Hawser-Instance": db.instance, "Idempotency-Key": random(16) };
-  const body = input === undefined ? "" : stringify(input, "input");
-  const query = { id, policy: onUnknown, description };
-  const known = (await db.call("POST", path, { query, headers, body, write: true })).json() as Effect;
-  if (!known.run) return resultOf<T>(agent.name, id, known, onUnknown);
-  agent.fence(); // this process may have stood still since it asked
-  let result: T;
-  try {
-    result = await call(known.key);
-  } catch (error) {
-    if (error instanceof NotDone) await finish("", error.message || "it did not happen");
-    throw error;
-  }
-  const text = result === undefined ? "" : stringify(result, "result");
-  await finish(text);
-  return (text ? parse(text) : undefined) as T; // as it comes back from the journal
+  const own = receipts.get(agent.db) ?? new Receipts();
+  receipts.set(agent.db, own);
+  return own.use(
+    JSON.stringify([agent.name, id]),
+    async (receipt) => (await new Attempt(agent, id, options, receipt).run(call)) as T,
+  );
 }
 
-function resultOf<T>(agent: string, id: string, effect: Effect, onUnknown: EffectOptions["onUnknown"]): T {
-  const refuse = (code: string, detail: string) =>
-    new HawserError({ code, retry: "never", detail: `effect ${JSON.stringify(id)} of ${agent} ${detail}` });
-  if (effect.state === "done") {
-    const result = payloadOf(effect.result, effect.result_base64);
-    return (result.length > 0 ? decode(result, json) : undefined) as T;
+/** One attempt at an effect. */
+class Attempt {
+  readonly #agent: Agent;
+  readonly #id: string;
+  readonly #options: EffectOptions;
+  readonly #receipt: Receipt;
+  /** The end is recorded with it, even if the claim is over by then. */
+  readonly #fence: Record<string, string>;
+
+  constructor(agent: Agent, id: string, options: EffectOptions, receipt: Receipt) {
+    this.#agent = agent;
+    this.#id = id;
+    this.#options = options;
+    this.#receipt = receipt;
+    this.#fence = agent.fence();
   }
-  if (effect.state === "failed") throw refuse("effect_failed", `did not happen and must not: ${effect.reason}`);
-  const code = onUnknown === "skip" ? "effect_skipped" : "effect_unknown";
-  throw refuse(code, `began at ${effect.begun_at}, and nobody knows whether it happened`);
+
+  async run(call: (key: string) => unknown): Promise<unknown> {
+    const receipt = this.#receipt;
+    let known: Effect;
+    try {
+      known = await this.#begin();
+      if (!known.run) return this.#recall(known);
+    } catch (error) {
+      if (!hasCode(error, "effect_result_gone")) throw error;
+      if (receipt.stage === "not kept") return this.#result();
+      receipt.stage = "nothing";
+      throw error;
+    }
+    this.#agent.fence(); // this process may have stood still since it asked
+    receipt.stage = "nothing";
+    let value: unknown;
+    try {
+      value = await call(known.key);
+    } catch (error) {
+      if (error instanceof NotDone) await this.#record({ failed: reasonOf(error) });
+      throw error;
+    }
+    const text = encodeResult(value);
+    await this.#record(text === undefined ? { value } : { text });
+    return this.#result();
+  }
+
+  /** Begins the effect, after telling the journal what an earlier attempt could not. */
+  async #begin(): Promise<Effect> {
+    const receipt = this.#receipt;
+    const { onUnknown, description, input } = this.#options;
+    const body = input === undefined ? "" : stringify(input, "input");
+    if (receipt.stage === "not recorded") {
+      await this.#finish().catch((error) => {
+        if (!hasCode(error, "request_mismatch", "not_found", "invalid")) throw error;
+        receipt.stage = "nothing"; // the journal has another outcome, or will never take this one
+      });
+    }
+    if (receipt.stage !== "not called") receipt.nonce = random(16); // else the journal recognises the earlier attempt
+    if (receipt.stage === "nothing") Object.assign(receipt, { stage: "not called", outcome: {} });
+    const headers = { ...this.#headers(), "Hawser-Instance": this.#agent.db.instance };
+    const query = { id: this.#id, policy: onUnknown, description };
+    const known = (
+      await this.#agent.db.call("POST", `effects/${this.#agent.name}`, { query, headers, body, write: true })
+    ).json() as Effect;
+    if (known.run) Object.assign(receipt, { stage: "not called", outcome: {} });
+    else if (receipt.stage === "not called") receipt.stage = "nothing";
+    return known;
+  }
+
+  /** Returns the result of an effect that is not run now, or throws why there is none. */
+  #recall(effect: Effect): unknown {
+    const refuse = (code: string, detail: string) =>
+      new HawserError({ code, retry: "never", detail: `effect ${JSON.stringify(this.#id)} of ${this.#agent.name} ${detail}` });
+    if (effect.result === notKept) {
+      // An upgraded node throws by itself.
+      throw refuse(
+        "effect_result_gone",
+        "has happened and does not run again, but its result could not be kept; go on without it",
+      );
+    }
+    if (effect.state === "done") {
+      const result = payloadOf(effect.result, effect.result_base64);
+      return result.length > 0 ? unpack(decodeJson(result)) : undefined;
+    }
+    if (effect.state === "failed") throw refuse("effect_failed", `did not happen and must not: ${effect.reason}`);
+    const code = this.#options.onUnknown === "skip" ? "effect_skipped" : "effect_unknown";
+    throw refuse(code, `began at ${effect.begun_at}, and nobody knows whether it happened`);
+  }
+
+  /** Returns the result of this process's call as other processes get it. */
+  #result(): unknown {
+    const { text, value } = this.#receipt.outcome ?? {};
+    return text === undefined ? value : decodeResult(text);
+  }
+
+  /** Records an outcome, and waits for the cluster if that is away. */
+  async #record(outcome: Receipt["outcome"]): Promise<void> {
+    Object.assign(this.#receipt, { stage: "not recorded", outcome });
+    const end = performance.now() + recordTime;
+    for (;;) {
+      try {
+        return await this.#finish();
+      } catch (error) {
+        const passes = error instanceof HawserError && (error.retry !== "never" || hasCode(error, "deadline", "canceled"));
+        if (!passes || performance.now() >= end) throw error;
+        await sleep(100);
+      }
+    }
+  }
+
+  /** Sends the outcome to the journal. A result that is too long or has no JSON form is recorded as not kept. */
+  async #finish(): Promise<void> {
+    const { failed, text } = this.#receipt.outcome ?? {};
+    const put = (body: string) =>
+      this.#agent.db.call("PUT", `effects/${this.#agent.name}`, {
+        query: { id: this.#id, failed },
+        headers: this.#headers(),
+        body,
+      });
+    if (failed || (text !== undefined && text.length <= mostResult)) {
+      try {
+        await put(text ?? "");
+        this.#receipt.stage = "nothing";
+        return;
+      } catch (error) {
+        if (!hasCode(error, "too_large")) throw error; // nodes count bytes, and take less until they are upgraded
+      }
+    }
+    await put(notKept);
+    this.#receipt.stage = "not kept";
+  }
+
+  #headers(): Record<string, string> {
+    return { ...this.#fence, "Idempotency-Key": this.#receipt.nonce };
+  }
+}
+
+/** Returns the text of an error as a node takes it. */
+function reasonOf(error: Error): string {
+  const text = error.message.replace(/\p{C}/gu, " ");
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(mostReason));
+  return text.slice(0, read).trim() || "it did not happen";
 }

@@ -397,6 +397,10 @@ class Agent:
 
         The result is recorded under ``id``, and later calls return it without calling again, in
         any process and after a rollback. It is kept as JSON, so a tuple comes back as a list.
+        A result that plain JSON cannot hold, such as a ``Decimal``, a set or bytes, keeps its types.
+        A result of more than 1 MB, or one that cannot be kept at all, is returned, and other
+        processes get :class:`EffectResultGone`. While the cluster is away, the result waits for
+        up to five minutes to be recorded.
 
         If a process dies during the call, nobody knows whether it happened. ``on_unknown`` says
         what then: ``"retry"`` calls again, ``"ask"`` raises :class:`EffectUnknown` until somebody

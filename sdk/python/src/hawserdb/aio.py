@@ -17,9 +17,12 @@ import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast
 
+from ._aio_effect import LoopCall
+from ._receipt import PATIENCE
 from .agent import Agent, Owned
 from .client import ASKER_TTL, Hawser
-from .effect import Policy
+from .effect import Policy, check_function
+from .errors import OwnershipLost
 from .hold import TTL, Hold
 from .message import Message
 from .question import Questions
@@ -202,11 +205,22 @@ class AsyncAgent:
         on_unknown: Policy | None = None,
         key_as: str | None = None,
     ) -> Any:
-        """Make a call that must not happen twice. See :meth:`Agent.effect`; ``call`` may be a coroutine function."""
-        back = _Back()
-        call = functools.partial(back.call, call)
-        effect = functools.partial(self.sync.effect, id, call, *args, on_unknown=on_unknown, key_as=key_as)
-        return await _wait(effect, back.close)
+        """Make a call that must not happen twice. See :meth:`Agent.effect`; ``call`` may be a coroutine function.
+
+        When the claim is lost, a running call gets 30 seconds to end before it is cancelled, so that its result can be recorded.
+        """
+        check_function(id, call)
+        on_loop = LoopCall(call)
+
+        def stop() -> None:
+            try:
+                self.sync._fence()
+            except OwnershipLost:
+                on_loop.cancel(PATIENCE)
+            else:
+                on_loop.cancel(0)
+
+        return await _wait(functools.partial(self.sync.effect, id, on_loop, *args, on_unknown=on_unknown, key_as=key_as), stop)
 
     @contextlib.asynccontextmanager
     async def claim(self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0) -> AsyncIterator[AsyncOwned]:

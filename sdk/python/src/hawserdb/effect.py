@@ -5,13 +5,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import inspect
+import json
+import logging
 import secrets
-from collections.abc import Callable, Sequence
+import time
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
 from . import _state
-from .errors import EffectFailed, EffectSkipped, EffectUnknown, Invalid, NotDone
+from ._receipt import Receipt, Stage, receipts_of
+from ._values import Values
+from .errors import EffectFailed, EffectResultGone, EffectSkipped, EffectUnknown, HawserError, NotDone, TooLarge
 from .message import payload_of
 
 if TYPE_CHECKING:
@@ -19,48 +25,164 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Policy = Literal["retry", "ask", "skip"]
+log = logging.getLogger("hawserdb")
+
+RECORD_TIME = 300.0  # seconds that an outcome waits for a cluster that is away
+MOST_RESULT, MOST_REASON = 1_000_000, 256  # bytes
+NOT_KEPT = b"hawser: this effect has happened, and its result is not kept"  # recorded in place of a result
+PACKED = "hawser_result"  # the key of a result that plain JSON cannot hold
+PACKED_KEYS = {PACKED, PACKED + "_types"}
+
+
+class NotCalled(Exception):
+    """The function of an effect was not started."""
+
+
+def check_function(name: str, call: object) -> None:
+    """Refuse an effect without a function before it begins."""
+    if not callable(call):
+        raise TypeError(f"effect {name!r} needs a function, not {call!r}: write effect(id, pay, order), not effect(id, pay(order))")
 
 
 def run_once(
     agent: Agent, name: str, call: Callable[..., T], args: Sequence[Any], on_unknown: Policy | None, key_as: str | None
 ) -> T:
     """Make a call unless the journal has its result, and return that. See :meth:`Agent.effect`."""
-    if not callable(call):
-        raise TypeError(f"effect {name!r} needs a function, not {call!r}: write effect(id, pay, order), not effect(id, pay(order))")
+    check_function(name, call)
     if inspect.iscoroutinefunction(call):
         raise TypeError(f"the function of effect {name!r} is a coroutine function; use AsyncHawser")
-    db, path = agent._db, "effects/" + agent.name
-    on_unknown = on_unknown or ("retry" if key_as else "ask")
+    with receipts_of(agent._db).use(agent.name, name) as receipt:
+        effect = _Effect(agent, name, on_unknown or ("retry" if key_as else "ask"), receipt)
+        return cast("T", effect.run(lambda key: call(*args, **({key_as: key} if key_as else {}))))
 
-    def finish(body: bytes = b"", **query: str) -> None:
-        db.call("PUT", path, query={"id": name, **query}, headers=agent._fence(), body=body)
 
-    headers = {"Hawser-Instance": db.instance, "Idempotency-Key": secrets.token_hex(16), **agent._fence()}
-    known = db.call("POST", path, query={"id": name, "policy": on_unknown}, headers=headers, write=True).json()
-    if known["run"]:
-        agent._fence()  # this process may have stood still since it asked
+class _Effect:
+    """One attempt at an effect."""
+
+    def __init__(self, agent: Agent, name: str, policy: Policy, receipt: Receipt) -> None:
+        self._agent, self._name, self._policy, self._receipt = agent, name, policy, receipt
+        self._what = f"effect {name!r} of {agent.name!r}"
+        self._fence = agent._fence()  # the end is recorded with it, even if the claim is over by then
+
+    def run(self, call: Callable[[str], Any]) -> Any:
+        receipt = self._receipt
         try:
-            result = call(*args, **({key_as: known["key"]} if key_as else {}))
-        except NotDone as reason:
-            finish(failed=str(reason) or "it did not happen")
+            known = self._begin()
+            if not known["run"]:
+                return self._recall(known)
+        except EffectResultGone:
+            if receipt.stage != Stage.NOT_KEPT:
+                receipt.stage = Stage.NOTHING
+                raise
+            return self._result()
+        self._agent._fence()  # this process may have stood still since it asked
+        receipt.stage = Stage.NOTHING
+        try:
+            result = call(known["key"])
+        except NotCalled:
+            receipt.stage = Stage.NOT_CALLED
             raise
-        data = _recorded(result, f"the result of effect {name!r}")
-        finish(data)
-        return cast("T", _state.decode(data, _state.JSON))
-    if known["state"] == "done":
-        return cast("T", _state.decode(payload_of(known, "result"), _state.JSON))
-    if known["state"] == "failed":
-        raise EffectFailed(f"effect {name!r} of {agent.name!r} did not happen and must not: {known['reason']}")
-    kind = EffectSkipped if on_unknown == "skip" else EffectUnknown
-    raise kind(f"effect {name!r} of {agent.name!r} began at {known['begun_at']}, and nobody knows whether it happened")
+        except NotDone as reason:
+            receipt.stage, receipt.failed = Stage.NOT_RECORDED, _reason_of(reason)
+            self._record()
+            raise
+        receipt.stage, receipt.data = Stage.NOT_RECORDED, _encode(result)
+        receipt.value = result if receipt.data is None else None
+        self._record()
+        return self._result()
+
+    def _begin(self) -> Any:
+        """Begin the effect, after telling the journal what an earlier attempt could not."""
+        receipt = self._receipt
+        if receipt.stage == Stage.NOT_RECORDED:
+            try:
+                self._finish()
+            except HawserError as error:
+                if error.code not in ("request_mismatch", "not_found", "invalid"):
+                    raise
+                receipt.stage = Stage.NOTHING  # the journal has another outcome, or will never take this one
+        if receipt.stage != Stage.NOT_CALLED:  # else the journal recognises the earlier attempt
+            receipt.nonce = secrets.token_hex(16)
+        receipt.stage = receipt.stage or Stage.NOT_CALLED
+        known = self._call("POST", {"policy": self._policy}, {"Hawser-Instance": self._agent._db.instance}, write=True)
+        if known["run"]:
+            receipt.stage, receipt.failed, receipt.data, receipt.value = Stage.NOT_CALLED, "", None, None
+        elif receipt.stage == Stage.NOT_CALLED:
+            receipt.stage = Stage.NOTHING
+        return known
+
+    def _recall(self, known: Mapping[str, Any]) -> Any:
+        """Return the result of an effect that is not run now, or raise why there is none."""
+        if known["state"] == "done":
+            data = payload_of(known, "result")
+            if data == NOT_KEPT:  # an upgraded node raises by itself
+                raise EffectResultGone(
+                    f"{self._what} has happened and does not run again, but its result could not be kept; go on without the result"
+                )
+            return _decode(data)
+        if known["state"] == "failed":
+            raise EffectFailed(f"{self._what} did not happen and must not: {known['reason']}")
+        kind = EffectSkipped if self._policy == "skip" else EffectUnknown
+        raise kind(f"{self._what} began at {known['begun_at']}, and nobody knows whether it happened")
+
+    def _result(self) -> Any:
+        """Return the result of this process's call as other processes get it."""
+        return self._receipt.value if self._receipt.data is None else _decode(self._receipt.data)
+
+    def _record(self) -> None:
+        """Record the outcome, and wait for the cluster if that is away."""
+        end = time.monotonic() + RECORD_TIME
+        while True:
+            try:
+                return self._finish()
+            except HawserError as error:
+                if (error.retry == "never" and error.code not in ("deadline", "canceled")) or time.monotonic() >= end:
+                    raise
+                log.warning("the outcome of %s waits to be recorded: %s", self._what, error)
+                time.sleep(0.1)
+
+    def _finish(self) -> None:
+        """Send the outcome to the journal. A result that is too long or has no JSON form is recorded as not kept."""
+        receipt = self._receipt
+        if receipt.failed or (receipt.data is not None and len(receipt.data) <= MOST_RESULT):
+            with contextlib.suppress(TooLarge):  # nodes that are not upgraded take less
+                self._call("PUT", {"failed": receipt.failed} if receipt.failed else {}, {}, body=receipt.data or b"")
+                receipt.stage = Stage.NOTHING
+                return
+        self._call("PUT", {}, {}, body=NOT_KEPT)
+        receipt.stage = Stage.NOT_KEPT
+        why = "has no JSON form" if receipt.data is None else f"is too long ({len(receipt.data)} bytes)"
+        log.warning("the result of %s %s: the effect is recorded without it, and other processes cannot get it", self._what, why)
+
+    def _call(self, method: str, query: Mapping[str, str], headers: Mapping[str, str], **more: Any) -> Any:
+        headers = {"Idempotency-Key": self._receipt.nonce, **self._fence, **headers}
+        path = "effects/" + self._agent.name
+        return self._agent._db.call(method, path, query={"id": self._name, **query}, headers=headers, **more).json()
 
 
-def _recorded(result: Any, what: str) -> bytes:
-    """Return a result as JSON. The call was made, so an error says what follows."""
-    try:
-        data, kind = _state.encode(result, what)
-        if kind != _state.JSON:
-            raise Invalid(f"{what} is bytes, which have no JSON form; return text, base64 for instance")
-    except Invalid as cause:
-        raise Invalid(f"{cause}. The call was made, but not recorded: do that with `hawser effect resolve`") from None
-    return data
+def _encode(result: Any) -> bytes | None:
+    """Return a result as JSON, None if it has no such form. The call was made, so nothing is raised."""
+    with contextlib.suppress(Exception):
+        data, kind = _state.encode(result)
+        if kind == _state.JSON and not _is_packed(json.loads(data)):
+            return data
+    with contextlib.suppress(Exception):
+        data, _ = _state.encode({PACKED + "_types": [], **Values().pack(PACKED, result, "the result")})
+        _decode(data)  # another process must be able to read it
+        return data
+    return None
+
+
+def _decode(data: bytes) -> Any:
+    value: Any = _state.decode(data, _state.JSON) if data else None  # `hawser effect resolve --done` needs no result
+    return Values().unpack(PACKED, value) if _is_packed(value) else value
+
+
+def _is_packed(value: Any) -> bool:
+    return isinstance(value, dict) and value.keys() == PACKED_KEYS
+
+
+def _reason_of(error: Exception) -> str:
+    """Return the text of an error as a node takes it."""
+    text = "".join(c if c.isprintable() else " " for c in str(error)[:MOST_REASON])
+    return text.encode()[:MOST_REASON].decode(errors="ignore").strip() or "it did not happen"

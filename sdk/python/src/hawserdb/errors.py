@@ -139,11 +139,17 @@ class EffectFailed(HawserError):
     code = "effect_failed"
 
 
+class EffectResultGone(HawserError):
+    """An effect has happened and is not run again, but its result was dropped as old or could not be kept."""
+
+    code = "effect_result_gone"
+
+
 _BY_CODE: dict[str, type[HawserError]] = {
     kind.code: kind
     for kind in (
         Invalid, NotFound, VersionGone, Conflict, OwnershipLost, Fenced, Busy, TooLarge, Unavailable, OutcomeUnknown, Corrupt,
-        EffectUnknown, EffectSkipped, EffectFailed,
+        EffectUnknown, EffectSkipped, EffectFailed, EffectResultGone,
     )
 }  # fmt: skip
 _BY_CODE["lease_expired"] = OwnershipLost

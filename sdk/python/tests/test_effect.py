@@ -1,0 +1,216 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""No result and no outage costs an effect a second call."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import decimal
+import json
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+from relay import Relay, impatient
+from wait import until
+
+from hawserdb import (
+    Agent,
+    AsyncHawser,
+    AsyncTurn,
+    Done,
+    EffectFailed,
+    EffectResultGone,
+    Fenced,
+    Hawser,
+    HawserError,
+    NotDone,
+    TooLarge,
+    _receipt,
+    testing,
+)
+
+
+def never() -> None:
+    raise AssertionError("a second call")
+
+
+@pytest.fixture(autouse=True)
+def upgraded(hawser: testing.Server) -> None:
+    """Wait until the node has raised its feature level, which it does a moment after its start."""
+
+    def takes_long_results() -> bool:
+        with pytest.raises(HawserError) as refusal:
+            hawser.call("PUT", "effects/nobody", query={"id": "none"}, body=bytes(70_000))
+        return not isinstance(refusal.value, TooLarge)
+
+    until(takes_long_results)
+
+
+@pytest.fixture
+def other(hawser: testing.Server, agent: Agent) -> Iterator[Agent]:
+    """The agent as another process sees it."""
+    with Hawser(hawser.url) as client:
+        yield client.agent(agent.name)
+
+
+def show(agent: Agent, name: str) -> Any:
+    return agent._db.call("GET", "effects/" + agent.name, query={"id": name}).json()["effects"][0]
+
+
+KEPT = {
+    "long": "words " * 150_000,
+    "decimal": {"price": decimal.Decimal("9.99")},
+    "set": {1, 2},
+    "bytes": b"\x89PNG",
+    "half an emoji": "cut \ud83d",
+    "infinity": [float("inf")],
+    "number as key": {1: "one"},
+    "like a packed one": {"hawser_result": "9.99", "hawser_result_types": [[[], "decimal"]]},
+}
+
+
+@pytest.mark.parametrize("name", KEPT)
+def test_results_come_back_in_other_processes(agent: Agent, other: Agent, name: str) -> None:
+    agent.save(0)
+    assert agent.effect(name, lambda: KEPT[name]) == KEPT[name]
+    assert other.effect(name, never, on_unknown="retry") == KEPT[name]
+    json.loads(show(agent, name)["result"])  # released clients read JSON
+
+
+def cycle() -> list[Any]:
+    items: list[Any] = []
+    items.append(items)
+    return items
+
+
+@pytest.mark.parametrize("make", [cycle, threading.Lock, lambda: "x" * 1_000_000])
+def test_a_result_that_cannot_be_kept_is_returned_and_never_paid_again(agent: Agent, other: Agent, make: Callable[[], Any]) -> None:
+    agent.save(0)
+    result = make()
+    for call in (lambda: result, never):
+        found = agent.effect("pay", call, on_unknown="retry")
+        assert found is result or found == result
+    with pytest.raises(EffectResultGone, match="hawser effect resolve"):
+        other.effect("pay", never, on_unknown="retry")
+    assert show(agent, "pay")["result_gone"]
+
+
+def test_any_reason_of_a_call_that_did_not_happen_is_recorded(agent: Agent, other: Agent) -> None:
+    def refuse() -> None:
+        raise NotDone("no\nmoney \ud83d" + "é" * 500)
+
+    agent.save(0)
+    with pytest.raises(NotDone):
+        agent.effect("pay", refuse)
+    with pytest.raises(EffectFailed, match="no money"):
+        other.effect("pay", never, on_unknown="retry")
+
+
+def test_a_receipt_outlasts_an_outage_and_the_claim(hawser: testing.Server, agent: Agent, caplog: pytest.LogCaptureFixture) -> None:
+    with Relay(hawser.url) as relay, Hawser(relay.url) as client, client.agent(agent.name).claim() as own:
+
+        def pay() -> str:
+            own.hold.release()
+            client._transport._timeout = 0.2
+            relay.faults = ["page"] * 10_000
+            return "receipt"
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            paying = pool.submit(own.effect, "pay", pay)
+            until(lambda: paying.done() or "waits to be recorded" in caplog.text)
+            client._transport._timeout, relay.faults = 30, []
+            assert paying.result() == "receipt"
+    assert show(agent, "pay")["result"] == '"receipt"'
+
+
+def test_a_receipt_that_came_too_late_is_recorded_under_the_next_claim(agent: Agent, other: Agent) -> None:
+    with agent.claim() as own:
+
+        def pay() -> str:
+            own.hold.release()
+            with other.claim():
+                return "receipt"
+
+        with pytest.raises(Fenced):
+            own.effect("pay", pay)
+    assert show(agent, "pay")["state"] == "open"
+    with agent.claim() as own:
+        assert own.effect("pay", never, on_unknown="retry") == "receipt"
+
+
+def test_a_beginning_whose_answer_was_lost_asks_nobody(hawser: testing.Server, agent: Agent) -> None:
+    agent.save(0)
+    with Relay(hawser.url) as relay, Hawser(relay.url) as client:
+        relay.faults = ["lose"] * 10_000
+        with impatient(client), pytest.raises(HawserError):
+            client.agent(agent.name).effect("pay", never)
+        relay.heal(lost=1)
+        assert client.agent(agent.name).effect("pay", lambda: "receipt", on_unknown="ask") == "receipt"
+
+
+def test_calls_of_one_client_wait_for_each_other(agent: Agent) -> None:
+    agent.save(0)
+    calls: list[int] = []
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        results = list(pool.map(lambda n: agent.effect("pay", lambda: calls.append(n) or n, on_unknown="retry"), range(8)))  # type: ignore[func-returns-value]
+    assert results == calls * 8
+
+
+def test_receipts_are_bounded_and_those_of_payments_go_last(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_receipt, "MOST_RECEIPTS", 2)
+    receipts = _receipt.Receipts()
+    for name, stage in (("paid", 3), ("old", 1), ("new", 1)):
+        with receipts.use("a", name) as receipt:
+            receipt.stage = _receipt.Stage(stage)
+    assert [name for _, name in receipts._kept] == ["paid", "new"]
+
+
+def test_a_coroutine_ends_its_call_after_the_claim_is_lost(hawser: testing.Server, agent: Agent) -> None:
+    calls: list[str] = []
+
+    async def main() -> Any:
+        again = asyncio.Event()
+
+        async def step(turn: AsyncTurn[list[str]]) -> None:
+            async def pay() -> str:
+                calls.append("pay")
+                turn.agent.sync.hold._lose("a test says so")
+                await again.wait()  # the step is cancelled and begun again meanwhile
+                return "receipt"
+
+            if calls:
+                again.set()
+            turn.state.append(await turn.effect("pay", pay, on_unknown="ask"))
+            raise Done
+
+        async with AsyncHawser(hawser.url) as client:
+            return await client.run(agent.name, step, start=[])
+
+    assert asyncio.run(main()) == ["receipt"]
+    assert calls == ["pay"]
+
+
+def test_a_cancelled_coroutine_that_returns_anyway_is_recorded(hawser: testing.Server, agent: Agent) -> None:
+    async def main() -> None:
+        paying = asyncio.Event()
+
+        async def pay() -> str:
+            paying.set()
+            with pytest.raises(asyncio.CancelledError):
+                await asyncio.sleep(3600)
+            return "receipt"
+
+        async with AsyncHawser(hawser.url) as client:
+            task = asyncio.create_task(client.agent(agent.name).effect("pay", pay))
+            await paying.wait()
+            task.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await task
+
+    agent.save(0)
+    asyncio.run(main())
+    assert agent.effect("pay", never) == "receipt"

@@ -1,0 +1,102 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Results of effects as JSON. A result that plain JSON cannot hold is kept with a list of its types
+// beside it, in the form of the Python package: each entry has a path and a kind, inner values first.
+
+import { base64, fromBase64 } from "./bytes.js";
+import { parse, stringify } from "./state.js";
+
+type Path = (string | number)[];
+type Types = [path: Path, kind: string][];
+interface Packed {
+  hawser_result: unknown;
+  hawser_result_types: Types;
+}
+
+/** Returns a result as JSON, `undefined` if it has no such form. The call was made, so nothing is thrown. */
+export function encodeResult(result: unknown): string | undefined {
+  if (result === undefined) return "";
+  try {
+    if (!isPacked(result)) return stringify(result, "result");
+  } catch {}
+  try {
+    const types: Types = [];
+    return stringify({ hawser_result: write(result, [], types, new Set()), hawser_result_types: types }, "result");
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the result that encodeResult has made JSON of. A kind that only Python knows stays JSON. */
+export function decodeResult(text: string): unknown {
+  return text ? unpack(parse(text)) : undefined;
+}
+
+/** Returns the result that parsed JSON stands for. */
+export function unpack(value: unknown): unknown {
+  if (!isPacked(value)) return value;
+  for (const [path, kind] of value.hawser_result_types) {
+    let parent = value as unknown as Record<string | number, unknown>;
+    let place: string | number = "hawser_result";
+    for (const part of path) [parent, place] = [own(parent, place) as typeof parent, part];
+    const data = own(parent, place);
+    Object.defineProperty(parent, place, { value: read(data, kind) });
+  }
+  return value.hawser_result;
+}
+
+function own(parent: Record<string | number, unknown>, place: string | number): unknown {
+  if (!Object.hasOwn(parent, place)) throw new TypeError("the recorded result has a type for a part that it lacks");
+  return parent[place];
+}
+
+function isPacked(value: unknown): value is Packed {
+  return typeof value === "object" && value !== null && Object.keys(value).sort().join() === "hawser_result,hawser_result_types";
+}
+
+/** Returns what JSON can hold of a value, and adds its types. `above` are the values that contain it. */
+function write(value: unknown, path: Path, types: Types, above: Set<unknown>): unknown {
+  if (above.has(value)) throw new TypeError("the value contains itself");
+  const [data, kind] = split(value);
+  let written = data;
+  if (typeof data === "object" && data !== null) {
+    above.add(value);
+    const inner = (item: unknown, part: string | number) => write(item, [...path, part], types, above);
+    if (Array.isArray(data)) written = Array.from(data, (item, i) => inner(item ?? null, i));
+    else if (Object.prototype.toString.call(data) === "[object Object]") {
+      written = Object.fromEntries(Object.entries(data).map(([key, item]) => [key, inner(item, key)]));
+    }
+    above.delete(value);
+  }
+  if (kind) types.push([path, kind]);
+  return written;
+}
+
+/** Returns a simpler value that stands for a value, and its kind. */
+function split(value: unknown): [data: unknown, kind?: string] {
+  if (typeof value === "string" && !value.isWellFormed()) return [JSON.stringify(value).slice(1, -1), "str"];
+  if (typeof value === "number" && !Number.isFinite(value)) return [String(value), "float"];
+  if (value instanceof Uint8Array) return [base64(value), "bytes"];
+  if (value instanceof Set) return [[...value], "set"];
+  if (value instanceof Map) return [[...value], "dict"];
+  const { toJSON } = (value ?? {}) as { toJSON?: unknown };
+  return typeof toJSON === "function" ? [toJSON.call(value, "")] : [value];
+}
+
+function read(data: unknown, kind: string): unknown {
+  switch (kind) {
+    case "str":
+      return JSON.parse(`"${data}"`);
+    case "float":
+      return Number(String(data).replace(/inf$/, "Infinity"));
+    case "bytes":
+      return fromBase64(data as string);
+    case "set":
+      return new Set(data as unknown[]);
+    case "dict":
+      return new Map(data as [unknown, unknown][]);
+    default:
+      return data;
+  }
+}
