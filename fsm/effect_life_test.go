@@ -28,12 +28,14 @@ func roomy(t *testing.T) *fsm.Machine {
 	return open(t, t.TempDir(), fsm.Options{})
 }
 
-// testEffectLife is the model with more effects and results than a journal keeps, and with pins and
-// retention. The journal decides when it forgets; the model says whether it may.
-func testEffectLife(t *testing.T, names []hawser.AgentID) {
-	t.Helper()
+// Claim: a journal forgets only what no rollback and no fork can reach, and never lets an effect run
+// again whose result it has dropped. Method: the model of [TestEffects_Model] with pins, retention,
+// and more effects than a journal keeps. The journal decides when it forgets; the model says
+// whether it may.
+func TestEffects_ModelOfALongLife(t *testing.T) {
 	long.Test(t)
 	r := newEffectRun(t, table.Level3, roomy(t))
+	names := []hawser.AgentID{agentID("a"), agentID("b"), agentID("c")}
 	n := 0
 	steps := func(count int) {
 		for range count {

@@ -64,15 +64,13 @@ func (a *effectAgent) write(id string, e modelEffect) {
 // Claim: over random histories with rollbacks, forks and deletes an effect that is
 // done is never let run again, by nobody who had it or inherited it; its key stays
 // the same; and whoever restores a version is told of all that is open and all
-// that ended and is not in it. In a long life a journal forgets only what no rollback
-// and no fork can reach. Method: a model with a map for each agent.
+// that ended and is not in it. Method: a model with a map for each agent.
 func TestEffects_Model(t *testing.T) {
 	long.Test(t)
 	names := []hawser.AgentID{agentID("a"), agentID("b"), agentID("c"), agentID("d")}
 	all := []string{"begun", "known", "retried", "finished", "saved", "committed", "aborted", "rollback", "fork", "delete", "mismatch"}
 	t.Run("four agents", func(t *testing.T) { testEffectModel(t, table.Level1, names, all...) })
 	t.Run("four agents at level 3", func(t *testing.T) { testEffectModel(t, table.Level3, names, append(all, "in pieces")...) })
-	t.Run("a long life", func(t *testing.T) { testEffectLife(t, names[:3]) })
 	// More rollbacks of one agent than a journal tells apart.
 	t.Run("one agent", func(t *testing.T) { testEffectModel(t, table.Level3, names[:1], "begun", "rollback") })
 }
