@@ -145,10 +145,14 @@ const EffectResultNotKept = "hawser: this effect has happened, and its result is
 // EffectResultGoneError returns the error for an effect that is done and whose result the
 // journal does not have. It matches [ErrEffectResultGone].
 func EffectResultGoneError(agent AgentID, id string) error {
+	flags := []string{"--done", "-f", "FILE", "--reason", "TEXT"}
+	if agent.Namespace != DefaultNamespace {
+		flags = append(flags, "--namespace", agent.Namespace)
+	}
 	return &Error{
 		Code: CodeEffectResultGone, Op: "effect", Key: agent.String() + " " + id,
 		Msg: "it has happened and does not run again, but its result was dropped as old or could not be kept; " +
-			"go on without the result, or supply one: hawser effect resolve AGENT EFFECT --done -f FILE --reason TEXT",
+			"go on without the result, or supply one: " + Suggest("hawser effect resolve", []string{agent.Name, id}, flags...).InText(),
 	}
 }
 

@@ -41,7 +41,7 @@ func startUpgraded(t *testing.T, nodes int) *hawsertest.Cluster {
 // returned and never costs a second call: its own client has it, and others hear that it is gone.
 func TestEffects_LongResults(t *testing.T) {
 	t.Parallel()
-	long.Test(t)
+	long.Medium(t)
 	cluster := startUpgraded(t, 3)
 	a := cluster.Client().Agent("reader")
 	if _, err := a.Save(t.Context(), []byte("start")); err != nil {
@@ -78,7 +78,7 @@ func TestEffects_LongResults(t *testing.T) {
 // time of a call have ended meanwhile. Method: the only node stops inside the function.
 func TestEffects_ReceiptOutlastsOutage(t *testing.T) {
 	t.Parallel()
-	long.Test(t)
+	long.Medium(t)
 	cluster := startUpgraded(t, 1)
 	var gaveUp atomic.Bool
 	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}, RequestTimeout: 3 * time.Second, OnCall: func(call client.Call) {

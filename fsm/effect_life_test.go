@@ -209,7 +209,7 @@ func (r *effectRun) journal(id hawser.AgentID) (count int, bytes int64) {
 // Claim: a journal that was full before the upgrade goes on after it, by count, by results and by
 // open effects. It keeps the results that the next step may ask for, and otherwise 16 MiB.
 func TestEffects_FullJournalGoesOn(t *testing.T) {
-	long.Test(t)
+	long.Medium(t)
 	r := newEffectRun(t, table.Level2, roomy(t))
 	many, large, unsettled := agentID("many"), agentID("large"), agentID("unsettled")
 	for _, id := range []hawser.AgentID{many, large, unsettled} {
@@ -249,7 +249,7 @@ func TestEffects_FullJournalGoesOn(t *testing.T) {
 // 10,000 after that. What was rolled back stays, a restore lists 10,000 at most, and a quota counts
 // the rest.
 func TestEffects_RememberedWhileReachable(t *testing.T) {
-	long.Test(t)
+	long.Medium(t)
 	r := newEffectRun(t, table.Level3, roomy(t))
 	a, fork := agentID("a"), agentID("fork")
 	expect := func(when string, want int) {

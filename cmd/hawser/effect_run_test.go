@@ -73,7 +73,7 @@ func TestProcesses_EffectRun(t *testing.T) {
 	if got := f.want(t, 0, "", flood...); len(got.stdout) != hawser.MaxLongEffectResult+1 || !strings.Contains(got.stderr, "is not kept") {
 		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
 	}
-	if got := f.want(t, codeConflict, "", flood...); got.stdout != "" || !strings.Contains(got.stderr, "effect resolve AGENT EFFECT --done -f FILE --reason TEXT") {
+	if got := f.want(t, codeConflict, "", flood...); got.stdout != "" || !strings.Contains(got.stderr, "effect resolve buyer flood --done -f FILE --reason TEXT") {
 		t.Errorf("%d bytes, and %q", len(got.stdout), got.stderr)
 	}
 	f.want(t, 0, "short", "effect", "resolve", "buyer", "flood", "--done", "-f", "-", "--reason", "from the log")
