@@ -151,7 +151,8 @@ function contexts(): [path: string, file: { use?: string; contexts?: Record<stri
 
 /** Parses JSON as editors save it. It takes a byte order mark, and refuses another encoding and a repeated key. */
 function parse(data: Uint8Array): object {
-  const encoding = data[0] === 0xff && data[1] === 0xfe ? "utf-16le" : data[0] === 0xfe && data[1] === 0xff ? "utf-16be" : "utf-8";
+  const encoding =
+    data[0] === 0xff && data[1] === 0xfe ? "utf-16le" : data[0] === 0xfe && data[1] === 0xff ? "utf-16be" : "utf-8";
   let text: string;
   try {
     text = new TextDecoder(encoding, { fatal: true }).decode(data);
