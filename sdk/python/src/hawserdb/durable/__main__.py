@@ -12,6 +12,7 @@ import logging
 import signal
 import sys
 import threading
+import unicodedata
 
 from ..client import Hawser
 from ..errors import HawserError
@@ -85,11 +86,19 @@ def show() -> None:
         if labels.get(STATUS, DONE) == DONE:
             continue
         workflow = labels[WORKFLOW].rpartition(":")[2]
-        sys.stdout.write(f"{agent.name.removeprefix(PREFIX)}\t{workflow}\t{labels[STATUS]}\t{agent.owner}\n")
+        write(f"{agent.name.removeprefix(PREFIX)}\t{workflow}\t{labels[STATUS]}\t{agent.owner}\n")
         for text, question in hawser.agent(agent.name).load()["questions"].items():
             if "answer" not in question:
                 choices = ", ".join(map(str, question.get("choices", ())))
-                sys.stdout.write(f"    {text}{f' ({choices})' if choices else ''}\n")
+                write(f"    {text}{f' ({choices})' if choices else ''}\n")
+
+
+def write(text: str) -> None:
+    """Write to stdout. A terminal gets control characters as escapes, because a model may have written the text."""
+    if sys.stdout.isatty():
+        obeyed = {c for c in text if c not in "\n\t\u200c\u200d" and unicodedata.category(c) in ("Cc", "Cf", "Zl", "Zp")}
+        text = text.translate({ord(c): c.encode("unicode_escape").decode() for c in obeyed})
+    sys.stdout.write(text)
 
 
 if __name__ == "__main__":
