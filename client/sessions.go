@@ -12,7 +12,8 @@ import (
 // EndSessions ends the sessions in which an identity sends messages in the client's namespace, and
 // returns how many it has ended, also beside an error. The count lacks those of an attempt whose answer was lost.
 // It takes an administrator. A [Sender] whose session
-// has ended opens another one. A message whose outcome was unknown cannot be repeated afterwards.
+// has ended opens another one, but gets hawser.ErrRefused for up to 90 s if its session was younger than 30 s.
+// A message whose outcome was unknown cannot be repeated afterwards.
 // Errors: hawser.ErrUnimplemented from nodes of bc06c10a and earlier.
 func (c *Client) EndSessions(ctx context.Context, identity string) (uint64, error) {
 	return c.endSessions(ctx, &hawserv1.EndSessionsRequest{Namespace: c.cfg.Namespace, Identity: identity})

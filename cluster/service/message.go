@@ -93,15 +93,11 @@ func (s *Service) Send(ctx context.Context, r *hawserv1.SendRequest) (*hawserv1.
 	if err := s.sentFrom(c, r); err != nil {
 		return nil, err
 	}
-	resp, err := executeMessage(ctx, s, r, "send", agent.String(), c, func(h *hawserv1.Header, result fsm.Result) *hawserv1.SendResponse {
+	return executeMessage(ctx, s, r, "send", agent.String(), c, func(h *hawserv1.Header, result fsm.Result) *hawserv1.SendResponse {
 		return &hawserv1.SendResponse{
 			Header: h, Number: result.Message.Number, SentAt: timestamppb.New(result.Message.SentAt), Repeated: result.Repeated,
 		}
 	})
-	if inbox.IsClosed(err) && hawser.CodeOf(err) == hawser.CodeRefused { // an administrator may have ended it, and senders go on after this code
-		err = &hawser.Error{Code: hawser.CodeRequestExpired, Op: "send", Key: session.String(), Msg: "the session is closed, and the message was not sent; open another session"}
-	}
-	return resp, err
 }
 
 // sentFrom names the agent that sends a message, once all nodes know of that.

@@ -124,7 +124,7 @@ func (s *SendMessage) Apply(tx *table.Tx) (table.Result, error) {
 	case s.ID.Sequence > session.sequence+1:
 		return refuse(hawser.CodeInvalid, "message %d would leave a gap after message %d", s.ID.Sequence, session.sequence)
 	case session.ended:
-		return refuse(hawser.CodeRefused, sessionClosed)
+		return refuse(hawser.CodeRefused, "it is closed")
 	}
 	version, refusal, err := c.sentFrom(s)
 	if err != nil || refusal != nil {

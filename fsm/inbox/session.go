@@ -5,7 +5,6 @@ package inbox
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"time"
 
@@ -323,12 +322,4 @@ func (e *ExpireSessions) Apply(tx *table.Tx) (table.Result, error) {
 		res.Pruned++
 	}
 	return res, nil
-}
-
-const sessionClosed = "it is closed"
-
-// IsClosed reports whether err refuses a new message because its session is closed and not yet removed.
-func IsClosed(err error) bool {
-	refusal, ok := errors.AsType[*hawser.Error](err)
-	return ok && refusal.Code == hawser.CodeRefused && refusal.Msg == sessionClosed
 }
