@@ -45,7 +45,7 @@ var calls = map[string]string{
 	"GET /v1/votes/{name...}":    "Participate", "PUT /v1/votes/{name...}": "Save", "POST /v1/votes/{name...}": "Vote", "DELETE /v1/votes/{name...}": "Acknowledge",
 	"GET /v1/health": "ListHealth", "POST /v1/messages/{name...}": "Send", "GET /v1/messages/{name...}": "Inbox", "DELETE /v1/sessions/{id}": "CloseSession",
 	"POST /v1/answers/{name...}": "Save", "DELETE /v1/sessions": "EndSessions",
-	"GET /v1/access":             "ShowAccess", "PUT /v1/access/rules": "SetRule", "DELETE /v1/access/rules": "SetRule", "POST /v1/access/tokens": "CreateToken",
+	"GET /v1/access": "ShowAccess", "PUT /v1/access/rules": "SetRule", "DELETE /v1/access/rules": "SetRule", "POST /v1/access/tokens": "CreateToken",
 	"DELETE /v1/access/tokens": "RevokeTokens", "GET /v1/access/explain": "Explain", "PUT /v1/access/enforced": "Enforce", "GET /v1/access/strangers": "ListStrangers",
 	"GET /v1/cluster/history": "History", "GET /v1/waiting": "ListWaiting",
 	"GET /v1/audit": "Audit", "GET /v1/limits": "Limits", "PUT /v1/limits": "SetLimits", "DELETE /v1/limits": "SetLimits", "GET /v1/openapi.json": "",

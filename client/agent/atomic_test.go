@@ -67,7 +67,7 @@ func TestTurn_WaitIsAtomic(t *testing.T) {
 			cfg, _ := config("a", hears, longTTL)
 			attempts := 0
 			step := func(ctx context.Context, turn *agent.Turn[tally]) error {
-				if attempts++; len(waitingFor(t, c, "a")) == 0 {
+				if attempts++; len(waitingFor(t, c, "a")) == 0 { //nolint:contextcheck // the test looks, not the step
 					return errors.New("the job is lost")
 				}
 				m, err := turn.Message(ctx)

@@ -127,8 +127,8 @@ func (q *question) somewhere(role words.Role, namespace string) {
 	}
 }
 
-// partly asks for a role for some of the agents below a prefix.
-func (q *question) partly(role words.Role, namespace, prefix string) {
+// partly asks for the right to read some of the agents below a prefix.
+func (q *question) partly(namespace, prefix string) {
 	if q.err != nil {
 		return
 	}
@@ -138,10 +138,10 @@ func (q *question) partly(role words.Role, namespace, prefix string) {
 		}
 	}
 	lacks := func(rules *words.Rules) bool {
-		return len(rules.Parts(q.identity, role, inNamespace(namespace), prefix)) == 0
+		return len(rules.Parts(q.identity, words.Read, inNamespace(namespace), prefix)) == 0
 	}
 	if lacks(q.rules) {
-		q.within(role, namespace, prefix)
+		q.within(words.Read, namespace, prefix)
 		q.lacks = lacks
 	}
 }

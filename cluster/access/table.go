@@ -120,7 +120,7 @@ func listRow[R prefixed](method string) Row {
 			q.agent(words.Read, &hawserv1.Agent{Namespace: r.GetNamespace(), Name: one.GetName()})
 			return
 		}
-		q.partly(words.Read, r.GetNamespace(), r.GetPrefix())
+		q.partly(r.GetNamespace(), r.GetPrefix())
 	}).forSome(ofBelow)
 }
 
@@ -199,7 +199,7 @@ var Table = []Row{
 	transactionRow[*hawserv1.ForgetRequest](hawserv1.Transactions_Forget_FullMethodName, words.Operate, "each participant"),
 	transactionRow[*hawserv1.ShowTransactionRequest](hawserv1.Transactions_ShowTransaction_FullMethodName, words.Read, "a participant; shows those that the caller may read"),
 	on(hawserv1.Transactions_ListTransactions_FullMethodName, words.Read, "some agents of the namespace; shows those with a participant that the caller may read", func(q *question, r *hawserv1.ListTransactionsRequest) {
-		q.partly(words.Read, r.GetNamespace(), "")
+		q.partly(r.GetNamespace(), "")
 	}).forSome(ofNamespace),
 
 	on(hawserv1.Messages_OpenSession_FullMethodName, words.Write, "any agent of the namespace", func(q *question, r *hawserv1.OpenSessionRequest) {
@@ -228,7 +228,7 @@ var Table = []Row{
 		}
 	}),
 	on(hawserv1.Cuts_ListCuts_FullMethodName, words.Read, "some agents of the namespace; shows the cuts whose names the caller may read", func(q *question, r *hawserv1.ListCutsRequest) {
-		q.partly(words.Read, r.GetNamespace(), "")
+		q.partly(r.GetNamespace(), "")
 	}).forSome(ofNamespace),
 	cutRow[*hawserv1.ShowCutRequest](hawserv1.Cuts_ShowCut_FullMethodName, words.Read, "the cut's name; shows the agents that the caller may read"),
 	cutRow[*hawserv1.PlanRollbackRequest](hawserv1.Cuts_PlanRollback_FullMethodName, words.Read, "the cut's name; shows the agents that the caller may read"),
@@ -267,7 +267,7 @@ var Table = []Row{
 	whole(hawserv1.Cluster_Audit_FullMethodName, words.Admin, ofCluster),
 	on(hawserv1.Cluster_History_FullMethodName, words.Read, "the agent that it names, else any agent; shows the agents that the caller may read", func(q *question, r *hawserv1.HistoryRequest) {
 		if r.GetName() != "" {
-			q.partly(words.Read, r.GetNamespace(), r.GetName())
+			q.partly(r.GetNamespace(), r.GetName())
 			return
 		}
 		q.somewhere(words.Read, "")

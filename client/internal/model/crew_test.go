@@ -216,7 +216,7 @@ func runCrewMember(endpoints []string) error {
 	m := &crewMember{crew: newCrew(seed, round), client: c, dir: dir, rng: rand.New(rand.NewPCG(seed, round<<32|life))}
 	err = m.run(ctx, name)
 	if ctx.Err() != nil {
-		return nil //nolint:nilerr // it was stopped, and the next process repeats what is not saved
+		return nil // it was stopped, and the next process repeats what is not saved
 	}
 	return fmt.Errorf("its Run has ended: %w", err)
 }

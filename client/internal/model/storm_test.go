@@ -331,7 +331,7 @@ func (s *storm) transact(ctx context.Context) {
 		t := transfer{from: s.agents[pair[0]], to: s.agents[pair[1]]}
 		txn := s.transfer(id, t.from, t.to)
 		txn.Timeout = crewPatience / 4
-		patience, cancel := context.WithTimeout(s.t.Context(), crewPatience)
+		patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), crewPatience)
 		_, t.err = s.client.Transact(patience, txn)
 		cancel()
 		s.transfers[id] = t
