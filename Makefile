@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # `make help` lists the everyday targets, and `make trials` those in trials.mk.
-# CONTRIBUTING.md names the targets that have a single # here.
+# Targets with a single # here are steps of CI, or rarely needed.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
@@ -22,7 +22,7 @@ export GOFLAGS := $(strip $(filter-out $(BUILD_FLAGS),$(shell $(GO) env GOFLAGS)
 FAST_GO := GOGC=400 $(GO)
 
 # Randomised tests take their seed from the commit's hash, and so do the shares that CI runs.
-export TEST_SEED := $(or $(TEST_SEED),$(shell echo $$((16#$$(git rev-parse HEAD 2>/dev/null | cut -c1-7 | grep . || echo 1)))))
+export TEST_SEED := $(or $(TEST_SEED),$(shell echo $$((0x$$(git rev-parse HEAD 2>/dev/null | cut -c1-7 | grep . || echo 1)))))
 
 # Tools and environments are installed once, outside the tree.
 CACHE := $(dir $(shell $(GO) env GOCACHE))
@@ -34,7 +34,7 @@ LINT := $(TOOLS_DIR)/golangci-lint
 # Folders with a go.mod of their own: what they require reaches no user of the root module.
 MODULES := tools examples/postgres sdk/eino internal/s3/servertest bench
 
-TEST_TIMEOUT ?= 30m
+export TEST_TIMEOUT ?= 30m
 FUZZ_TIME ?= 30s
 
 PROTOS := $(patsubst api/%,%,$(sort $(wildcard api/*/*/*.proto))) $(notdir $(sort $(wildcard internal/peerpb/*.proto)))
@@ -56,10 +56,10 @@ STAMP = $(shell commit=$$(git describe --always --dirty --abbrev=8 --exclude='*'
 build: ## build bin/hawser
 	$(FAST_GO) build -ldflags '$(STAMP)' -o bin/ ./cmd/hawser
 
-test: ## run the quick tests of every package; needs only Go
+test: ## run the quick tests of every package
 	@bash .ci/test -short ./...
 
-long: ## run all tests of every package, the long ones too: half an hour
+long: ## run the medium and long tests too: half an hour
 	$(MAKE) medium long-some LONG_SHARE=1/1
 	$(GO) -C bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
 
@@ -73,8 +73,8 @@ jepsen: ## check the guarantees under faults, for DURATION (2m)
 	$(GO) run ./jepsen -duration $(or $(DURATION),2m)
 
 lint: $(LINT) ## run golangci-lint, which includes go vet and the formatters
-	$(LINT) run --allow-serial-runners ./...
-	@for module in $(MODULES); do (set -x; cd $$module && $(LINT) run --allow-serial-runners --config '$(CURDIR)/.golangci.yml' ./...); done
+	GOGC=300 $(LINT) run --allow-serial-runners ./...
+	@for module in $(MODULES); do (set -x; cd $$module && GOGC=300 $(LINT) run --allow-serial-runners --config '$(CURDIR)/.golangci.yml' ./...); done
 
 fmt: $(LINT) ## format the code (gofumpt, gci)
 	$(LINT) fmt ./...
@@ -94,8 +94,7 @@ console: ## check the web console, and test it in Chromium
 
 # Without a PostgreSQL they fail, unless HAWSER_SKIP_POSTGRES=1. With -v, so that what
 # was skipped says so; they mostly wait for a time to live, so some at once.
-examples: ## test the example with PostgreSQL, the benchmark and the S3 client
-	$(GO) -C internal/s3/servertest test ./...
+examples: ## test the example with PostgreSQL, and the benchmark
 	$(GO) -C bench test -v -timeout $(TEST_TIMEOUT) ./...
 	$(GO) -C examples/postgres test -v -parallel 4 -timeout $(TEST_TIMEOUT) ./...
 
@@ -132,8 +131,8 @@ medium: # run the quick and the medium tests
 long-some: # run LONG_SHARE (1/12) of the long tests
 	@bash .ci/long $(or $(LONG_SHARE),1/12)
 
-fuzz-short: # run the fuzz targets of FUZZ_SHARE (1/10) of the packages, with a fixed number of inputs
-	bash .ci/fuzz 2000x $(or $(FUZZ_SHARE),1/10)
+fuzz-short: # run the fuzz targets of FUZZ_SHARE (1/4) of the packages, with a fixed number of inputs
+	bash .ci/fuzz 2000x $(or $(FUZZ_SHARE),1/4)
 
 # All faults of the last run must show an effect: with its seed each of them comes in time.
 jepsen-short: # run jepsen with the commit's seed, and as without root
@@ -148,8 +147,9 @@ jepsen-short-runs: jepsen-short
 frameworks-short: # test the adapters, without the tests that take longest
 	bash .ci/frameworks '$(PYTHON_DIR)' -k 'not leader and not 200'
 
-tools-test: # test the programs in tools
-	$(GO) -C tools test ./...
+tools-test: # test the programs in tools, and the S3 client against a server
+	$(GO) -C tools test -vet=off ./...
+	$(GO) -C internal/s3/servertest test -vet=off ./...
 
 tidy-check: # fail if a go.mod or go.sum is not tidy
 	$(GO) mod tidy -diff

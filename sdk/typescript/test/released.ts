@@ -47,7 +47,10 @@ export function breaks(folder: string, recording: string): string {
   for (const entry of programs) writeFileSync(join(work, `uses-${entry}.ts`), programOf(join(work, "was"), entry));
   const options =
     "--ignoreConfig --noEmit --strict --target es2022 --lib esnext,dom --module nodenext --types node --skipLibCheck";
-  const compiler = join(recordings, "../../sdk/typescript/node_modules/typescript/bin/tsc");
+  const compiler = [folder, ...["typescript", "typescript-langgraph"].map((other) => join(folder, "..", other))]
+    .map((installed) => join(installed, "node_modules/typescript/bin/tsc"))
+    .find(existsSync);
+  if (!compiler) throw new Error("TypeScript is not installed: run npm ci");
   const files = programs.map((entry) => `uses-${entry}.ts`);
   const ended = spawnSync(process.execPath, [compiler, ...options.split(" "), ...files], { cwd: work, encoding: "utf8" });
   const withSource = (at: string, file: string, line: string) =>
