@@ -10,6 +10,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/released"
 )
 
@@ -19,6 +21,18 @@ import (
 func TestReleased_CommandLine(t *testing.T) {
 	t.Parallel()
 	released.Keep(t, "cli.txt", append(listCommands((&program{}).app().Commands), listKeys(t)...))
+}
+
+// Claim: each error, and each reason for which a node stops itself, keeps its exit code.
+func TestReleased_ExitCodes(t *testing.T) {
+	var lines []string
+	for _, code := range hawser.Codes() {
+		lines = append(lines, fmt.Sprintf("error %d ends with %d", code, exitCode(&hawser.Error{Code: code})))
+	}
+	for reason := halt.Directory; !strings.HasPrefix(reason.String(), "reason "); reason++ {
+		lines = append(lines, fmt.Sprintf("stop %q ends with %d", reason, exitCode(&halt.Error{Reason: reason})))
+	}
+	released.Keep(t, "exit-codes.txt", lines)
 }
 
 func listCommands(commands []*cli.Command) []string {
