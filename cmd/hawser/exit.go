@@ -147,7 +147,7 @@ func adviceFor(err error) string {
 	}
 	if u, ok := errors.AsType[usage](err); ok {
 		if u.command != "" {
-			return fmt.Sprintf("run \"hawser help %s\" for what it takes", u.command)
+			return "run " + hawser.Suggest("hawser help", strings.Fields(u.command)).InText() + " for what it takes"
 		}
 		return "run \"hawser help\" for the commands, \"hawser help COMMAND\" for one of them"
 	}
