@@ -5,6 +5,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
@@ -67,7 +68,7 @@ func (t *Turn[S]) beginAsking(ctx context.Context) (*client.Questions, error) {
 			return nil, err
 		}
 		t.closeOpen()
-		if err := t.tenure.found(ctx); err != nil {
+		if err := t.tenure.saveFirst(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -81,9 +82,9 @@ func (t *Turn[S]) beginAsking(ctx context.Context) (*client.Questions, error) {
 	return a.questions, nil
 }
 
-// found saves the state of a new agent as its first version, if it has none. An agent without a
-// version ends with its process, and the answers to its questions would be dropped.
-func (t *tenure[S]) found(ctx context.Context) error {
+// saveFirst saves the initial state of an agent that has no version. Such an agent ends with its
+// process, and the answers to its questions would be dropped.
+func (t *tenure[S]) saveFirst(ctx context.Context) error {
 	_, done, err := t.beginSave(ctx)
 	if err != nil {
 		return err
@@ -92,9 +93,13 @@ func (t *tenure[S]) found(ctx context.Context) error {
 	if t.claim.Agent().Head() != 0 {
 		return nil
 	}
-	data, err := t.encode(t.cfg.New())
-	if err == nil { // conditional, since a transaction may make the first version meanwhile
-		_, err = t.save(ctx, &attempt[S]{state: data, opts: []client.SaveOption{client.ExpectVersion(0)}})
+	data, err := t.savedState(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = t.save(ctx, &attempt[S]{state: data, opts: []client.SaveOption{client.ExpectVersion(0)}})
+	if errors.Is(err, hawser.ErrConflict) { // a transaction has made the first version meanwhile
+		return nil
 	}
 	return err
 }

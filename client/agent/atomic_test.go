@@ -4,9 +4,11 @@
 package agent_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -221,5 +223,106 @@ func TestRun_TransactionWithItself(t *testing.T) {
 	})
 	if state, _ := head(t, c, "a"); err != nil || state.N != 1 || !slices.Equal(state.Heard, []string{"paid"}) {
 		t.Errorf("the state is %+v; %v", state, err)
+	}
+}
+
+// Claim: the first version of an agent is the state with which its first step began, even if
+// Config.New would return another state by then.
+func TestRun_FirstVersionIsTheFirstState(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.Start(t)
+	saveFirst(t, c, "answerer")
+	answerer, _ := config("answerer", longTTL)
+	start(t, c, answerer, echo)
+	for name, found := range map[string]func(context.Context, *agent.Turn[tally]) error{
+		"asks": func(ctx context.Context, turn *agent.Turn[tally]) error {
+			_, err := turn.Ask(ctx, "answerer", []byte("why?"))
+			return err
+		},
+		"pays": func(ctx context.Context, _ *agent.Turn[tally]) error { return transactWith(ctx, c, "pays", "paid") },
+	} {
+		cfg, _ := config(name, hears, longTTL)
+		first := tally{N: 7}
+		cfg.New = func() *tally { return &first }
+		broken := errors.New("broken")
+		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			turn.State.N++
+			return cmp.Or(found(ctx, turn), broken)
+		})
+		if state, _ := head(t, c, name); !errors.Is(err, broken) || state.N != 7 {
+			t.Errorf("the agent that %s has %+v; %v", name, state, err)
+		}
+	}
+}
+
+// Claim: an agent's first question is asked though a transaction makes the first version meanwhile.
+func TestTurn_AskDuringFirstTransaction(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.Start(t)
+	saveFirst(t, c, "answerer")
+	answerer, _ := config("answerer", longTTL)
+	start(t, c, answerer, echo)
+	cfg, _ := config("a", hears, longTTL)
+	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+		asked := make(chan error, 1)
+		ask := func(context.Context, hawser.TxnInfo) error { // between the vote and the decision
+			go func() {
+				_, err := turn.Ask(ctx, "answerer", []byte("why?"))
+				asked <- err
+			}()
+			time.Sleep(200 * time.Millisecond) // a later question must succeed, too
+			return nil
+		}
+		err := turn.Wait(ctx, func(ctx context.Context) error {
+			txn := client.Txn{Participants: []client.TxnTask{{Agent: "a"}}, Timeout: time.Minute, Decide: ask}
+			if _, err := c.Transact(ctx, txn); err != nil {
+				return err
+			}
+			return <-asked
+		})
+		if err != nil {
+			t.Errorf("the step has failed: %v", err)
+		}
+		return agent.Done
+	})
+	if state, _ := head(t, c, "answerer"); err != nil || len(state.Heard) != 1 {
+		t.Errorf("it was asked %q; %v", state.Heard, err)
+	}
+}
+
+// rawCodec hands out the bytes of a state themselves.
+type rawCodec struct{}
+
+func (rawCodec) ContentType() string { return "application/octet-stream" }
+
+func (rawCodec) Encode(state any) ([]byte, error) {
+	return *state.(*[]byte), nil //nolint:forcetypeassert // the test has no other state
+}
+
+func (rawCodec) Decode(data []byte, state any) error {
+	*state.(*[]byte) = data //nolint:forcetypeassert // as above
+	return nil
+}
+
+// Claim: a transaction saves nothing of a step whose codec shares its bytes with the state.
+func TestTurn_WaitWithSharedBytes(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.Start(t)
+	cfg := agent.Config[[]byte]{Name: "a", Codec: rawCodec{}, TTL: time.Minute, Logger: slog.New(slog.DiscardHandler)}
+	cfg.Participant.Prepare = func(_ context.Context, state *[]byte, req client.TxnRequest) (*[]byte, error) {
+		*state = append(*state, req.Payload...)
+		return state, nil
+	}
+	broken := errors.New("broken")
+	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[[]byte]) error {
+		if len(*turn.State) == 0 {
+			*turn.State = []byte("old")
+			return nil
+		}
+		copy(*turn.State, "new")
+		return cmp.Or(transactWith(ctx, c, "a", " paid"), broken)
+	})
+	if cp, _ := c.Agent("a").Restore(t.Context()); !errors.Is(err, broken) || string(cp.State) != "old paid" {
+		t.Errorf("the state is %q; %v", cp.State, err)
 	}
 }

@@ -99,7 +99,7 @@ func (t *tenure[S]) bases(ctx context.Context) (saved, unsaved []byte, err error
 	if unsaved, err = t.encode(t.state); err != nil || bytes.Equal(saved, unsaved) {
 		return saved, nil, err
 	}
-	return saved, unsaved, t.found(ctx) // a step that has begun its work leaves an agent behind
+	return saved, unsaved, t.saveFirst(ctx) // a step that has begun its work leaves an agent behind
 }
 
 // savedState returns the state with which the agent would go on after a crash.
@@ -109,10 +109,10 @@ func (t *tenure[S]) savedState(ctx context.Context) ([]byte, error) {
 	t.mu.Unlock()
 	head := t.claim.Agent().Head()
 	switch {
-	case head == 0:
-		return t.encode(t.cfg.New())
 	case head == kept.version && kept.state != nil:
 		return kept.state, nil
+	case head == 0:
+		return t.encode(t.cfg.New())
 	}
 	cp, err := t.claim.Restore(ctx, client.AtVersion(head))
 	if err != nil {

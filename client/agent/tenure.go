@@ -43,7 +43,7 @@ type tenure[S any] struct {
 	unsettled *attempt[S]
 	mu        sync.Mutex
 	finished  finished // guarded by mu
-	kept      snapshot // of the newest version that was made here; guarded by mu
+	kept      snapshot // of the newest version that was made here, or of a new agent; guarded by mu
 	// isAside says that a step waits, so that state may hold changes that no save will. It
 	// belongs to who has the turn.
 	isAside bool
@@ -86,6 +86,9 @@ func (r *runner[S]) use(ctx, owned context.Context, claim *client.Claim) error {
 	t := &tenure[S]{
 		runner: r, claim: claim, effects: found.effects, stopping: ctx.Done(), turns: newFloor(), inbox: make(chan delivery),
 		ctx: owned, quit: cancel, state: found.state, saving: make(chan struct{}, 1), finished: finished{since: time.Now()},
+	}
+	if found.version == 0 { // Config.New may return another state next time, or the one that the step changes
+		t.kept.state, _ = t.encode(found.state) // savedState reports the error
 	}
 	defer t.tasks.Wait()
 	defer cancel(nil)
@@ -208,10 +211,14 @@ func (t *tenure[S]) carried() load {
 	return t.finished.load
 }
 
+// encode returns bytes that stay as they are when a step changes the state.
 func (t *tenure[S]) encode(state *S) ([]byte, error) {
 	data, err := t.cfg.Codec.Encode(state)
 	if err != nil {
 		return nil, fmt.Errorf("agent %q: encode the state: %w", t.cfg.Name, err)
+	}
+	if t.cfg.Codec != JSON { // another codec may return bytes of the state itself
+		data = slices.Clone(data)
 	}
 	return data, nil
 }
