@@ -79,7 +79,7 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 		return res, err
 	case e.state == hawser.EffectRetry, e.state == hawser.EffectOpen && b.Policy == hawser.OnUnknownRetry:
 		return b.run(f, before(e, inherited), e, epoch)
-	case e.isGone() && c.State.Level >= table.Level3: // a refusal, or old clients would take an empty result
+	case e.isGone(): // at any level, or old clients would take an empty result; neither answer changes the state
 		return c.Refuse(hawser.EffectResultGoneError(b.Agent, b.ID))
 	}
 	return f.answer(b.ID)
