@@ -10,7 +10,7 @@ import concurrent.futures
 import decimal
 import json
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from typing import Any
 
 import pytest
@@ -213,4 +213,37 @@ def test_a_cancelled_coroutine_that_returns_anyway_is_recorded(hawser: testing.S
 
     agent.save(0)
     asyncio.run(main())
+    assert agent.effect("pay", never) == "receipt"
+
+
+def test_a_stream_is_returned_once(agent: Agent) -> None:
+    agent.save(0)
+    assert list(agent.effect("ask", lambda: (word for word in ("a", "rope")))) == ["a", "rope"]
+    with pytest.raises(EffectResultGone):
+        agent.effect("ask", never, on_unknown="retry")
+
+
+def test_a_call_that_nobody_awaits_is_not_recorded_as_done(agent: Agent) -> None:
+    async def pay() -> str:
+        return "receipt"
+
+    agent.save(0)
+    with pytest.raises(TypeError, match="nobody awaits"):
+        _ = agent.effect("pay", lambda: pay())
+    assert show(agent, "pay")["state"] == "open"
+
+
+def test_any_awaitable_is_awaited(hawser: testing.Server, agent: Agent) -> None:
+    class Request:
+        """Is sent when it is awaited, as in aiohttp."""
+
+        def __await__(self) -> Generator[Any, None, str]:
+            return asyncio.sleep(0, "receipt").__await__()
+
+    async def main() -> Any:
+        async with AsyncHawser(hawser.url) as client:
+            return await client.agent(agent.name).effect("pay", Request)
+
+    agent.save(0)
+    assert asyncio.run(main()) == "receipt"
     assert agent.effect("pay", never) == "receipt"

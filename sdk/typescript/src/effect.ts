@@ -161,6 +161,7 @@ class Attempt {
   /** Returns the result of this process's call as other processes get it. */
   #result(): unknown {
     const { text, value } = this.#receipt.outcome ?? {};
+    if (isStream(value)) this.#receipt.stage = "nothing"; // a repeated step would find it empty
     return text === undefined ? value : decodeResult(text);
   }
 
@@ -204,6 +205,12 @@ class Attempt {
   #headers(): Record<string, string> {
     return { ...this.#fence, "Idempotency-Key": this.#receipt.nonce };
   }
+}
+
+/** Reports whether a value can be read only once. */
+function isStream(value: unknown): boolean {
+  const object = Object(value);
+  return Symbol.asyncIterator in object || (Symbol.iterator in object && typeof object.next === "function");
 }
 
 /** Returns the text of an error as a node takes it. */

@@ -55,6 +55,18 @@ test("a result that cannot be kept is returned and never paid again", async () =
   }
 });
 
+test("a stream is returned once", async () => {
+  const agent = hawser.agent("streams");
+  await agent.save(0);
+  async function* words() {
+    yield "rope";
+  }
+  for (const [id, stream] of Object.entries({ async: words(), sync: ["rope"].values(), web: new Blob(["rope"]).stream() })) {
+    assert.equal(await agent.effect(id, () => stream), stream);
+    await assert.rejects(agent.effect(id, never, retry), { code: "effect_result_gone" });
+  }
+});
+
 test("any reason of a call that did not happen is recorded", async () => {
   await hawser.agent("poor").save(0);
   const refuse = () => Promise.reject(new NotDone(`no\nmoney \ud83d${"é".repeat(500)}`));

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 from .effect import NotCalled
 
 
 class LoopCall:
-    """Calls a function from the thread that runs its effect; a coroutine runs on the loop of the caller.
+    """Calls a function from the thread that runs its effect; what it returns is awaited on the loop of the caller.
 
     The thread waits until a cancelled coroutine has really ended, so a result that comes anyway is recorded.
     """
@@ -29,16 +29,16 @@ class LoopCall:
         if self._is_cancelled:
             raise NotCalled
         result = self._function(*args, **more)
-        if not inspect.iscoroutine(result):
+        if not inspect.isawaitable(result):
             return result
         return asyncio.run_coroutine_threadsafe(self._run(result), self._loop).result()
 
-    async def _run(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
+    async def _run(self, awaitable: Awaitable[Any]) -> Any:
         self._task = asyncio.current_task()
-        if self._is_cancelled:
-            coroutine.close()
+        if self._is_cancelled and inspect.iscoroutine(awaitable):  # any other awaitable may have started
+            awaitable.close()
             raise NotCalled
-        return await coroutine
+        return await awaitable
 
     def cancel(self, after: float) -> None:
         """Start nothing any more, and cancel a running coroutine after some seconds. Any thread may call it."""

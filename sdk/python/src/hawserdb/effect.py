@@ -11,8 +11,8 @@ import json
 import logging
 import secrets
 import time
-from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar, cast
 
 from . import _state
 from ._receipt import Receipt, Stage, receipts_of
@@ -86,10 +86,21 @@ class _Effect:
             receipt.stage, receipt.failed = Stage.NOT_RECORDED, _reason_of(reason)
             self._record()
             raise
+        if inspect.isawaitable(result):
+            self._refuse(result)
         receipt.stage, receipt.data = Stage.NOT_RECORDED, _encode(result)
         receipt.value = result if receipt.data is None else None
         self._record()
         return self._result()
+
+    def _refuse(self, awaitable: object) -> NoReturn:
+        """Refuse a result that has yet to be awaited: its call may never be made."""
+        if inspect.iscoroutine(awaitable):
+            awaitable.close()
+        raise TypeError(
+            f"the function of {self._what} has returned {type(awaitable).__name__}, which nobody awaits; "
+            "use AsyncHawser, and await every call within the function"
+        )
 
     def _begin(self) -> Any:
         """Begin the effect, after telling the journal what an earlier attempt could not."""
@@ -127,7 +138,10 @@ class _Effect:
 
     def _result(self) -> Any:
         """Return the result of this process's call as other processes get it."""
-        return self._receipt.value if self._receipt.data is None else _decode(self._receipt.data)
+        receipt = self._receipt
+        if isinstance(receipt.value, (Iterator, AsyncIterator)):  # a repeated step would find it empty
+            receipt.stage = Stage.NOTHING
+        return receipt.value if receipt.data is None else _decode(receipt.data)
 
     def _record(self) -> None:
         """Record the outcome, and wait for the cluster if that is away."""
