@@ -10,10 +10,12 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import fractions
 import json
 import pathlib
 import subprocess
 import sys
+import traceback
 import urllib.error
 import uuid
 import zoneinfo
@@ -36,6 +38,10 @@ class Right(enum.Flag):
     READ, WRITE = 1, 2
 
 
+class Mark(enum.Enum):
+    NONE = object()
+
+
 @dataclasses.dataclass(frozen=True, slots=True)
 class Line:
     price: decimal.Decimal
@@ -45,6 +51,11 @@ class Line:
 class Invoice(pydantic.BaseModel, extra="allow"):
     total: decimal.Decimal = pydantic.Field(alias="Total")
     anything: Any = None
+
+
+class Renamed(pydantic.BaseModel):
+    outer_id: int = pydantic.Field(alias="id")
+    id: int = pydantic.Field(alias="key")
 
 
 class Link(pydantic.BaseModel):
@@ -62,6 +73,9 @@ VALUES = [
     *(Invoice(Total="9.90", anything=[LINE], more={1}), Link(url="https://example.com/a"), pydantic.RootModel[list[int]]([1])),
     *(numpy.float32(0.1), numpy.float64("nan"), numpy.uint8(7), numpy.bool_(True), numpy.datetime64("2026-01-02T03", "ns")),
     numpy.array([[1, 2]], "int16"),
+    *(Mark.NONE, Renamed(key=1, id=2), fractions.Fraction(1, 3), range(1, 9, 2), collections.deque([b"a"], 3)),
+    *(collections.Counter("aab"), collections.OrderedDict(a=1), collections.defaultdict(list, a=[1])),
+    datetime.datetime(2026, 3, 29, 2, 30, tzinfo=zoneinfo.ZoneInfo("Europe/Berlin")),  # an hour that the clocks skip
 ]
 
 
@@ -127,6 +141,7 @@ def raised(function: Any, *args: Any) -> BaseException:
 
 ERRORS = [
     (KeyError("a"), ["args"]),
+    (KeyError(("a", 1)), ["args"]),
     (SystemExit(3), ["code"]),
     (NotFound("no agent", code="x"), ["code", "detail"]),
     (Declined(decimal.Decimal(1), bank=object()), ["amount"]),
@@ -153,11 +168,23 @@ def test_an_error_of_http_keeps_its_status() -> None:
     back: Any = unpack_error(kept)
     assert (type(back), back.code, str(back)) == (urllib.error.HTTPError, 402, str(error))
     assert "hunter2" not in json.dumps(kept)
-    assert repr(back)
+    assert "402" in traceback.format_exception(back)[-1]
+    assert (back.read(), getattr(back, "response", None)) == (b"", None)
+    back.close()
     with pytest.raises(urllib.error.HTTPError):
         raise back
     if error.fp:
         error.close()
+
+
+def test_errors_within_an_error_come_back() -> None:
+    error = urllib.error.URLError(ConnectionRefusedError(111, "password=hunter22"))
+    error.__cause__ = KeyError("a")
+    error.__cause__.__cause__ = error
+    kept = stored(pack_error(error))
+    back: Any = unpack_error(kept)
+    assert (type(back.reason), back.reason.errno, type(back.__cause__)) == (ConnectionRefusedError, 111, KeyError)
+    assert "hunter22" not in json.dumps(kept)
 
 
 def test_an_unknown_error_has_its_nearest_base() -> None:
@@ -178,6 +205,8 @@ def test_an_unknown_error_has_its_nearest_base() -> None:
         '{"client_secret": "the hunter22"}',
         "password=hunter22 was refused",
         "Command '['db', '--password', 'hunter22']' failed",
+        "the password 'hunter22' is wrong",
+        "invalid token hunter22",
         "Incorrect key sk-proj-hunter22hunter22",
         "hwt_hunter22hunter22",
         "the value of a variable: from-hunter22",
@@ -192,5 +221,5 @@ def test_secrets_are_not_recorded(text: str, monkeypatch: pytest.MonkeyPatch) ->
 
 
 def test_other_text_stays() -> None:
-    text = "max_tokens=100 is above the basic limit of https://a/b?page=2; KeyError: 'token'"
+    text = "max_tokens=100 is above the basic limit of https://a/b?page=2; the token expired; KeyError: 'token'"
     assert scrub(text) == text

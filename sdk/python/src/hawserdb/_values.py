@@ -11,11 +11,13 @@ Classes are looked up among those that the process has, and their constructors a
 from __future__ import annotations
 
 import base64
+import collections
 import contextlib
 import dataclasses
 import datetime
 import decimal
 import enum
+import fractions
 import hashlib
 import importlib
 import json
@@ -45,6 +47,8 @@ SIMPLE: dict[str, tuple[type, Callable[[Any], Any], Callable[[Any], Any]]] = {
     "float": (float, lambda number: repr(float(number)), float),
     "complex": (complex, str, complex),
     "decimal": (decimal.Decimal, str, decimal.Decimal),
+    "fraction": (fractions.Fraction, str, fractions.Fraction),
+    "range": (range, lambda r: [r.start, r.stop, r.step], lambda parts: range(*parts)),
     "bytes": (bytes, _base64, base64.b64decode),
     "bytearray": (bytearray, _base64, lambda text: bytearray(base64.b64decode(text))),
     "uuid": (uuid.UUID, str, uuid.UUID),
@@ -56,7 +60,18 @@ SIMPLE: dict[str, tuple[type, Callable[[Any], Any], Callable[[Any], Any]]] = {
     "posix path": (pathlib.PurePosixPath, str, pathlib.PurePosixPath),
     "windows path": (pathlib.PureWindowsPath, str, pathlib.PureWindowsPath),
 }
-CONTAINERS: dict[str, Callable[[Any], Any]] = {"tuple": tuple, "set": set, "frozenset": frozenset, "dict": dict}
+FACTORIES = {kind.__name__: kind for kind in (list, set, dict, int, float, str)}  # of the defaultdicts that stay defaultdicts
+# kind: how to read a value from a list of its items and its details
+CONTAINERS: dict[str, Callable[..., Any]] = {
+    "tuple": tuple,
+    "set": set,
+    "frozenset": frozenset,
+    "deque": collections.deque,
+    "dict": dict,
+    "ordered dict": collections.OrderedDict,
+    "counter": lambda items: collections.Counter(dict(items)),
+    "defaultdict": lambda items, factory: collections.defaultdict(FACTORIES[factory], items),
+}
 
 
 class Values:
@@ -70,14 +85,17 @@ class Values:
         self._as_json, self._edit = as_json, edit
         self._classes: dict[str, type | None] = {}
 
-    def pack(self, name: str, value: Any, what: str) -> dict[str, Any]:
-        """Return the keys that keep a value under a name. Raise Invalid, which calls it ``what``, if it would not come back."""
+    def pack(self, name: str, value: Any, what: str, *, exact: bool = False) -> dict[str, Any]:
+        """Return the keys that keep a value under a name. With ``exact`` all tuples stay tuples.
+
+        Raise Invalid if the value would not come back. The error calls the value ``what``.
+        """
         if self._as_json:
             with contextlib.suppress(Invalid):
                 return {name: json.loads(_state.encode([value])[0])[0]}
         types: list[Any] = []
         try:
-            data = self._write(value, (), types, exact=False)
+            data = self._write(value, (), types, exact)
             kept = {name: data, f"{name}_types": types} if types else {name: data}
             if types:
                 self.unpack(name, kept)
@@ -119,7 +137,11 @@ class Values:
         if not isinstance(value, enum.Enum) and not _is_numpy(value):
             if _is_plain(value):
                 return value
-            if isinstance(value, Mapping) and all(type(key) is str and _is_plain(key) for key in value):
+            if (
+                isinstance(value, Mapping)
+                and _kind_of_mapping(value) == ["dict"]
+                and all(type(key) is str and _is_plain(key) for key in value)
+            ):
                 return {key: self._write(item, (*path, key), types, exact) for key, item in value.items()}
             if isinstance(value, list) or (isinstance(value, tuple) and not exact and not hasattr(value, "_fields")):
                 return [self._write(item, (*path, i), types, exact) for i, item in enumerate(value)]
@@ -133,9 +155,13 @@ class Values:
         if _is_numpy(value) and value.dtype.kind in "biufcmMSU" and value.dtype.char not in "gG":
             return ["numpy", value.dtype.str, list(value.shape)], value.tolist()
         if isinstance(value, enum.Enum):
-            return ["enum", self._name(value)], value.value
+            return (
+                (["enum", self._name(value)], value.value)
+                if self._can_keep(value.value)
+                else (["member", self._name(value)], value.name)
+            )
         if isinstance(value, datetime.datetime) and isinstance(value.tzinfo, zoneinfo.ZoneInfo) and value.tzinfo.key:
-            return ["zoned", value.tzinfo.key], value.isoformat()
+            return ["zoned", value.tzinfo.key, value.fold], value.isoformat()
         for kind, (base, write, _) in SIMPLE.items():
             if isinstance(value, base):
                 return [kind], write(value)
@@ -144,12 +170,16 @@ class Values:
         if isinstance(value, (set, frozenset)):
             items = sorted(value, key=lambda item: _sorted_json(self._write(item, path, [], exact=True)))
             return ["set" if isinstance(value, set) else "frozenset"], items
+        if isinstance(value, collections.deque):
+            return ["deque", value.maxlen], list(value)
         if isinstance(value, Mapping):
-            return ["dict"], [[key, self._edit(str(key), item)] for key, item in value.items()]
+            return _kind_of_mapping(value), [[key, self._edit(str(key), item)] for key, item in value.items()]
         if dataclasses.is_dataclass(type(value)):
             fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-            more = {name: item for name, item in getattr(value, "__dict__", {}).items() if name not in fields}
-            return ["dataclass", self._name(value)], {**fields, **self.keepable(more.items())}
+            more = {
+                name: item for name, item in getattr(value, "__dict__", {}).items() if name not in fields and self._can_keep(item)
+            }
+            return ["dataclass", self._name(value)], {**fields, **more}
         if hasattr(type(value), "model_construct"):
             return self._split_model(value)
         if callable(getattr(value, "model_dump", None)) and not isinstance(value, type):
@@ -159,21 +189,19 @@ class Values:
     def _split_model(self, model: Any) -> tuple[list[Any], Any]:
         """Split a model of pydantic into its fields. If a field cannot be kept, such as a URL, the model writes itself."""
         fields = dict(model.__pydantic_extra__ or {}, **{name: getattr(model, name) for name in type(model).model_fields})
-        if len(self.keepable(fields.items())) < len(fields):
+        if not self._can_keep(fields):
             with contextlib.suppress(Exception):
                 text = model.model_dump_json(by_alias=True, round_trip=True)
                 if model.model_validate_json(text) == model:
                     return ["model json", self._name(model)], json.loads(text)
         return ["model", self._name(model), sorted(model.model_fields_set)], fields
 
-    def keepable(self, items: Iterable[tuple[str, Any]]) -> dict[str, Any]:
-        """Return the items whose values can be kept."""
-        found = {}
-        for name, item in items:
-            with contextlib.suppress(Invalid):
-                self._write(item, (), [], exact=True)
-                found[name] = item
-        return found
+    def _can_keep(self, value: Any) -> bool:
+        try:
+            self._write(value, (), [], exact=True)
+        except Invalid:
+            return False
+        return True
 
     def _name(self, value: object) -> str:
         name = name_of(type(value))
@@ -185,11 +213,11 @@ class Values:
         if kind in SIMPLE:
             return SIMPLE[kind][2](data)
         if kind in CONTAINERS:
-            return CONTAINERS[kind](data)
+            return CONTAINERS[kind](data, *details)
         if kind == "json":
             return data
         if kind == "zoned":
-            return datetime.datetime.fromisoformat(data).astimezone(zoneinfo.ZoneInfo(details[0]))
+            return datetime.datetime.fromisoformat(data).replace(tzinfo=zoneinfo.ZoneInfo(details[0]), fold=details[1])
         if kind == "numpy":
             return importlib.import_module("numpy").array(data, details[0]).reshape(details[1])[()]
         name = details[0]
@@ -200,15 +228,29 @@ class Values:
             raise Invalid(f"this process has no class {name}; import it at the top of the workflow's module")
         if kind == "enum" and issubclass(found, enum.Enum):
             return found(data)
+        if kind == "member" and issubclass(found, enum.Enum):
+            return found[data]
         if kind == "named tuple" and issubclass(found, tuple):
             return tuple.__new__(found, data)
         if kind == "dataclass" and dataclasses.is_dataclass(found):
             return _dataclass(found, data)
         if kind == "model":
-            return found.model_construct(_fields_set=set(details[1]), **data)
+            model = found.model_construct(_fields_set=set(details[1]), **data)
+            vars(model).update(
+                {name: data[name] for name in found.model_fields if name in data}
+            )  # an alias may be another field's name
+            return model
         if kind == "model json":
             return found.model_validate_json(json.dumps(data))
         raise Invalid(f"{name} is no {kind}")
+
+
+def _kind_of_mapping(value: Mapping[Any, Any]) -> list[Any]:
+    if isinstance(value, collections.defaultdict) and (factory := value.default_factory) and factory in FACTORIES.values():
+        return ["defaultdict", factory.__name__]
+    if isinstance(value, collections.Counter):
+        return ["counter"]
+    return ["ordered dict" if isinstance(value, collections.OrderedDict) else "dict"]
 
 
 def _dataclass(kind: Any, data: dict[str, Any]) -> Any:

@@ -7,10 +7,12 @@ from __future__ import annotations
 
 import contextlib
 import enum
+import io
 import json
 import os
 import re
 import types
+import urllib.error
 from collections.abc import Iterator
 from typing import Any, cast
 
@@ -19,6 +21,7 @@ from .._values import Values, printable
 from ..errors import Invalid
 
 MOST_TEXT = 16_000  # characters of a message, or of an attribute as JSON
+MOST_DEPTH = 4  # of errors that are attributes or causes of errors
 HIDDEN = "[hidden]"
 NAME = (
     r"(?:password|passwd|passphrase|pwd|secret|token|credentials?|authorization|cookie|signature"
@@ -37,6 +40,7 @@ SECRETS = [  # the first group stays
         r"(?i)((?:authorization|cookie)\s*[=:]\s*)[^\s'\"][^\n'\"]*",
         rf"(?i)((?:{NAME}|api key provided)['\"]?\s*[=:]\s*)(?!b?\\?['\"])[^\s&,;'\")}}]+",
         rf"(?i)(--[\w-]{{0,30}}{NAME}(?:['\"], ['\"]| +))[^\s'\"]+",
+        rf"(?i)(\b{NAME} (?:is )?['\"]?)(?=[^\s'\"]*\d)[^\s'\"]{{8,}}",
         r"()\b(?:hwt_|[sr]k[-_]|gh[pousr]_|github_pat_|glpat-|xox[a-z]-|hf_|whsec_|AKIA|ASIA|AIza)[\w-]{12,}",
         r"()\beyJ[\w-]{8,}\.[\w-]+\.[\w-]*",
     )
@@ -80,26 +84,30 @@ def describe(error: BaseException) -> str:
     return f"{type(error).__name__}: {printable(scrub(message_of(error)))}"
 
 
-def pack_error(error: BaseException) -> dict[str, Any]:
-    """Return the classes and the message of an error, and those of its attributes that can be kept."""
+def pack_error(error: BaseException, depth: int = 0) -> dict[str, Any]:
+    """Return the classes and the message of an error, its cause, and the attributes that can be kept."""
     values = Values(edit=_scrub_part)
     kept: dict[str, Any] = {"classes": [name_of(kind) for kind in type(error).__mro__ if issubclass(kind, BaseException)]}
     kept |= values.pack("message", message_of(error), "")
     attributes = {}
     for name, value in _attributes(error):
+        if isinstance(value, BaseException) and depth < MOST_DEPTH:
+            kept.setdefault("errors", {})[name] = pack_error(value, depth + 1)
         with contextlib.suppress(Invalid):
-            if len(json.dumps(values.pack("", {name: value}, ""))) <= 2 * MOST_TEXT:
+            if len(json.dumps(values.pack("", {name: value}, "", exact=True))) <= 2 * MOST_TEXT:
                 attributes[name] = value
-    kept |= values.pack("attributes", attributes, "")
+    kept |= values.pack("attributes", attributes, "", exact=True)
     with contextlib.suppress(Exception):
         kept["status"] = int(error.response.status_code)  # type: ignore[attr-defined]
     if members := members_of(error):
-        kept["members"] = [pack_error(member) for member in members]
+        kept["members"] = [pack_error(member, depth + 1) for member in members]
     return kept
 
 
 def _attributes(error: BaseException) -> Iterator[tuple[str, Any]]:
     yield "args", error.args
+    if error.__cause__ is not None:
+        yield "__cause__", error.__cause__
     yield from vars(error).items()
     for kind in type(error).__mro__:
         for name, slot in vars(kind).items():  # such as errno
@@ -119,6 +127,7 @@ def unpack_error(kept: dict[str, Any]) -> BaseException:
     """Return an error like the recorded one. If this process lacks its class, the error has the nearest base and the same name."""
     values = Values()
     message, attributes = values.unpack("message", kept), values.unpack("attributes", kept, strict=False)
+    attributes |= {name: unpack_error(inner) for name, inner in kept.get("errors", {}).items()}
     module, _, name = kept["classes"][0].partition(":")
     body = {"__module__": module, "__qualname__": name, "__str__": lambda _: message}
     for recorded in kept["classes"]:
@@ -142,6 +151,9 @@ def _make(kind: Any, kept: dict[str, Any], attributes: dict[str, Any]) -> BaseEx
         error = kind.from_exception_data("", [])
     else:
         error = next(base for base in kind.__mro__ if base.__module__ == "builtins").__new__(kind)
+    if isinstance(error, urllib.error.HTTPError):  # it is also a file, without which it cannot even be printed
+        error.__init__("", 0, "", cast("Any", {}), io.BytesIO())  # type: ignore[misc]
+        attributes = {name: value for name, value in attributes.items() if name != "fp"}
     more = {"response": types.SimpleNamespace(status_code=kept["status"])} if "status" in kept else {}
     for name, value in {**more, **attributes}.items():
         with contextlib.suppress(AttributeError, TypeError):
