@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import datetime
 import decimal
 import inspect
 import json
 import pathlib
 import secrets
+import sys
 import threading
 from collections.abc import Callable
 from typing import Any
@@ -21,7 +23,7 @@ from outside import command, output, python, working
 from wait import until
 
 from hawserdb import Invalid, durable, testing
-from hawserdb.durable import execution, replay, resume, step
+from hawserdb.durable import execution, journal, replay, resume, step
 from hawserdb.durable.run import Stopped
 
 
@@ -235,7 +237,7 @@ def test_a_late_receipt_answers_the_question(bench: Bench, policy: dict[str, Any
     workflow = bench.workflow(order)
     with working(bench.hawser, workflow):
         try:
-            until(lambda: bench.questions() == [execution.in_doubt("pay")])
+            until(lambda: bench.questions() == [journal.in_doubt("pay")])
         finally:
             late.set()
         until(lambda: "result" in bench.agent.load())
@@ -355,6 +357,21 @@ def test_steps_within_steps(hawser: testing.Server) -> None:
     assert bench.calls == ["pay a", "a", "a", "pay b", "b", "b"]
 
 
+def test_a_renamed_outer_step_does_not_repeat_its_steps(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(replay, "GRACE", 0)
+    bench, key = Bench(hawser, False), "checkout"
+
+    def order(run: durable.Run) -> Any:
+        return run.step(key, lambda: run.step("middle", lambda: [run.step("pay", bench.call("pay", 1)), run.ask("Ship it?")]))
+
+    assert bench.go(order) == "Ship it?"
+    bench.answer("yes")
+    key = "buy"
+    assert bench.go(order) == "The program has changed: it runs step 'buy', and has not come to 'checkout'. Continue?"
+    key = "checkout"
+    assert (bench.go(order), bench.calls) == ([1, "yes"], ["pay"])
+
+
 def test_parallel_steps_are_replayed_in_their_order(parallel: Bench) -> None:
     """The step that was begun second fails first, so every execution has to catch its error."""
     caught = []
@@ -397,6 +414,91 @@ def test_a_renamed_step_waits_for_an_answer(parallel: Bench, monkeypatch: pytest
     parallel.answer("continue")
     assert parallel.go(order) == "yes"
     assert sorted(parallel.calls) == ["charge", "log", "mail", "pay"]
+
+
+@pytest.mark.parametrize("is_handler", [True, False], ids=["in its handler", "after it"])
+def test_a_step_behind_a_failure_is_not_renamed_unnoticed(bench: Bench, is_handler: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(replay, "GRACE", 0)
+    monkeypatch.setattr(step, "MOST_LEAD", 0)
+    key = "refund"
+
+    async def order(run: Any) -> Any:
+        try:
+            await run.step("ship", bench.call("ship", Declined()))
+        except Declined as error:
+            failure = error
+            if is_handler:
+                await run.step(key, bench.call("refund", 1))
+        if not is_handler:
+            await run.step(key, bench.call("refund", 1))
+        raise failure
+
+    for _ in range(2):
+        with pytest.raises(Declined):
+            bench.go(order)
+        bench.answer("again")
+    key = "pay back"
+    assert bench.go(order).startswith("The program has changed")
+    assert bench.calls.count("refund") == 1
+    bench.answer("continue")
+    with pytest.raises(Declined):
+        bench.go(order)
+    assert bench.calls.count("refund") == 2
+
+
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="there are no exception groups")
+def test_again_repeats_a_step_whose_errors_were_caught_in_part(bench: Bench) -> None:
+    group: Any = ExceptionGroup  # type: ignore[name-defined]  # noqa: F821
+
+    async def order(run: Any) -> Any:
+        try:
+            return await run.step("pay", bench.call("pay", group("two", [KeyError(), Declined()]), "paid"))
+        except group as error:
+            rest = error.subgroup(Declined)  # as except* does
+        raise rest
+
+    with pytest.raises(group):
+        bench.go(order)
+    bench.answer("again")
+    assert bench.go(order) == "paid"
+
+
+def test_an_error_that_refuses_inspection_is_recorded(bench: Bench) -> None:
+    class Answer(Exception):
+        def __getattr__(self, name: str) -> Any:
+            return self.args[0][name]
+
+    async def order(run: Any) -> Any:
+        with contextlib.suppress(Answer):
+            await run.step("pay", bench.call("pay", Answer({})))
+        return await run.ask("The run has failed to pay. Go on?")  # no question of Hawser, although it begins like one
+
+    bench.go(order)
+    bench.answer("yes")
+    assert (bench.go(order), bench.calls) == ("yes", ["pay"])
+
+
+@pytest.mark.parametrize("wrong", [{"timeout": datetime.timedelta(1)}, {"timeout": 0}, {"retries": "3"}, {"pause": None}], ids=str)
+def test_a_wrong_policy_is_named(wrong: dict[str, Any]) -> None:
+    with pytest.raises(Invalid, match=f"{next(iter(wrong))} must be a number"):
+        step.Policy(**wrong)
+
+
+def test_a_suspect_run_can_wait_for_another(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A run and the run in its step die together, so they become suspects together."""
+    monkeypatch.setattr(resume, "PATIENCE", 0.1)
+    parent, child = Bench(hawser, False), Bench(hawser, False)
+
+    def inner(run: durable.Run) -> Any:
+        return run.step("work", str, 7)
+
+    def outer(run: durable.Run) -> Any:
+        return run.step("child", lambda: child.go(inner), timeout=60, retries=0)
+
+    for bench, program in ((parent, outer), (child, inner)):
+        bench.workflow(program)
+        bench.agent.save({**bench.agent.load(), "starts": resume.SUSPECT})
+    assert parent.go(outer) == "7"
 
 
 def test_a_step_stays_on_its_thread(hawser: testing.Server) -> None:

@@ -60,7 +60,7 @@ class Claim:
                 self._insist(None, {})
 
     def limit(self, due: float) -> None:
-        """Have the claim end at a time, even if this process then hangs with the interpreter lock."""
+        """Stop renewing the claim one TTL after ``due``, even if this process then hangs with the interpreter lock."""
         self._due = due
         self.own.hold.progress(None if due == math.inf else max(due - now(), 0) + self.own.hold.ttl)
 
@@ -70,6 +70,7 @@ class Claim:
         self.own.hold.release()
 
     def _insist(self, data: bytes | None, labels: Mapping[str, str]) -> None:
+        """Retry until this process owns the run and has saved the data, if there is any."""
         pause, is_fenced, began = FIRST_PAUSE, False, now()
         while not self.over.done():
             try:
@@ -94,14 +95,14 @@ class Claim:
     def _regain(self) -> None:
         """Claim the run again if it is as this process left it, else give it up.
 
-        Busy proves nothing: the owner may be an earlier lease of this process, or a worker that only looks.
+        Another owner is no reason to give up: it may be an earlier lease of this process, or a worker that saves nothing.
         """
         old = self.own
         hold = Hold(old._db, "claims", old.name, old.hold.ttl, {"priority": 1})
         try:
             try:
-                hold._wait(now() + FIRST_PAUSE)  # a claim that has waited keeps its place in the queue
-            except Busy:  # mostly by the old claim, which passes to this place before any worker sees it end
+                hold._wait(now() + FIRST_PAUSE)  # unlike _acquire, this keeps the place in the queue
+            except Busy:  # the owner is usually the old lease; this process is next in the queue, so no worker gets in between
                 old.hold.release()
                 if not self._is_untouched(old.show().version):
                     return self.close()

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
+import sys
 import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Future
@@ -14,27 +15,23 @@ from dataclasses import dataclass
 from typing import Any, NoReturn
 
 from .._values import Values, printable
-from ..errors import HawserError, Invalid
+from ..errors import HawserError, Invalid, OwnershipLost
 from ..hold import now
 from .claim import fire, log
 from .failure import members_of
-from .journal import WAITING, Journal
+from .journal import WAITING, Journal, in_doubt
 from .replay import Replay
 
 TICK = 0.25  # seconds between two looks at the claim and the attempts
 SLOW = 30.0  # seconds after which the log names an attempt
 LIMIT = 3600.0  # seconds for an attempt without a timeout
 OVERDUE = 20  # ticks after an attempt's limit; counted, not timed, because the process may have been suspended
-FAILED = "The run has failed"  # how the question begins
+FAILED, CHANGED = "The run has failed: ", "The program has changed"  # how two questions begin
+MOST_CAUSES = 20  # errors in a chain that are looked at
 
 
 class Stopped(BaseException):
     """Ends a workflow in this process: it waits for a person, or belongs to another process. No program catches it."""
-
-
-def in_doubt(key: str) -> str:
-    """Return the question about a step whose attempt has no known end."""
-    return f"Step {key!r} began, and nobody knows whether it happened. Answer with its result, or: again"
 
 
 @dataclass(eq=False)
@@ -62,20 +59,22 @@ class Execution:
         self.values = Values(as_json=journal.is_old)
         self.lock = threading.Condition()  # guards the collections below
         self.running: set[str] = set()
-        self.order: list[str] = []
-        """The steps that have come up."""
-        self.raised: list[tuple[BaseException, str, int]] = []
-        """The errors that steps have raised, each with its step and the length of ``order`` then."""
+        self.count = 0
+        """The number of steps that have come up."""
         self.closed: Future[None] = Future()
         """Done when no more steps begin."""
         self.progressed: Future[None] = Future()
         """Done when the run has got past the place where its last process died."""
-        self.is_stopped = self.is_waiting = self.is_hung = self.is_to_replay = self.has_ended = False
+        self.has_ended = False  # the workflow has returned or failed
+        self.is_stopped = False  # Stopped was raised before that
+        self.is_waiting = False  # the run waits for a person
+        self.is_hung = False  # the run was given up during an attempt that does not end
+        self.is_to_replay = False  # the next attempt of a step needs a new execution
         self.error: Exception | None = None
         """Why it has stopped, if the caller of the run has to hear that."""
         records = journal.steps()
-        self.cut = {key for key, record in records.items() if "began" in record}
-        """The steps that were running when the last process ended."""
+        self._cut = {key for key, record in records.items() if "began" in record}  # running when the last process ended
+        self._raised: list[tuple[BaseException, str, int]] = []  # errors, each with its step and the count then
         self._replay = Replay(records, "")
         self._attempts: set[Attempt] = set()
 
@@ -98,6 +97,15 @@ class Execution:
         if (attempt := inside.get()) and attempt.execution is self:
             attempt.is_over = True
         raise Stopped
+
+    @contextlib.contextmanager
+    def saving(self) -> Iterator[None]:
+        """Give up the run and stop if a save in the block fails."""
+        try:
+            yield
+        except HawserError as error:
+            self.journal.claim.close()
+            self.stop(None if isinstance(error, OwnershipLost) else error)
 
     def check(self) -> None:
         """Stop if no more steps are to begin."""
@@ -125,28 +133,41 @@ class Execution:
             return self.values.unpack(name, kept)
         except Invalid as cause:
             error = Invalid(f"a recorded {name}{cause.detail}")
-        return self.ask(f"{FAILED}: {error}. Try it again?", ["again"], error)  # an answer never gets here: it begins anew
+        return self.ask(f"{FAILED}{error}. Try it again?", ["again"], error)  # always stops: resume forgets the answer
 
-    def culprits(self, error: BaseException | None, *, is_sure: bool = True, depth: int = 0) -> dict[str, int]:
-        """Return the steps whose error this is, each with the number of steps that had come up when it was raised.
-
-        An error that was only being handled counts if no step has come up since.
-        """
-        if error is None or depth > 20:
-            return {}
-        found = {key: count for raised, key, count in self.raised if raised is error}
-        if found:
-            return found if is_sure or max(found.values()) == len(self.order) else {}
+    def note_error(self, key: str, error: BaseException) -> None:
+        """Note that a step raises an error. The members of a group count too, because ``except*`` makes new groups."""
+        with self.lock:
+            self._raised.append((error, key, self.count))
         for member in members_of(error):
-            found |= self.culprits(member, is_sure=is_sure, depth=depth + 1)
-        return found or self.culprits(
-            error.__cause__ or error.__context__, is_sure=is_sure and error.__cause__ is not None, depth=depth + 1
-        )
+            self.note_error(key, member)
+
+    def culprits(self, error: BaseException | None, *, is_sure: bool = True, depth: int = 0) -> set[str]:
+        """Return the steps that have raised an error, one of its members, or its cause.
+
+        The context of an error counts as its cause unless another step has come up in between.
+        """
+        if error is None or depth > MOST_CAUSES:
+            return set()
+        if counts := {key: count for raised, key, count in self._raised if raised is error}:
+            return set(counts) if is_sure or self.count in counts.values() else set()
+        found = {key for member in members_of(error) for key in self.culprits(member, is_sure=is_sure, depth=depth + 1)}
+        cause = error.__cause__
+        return found or self.culprits(cause or error.__context__, is_sure=is_sure and cause is not None, depth=depth + 1)
+
+    def handled(self) -> list[str]:
+        """Return the steps whose errors the caller is handling in an ``except`` or ``finally`` block."""
+        found: set[str] = set()
+        error = sys.exc_info()[1]
+        for _ in range(MOST_CAUSES):
+            found |= self.culprits(error)
+            error = error.__context__ if error is not None else None
+        return sorted(found)
 
     def note_outcome(self, key: str) -> None:
-        """Note that a step has got its outcome. The next save keeps that."""
-        self.cut.discard(key)
-        if not self.cut:
+        """Note that a step has ended. When no interrupted step is left, the earlier deaths of the run count no longer."""
+        self._cut.discard(key)
+        if not self._cut:
             self.journal.about["starts"] = 1
             fire(self.progressed)
 

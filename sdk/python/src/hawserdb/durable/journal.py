@@ -5,21 +5,25 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import threading
+import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .._values import Values
 from ..agent import Owned
 from ..client import Hawser, client_of
-from ..errors import Invalid, NotFound
+from ..errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
+from ..hold import now
 from ..version import FINISHED
-from .claim import Claim
+from .claim import LAST_PAUSE, Claim, log
 
 PREFIX = "runs/"
 STATUS, WORKFLOW = "run", "workflow"  # labels of each version
 OPEN, WAITING, DONE = "open", "waiting", "done"
+OFFER = 3600.0  # seconds for which a process tries to record an outcome in a run that it has lost
 
 
 def labels_of(workflow: str, status: str) -> dict[str, str]:
@@ -30,6 +34,21 @@ def labels_of(workflow: str, status: str) -> dict[str, str]:
 def is_old(workflow: str) -> bool:
     """Report whether release 0.1 has started a run. It knew workflows by bare names, and its workers take no others."""
     return ":" not in workflow
+
+
+def has_outcome(record: Mapping[str, Any]) -> bool:
+    """Report whether a step has ended."""
+    return "result" in record or "error" in record
+
+
+def is_old_record(record: Mapping[str, Any] | None) -> bool:
+    """Report whether release 0.1 has recorded a step."""
+    return record is not None and "lead" not in record
+
+
+def in_doubt(key: str) -> str:
+    """Return the question about a step whose attempt has no known end."""
+    return f"Step {key!r} began, and nobody knows whether it happened. Answer with its result, or: again"
 
 
 class Journal:
@@ -71,13 +90,6 @@ class Journal:
                 self._steps.pop(key, None)
             self._steps[key] = (step, data)
 
-    def expect(self, key: str, is_expected: bool) -> None:
-        """Note whether a replay has to come to a recorded step."""
-        step = self.step(key)
-        if step is not None and ("optional" in step) == is_expected:
-            rest = {name: part for name, part in step.items() if name != "optional"}
-            self.put(key, rest if is_expected else {**rest, "optional": True})
-
     def ask(self, question: str, choices: Sequence[Any]) -> dict[str, Any]:
         """Return what is known of a question, and add it if it is new."""
         with self._changing:
@@ -93,7 +105,7 @@ class Journal:
         return {text: asked.get("choices", ()) for text, asked in self.questions.items() if "answer" not in asked}
 
     def save(self, status: str = "") -> None:
-        """Save all changes so far, and a new status. It ends when that succeeds or this process has lost the run."""
+        """Save all changes so far, and a new status. The call waits for the cluster, as Claim.save does."""
         with self._changing:
             self._changes += 1
             change, self._status = self._changes, status or self._status
@@ -112,6 +124,31 @@ class Journal:
 
 def _encode(value: Mapping[str, Any] | str) -> bytes:
     return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
+
+
+def hand_in(lost: Claim, key: str, attempt: str, record: dict[str, Any]) -> None:
+    """Record the outcome of an attempt in a run that this process has lost, unless the step has gone on since."""
+    agent, since = lost.own._db.agent(lost.own.name), now()
+    while now() < since + min(OFFER, lost.linger):
+        try:
+            state = agent.load()  # a look without a claim disturbs no owner
+            if "result" in state or state["steps"].get(key, {}).get("began") != attempt:
+                return
+            with agent.claim(ttl=lost.own.hold.ttl, timeout=1, priority=1) as own:
+                journal = Journal(own)
+                if "result" not in journal.about and (journal.step(key) or {}).get("began") == attempt:
+                    journal.put(key, record, last=True)
+                    journal.forget(in_doubt(key))
+                    with contextlib.closing(journal.claim):
+                        journal.save(OPEN)
+                return
+        except (Busy, OwnershipLost):
+            continue
+        except HawserError as error:
+            if error.retry == "never":
+                break
+            time.sleep(LAST_PAUSE)
+    log.warning("run %r: the outcome of step %r could not be recorded", agent.name.removeprefix(PREFIX), key)
 
 
 def answer(id: str, value: Any, *, question: str = "", hawser: Hawser | None = None) -> None:  # noqa: A002

@@ -13,9 +13,10 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ..errors import HawserError, OwnershipLost, TooLarge
+from ..errors import OwnershipLost, TooLarge
+from ..hold import now
 from .claim import fire, log
-from .execution import FAILED, TICK, Execution, Stopped
+from .execution import CHANGED, FAILED, TICK, Execution, Stopped
 from .failure import describe
 from .journal import DONE, OPEN, WAITING, Journal
 from .run import AsyncRun, Run
@@ -24,9 +25,11 @@ from .step import FAILURES, Policy
 MOST_REASON = 500  # characters of an error in a question
 SUSPECT, MOST_DEATHS = 2, 5  # processes that ended in a row while a run did not get on
 DIED = f"The run was set aside: {MOST_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
+PATIENCE = 15.0  # seconds for which a suspect waits for other suspects; four times as long after each further death
 BODY = Policy()  # for errors of the workflow outside of its steps
 
-# A process does one suspect run at a time. So a run that kills its process takes others with it only until they are suspects too.
+# A process does one suspect run at a time, so that the runs which have died together with a killer finish without it.
+# The wait for that has an end, because one suspect may be waiting for the result of another.
 _suspect = threading.Lock()
 
 
@@ -67,7 +70,7 @@ def _reopen(journal: Journal, retry: bool) -> None:
     is_answered = any("answer" in journal.questions[text] for text in failures)
     for text in failures:
         journal.forget(text)
-    for text in [text for text in journal.open_questions() if text.startswith("The program has changed")]:
+    for text in [text for text in journal.open_questions() if text.startswith(CHANGED)]:
         journal.forget(text)  # this program is judged anew
     keys = journal.about.pop("failed", [])
     while keys and (is_answered or retry):
@@ -87,20 +90,26 @@ def _counted(execution: Execution) -> Iterator[None]:
         execution.decide(DIED, ["again"])
         deaths = SUSPECT
     if deaths >= SUSPECT:
-        while not _suspect.acquire(timeout=TICK):
-            execution.check()
-        execution.progressed.add_done_callback(lambda _: _suspect.release())
-        journal.claim.over.add_done_callback(lambda _: fire(execution.progressed))
+        _isolate(execution, PATIENCE * 4 ** (deaths - SUSPECT))
     try:
         journal.about["starts"] = deaths + 1
-        try:
+        with execution.saving():
             journal.save()
-        except HawserError as error:
-            execution.stop(None if isinstance(error, OwnershipLost) else error)
         yield
     finally:
         journal.about["starts"] = 0
         fire(execution.progressed)
+
+
+def _isolate(execution: Execution, patience: float) -> None:
+    """Wait until no other suspect runs in this process, and keep other suspects waiting until this run gets on."""
+    end = now() + patience
+    while now() < end:
+        if _suspect.acquire(timeout=TICK):
+            execution.progressed.add_done_callback(lambda _: _suspect.release())
+            execution.journal.claim.over.add_done_callback(lambda _: fire(execution.progressed))
+            return
+        execution.check()
 
 
 def _succeed(execution: Execution, result: Any) -> None:
@@ -116,11 +125,9 @@ def _succeed(execution: Execution, result: Any) -> None:
 
 def _fail(execution: Execution, error: BaseException) -> None:
     """Ask whether to try again, and note which steps that repeats."""
-    journal, culprits = execution.journal, execution.culprits(error)
-    journal.about["failed"] = list(culprits)
-    for key in execution.order[min(culprits.values(), default=len(execution.order)) :]:
-        journal.expect(key, False)  # it has handled an error that the next attempt may not have
-    journal.ask(f"{FAILED}: {describe(error)[:MOST_REASON]}. Try it again?", ["again"])
+    journal = execution.journal
+    journal.about["failed"] = sorted(execution.culprits(error))
+    journal.ask(f"{FAILED}{describe(error)[:MOST_REASON]}. Try it again?", ["again"])
     journal.save(WAITING)
 
 

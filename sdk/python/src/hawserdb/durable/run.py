@@ -70,9 +70,11 @@ class Run:
         with ``#2``. People answer with ``python -m hawserdb.durable answer``, programs with
         :func:`durable.answer`.
         """
+        question = str(question)
         replay, _ = self._execution.scope()
         with self._execution.lock:
-            replay.asked[question] += not (replay.asked[question] and replay.is_in_old_part())
+            if not (replay.asked[question] and replay.is_in_old_part()):
+                replay.asked[question] += 1
             count = replay.asked[question]
         return self._execution.ask(f"{question} #{count}" if count > 1 else question, choices)
 

@@ -26,7 +26,6 @@ import math
 import random
 import secrets
 import threading
-import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
@@ -34,17 +33,16 @@ from typing import Any
 
 from .._values import printable
 from ..aio import _call
-from ..errors import Busy, HawserError, Invalid, OwnershipLost, TooLarge
+from ..errors import Invalid, TooLarge
 from ..hold import now
 from ..run import is_transient
 from .claim import log
-from .execution import LIMIT, TICK, Execution, Stopped, in_doubt
+from .execution import CHANGED, LIMIT, TICK, Execution, Stopped
 from .failure import describe, message_of, pack_error, unpack_error
-from .journal import OPEN, Journal
+from .journal import hand_in, has_outcome, in_doubt, is_old_record
 from .replay import MOST_LEAD
 
 RETRIES, PAUSE, LAST_PAUSE = 5, 1.0, 60.0
-OFFER = 3600.0  # seconds for which a process tries to record a receipt in a run that it has lost
 SHOWN = 3  # keys in a question
 FAILURES = (Exception, SystemExit, asyncio.CancelledError)  # what can be the outcome of a step or a run
 
@@ -59,17 +57,25 @@ class Policy:
     retries: int | None = None
     pause: float = PAUSE
     timeout: float | None = None
-    replays: bool = False  # the function can be called only once, so a retry needs a new one from a replay of the workflow
+    replays: bool = False  # the function refuses a second call, so a retry replays the workflow to get a new function
 
     def __post_init__(self) -> None:
-        if not ((self.retries or 0) >= 0 and self.pause >= 0 and (self.timeout is None or self.timeout > 0)):
-            raise Invalid(f"retries and pause must be 0 or more, and timeout more than 0: {self}")
+        if self.retries is not None and not (isinstance(self.retries, (int, float)) and self.retries >= 0):
+            raise Invalid(f"retries must be a number from 0 on, not {self.retries!r}")
+        if not (isinstance(self.pause, (int, float)) and 0 <= self.pause < math.inf):
+            raise Invalid(f"pause must be a number of seconds from 0 on, not {self.pause!r}")
+        if self.timeout is not None and not (isinstance(self.timeout, (int, float)) and self.timeout > 0):
+            raise Invalid(f"timeout must be a number of seconds above 0, not {self.timeout!r}")
 
     def repeats(self, error: BaseException, failures: int) -> bool:
         """Report whether another attempt follows after so many have failed."""
         if self.once or not isinstance(error, Exception):
             return False
-        return is_transient(error) and failures <= RETRIES if self.retries is None else failures <= self.retries
+        if self.retries is not None:
+            return failures <= self.retries
+        with contextlib.suppress(Exception):  # of the error's own __getattr__; the error must still be recorded
+            return failures <= RETRIES and is_transient(error)
+        return False
 
     def pause_after(self, failures: int) -> float:
         """Return the seconds until the next attempt."""
@@ -99,30 +105,31 @@ class Step:
             raise TypeError(f"step {key!r} needs a function: write step(key, pay, order), not step(key, pay(order))")
         self._execution, self._journal = execution, execution.journal
         self._call, self._args, self.policy = call, args, policy
-        self._timeout = None if policy.timeout == math.inf else policy.timeout
+        self._timeout = policy.timeout if policy.timeout and policy.timeout < threading.TIMEOUT_MAX else None
         self._replay, outer = execution.scope()
         self._base: dict[str, Any] = {
             "args": execution.values.digest(args),
             "lead": min(math.ceil(now() - self._replay.began), MOST_LEAD),
             **({"in": outer} if outer else {}),
+            **({"handles": handles} if (handles := execution.handled()) else {}),
         }
         self._error: BaseException | None = None  # as the function raised it
-        self._moves = True  # to the end of the journal when it ends
+        self._moves = True  # the outcome goes to the end of the journal, unless it replaces an earlier outcome
         self.key = self._enter(printable(str(key)), outer)
-        if "lead" not in (self._journal.step(self.key) or self._base):
-            del self._base["lead"]  # a record of release 0.1 stays one, so that all replays agree on where the old part ends
+        if is_old_record(self._journal.step(self.key)):
+            del self._base["lead"]  # the record stays old, so that all replays agree on where the old part of the run ends
 
     def _enter(self, key: str, outer: str) -> str:
         """Return the key of the record. A key that comes up again with the same arguments counts up."""
         execution, digest = self._execution, self._base["args"]
-        if outer and "lead" in (self._journal.step(key) or self._base):  # release 0.1 recorded inner steps under their bare keys
+        if outer and not is_old_record(self._journal.step(key)):  # release 0.1 recorded inner steps under their bare keys
             key = f"{outer} / {key}"
         with execution.lock:
             count, first = self._replay.seen.get(key, (0, digest))
             last = f"{key} #{count}" if count > 1 else key
             is_old = self._replay.is_in_old_part() or (self._journal.is_old and self.policy.once)
             if count and is_old and first == digest and last not in execution.running:
-                name = last
+                name = last  # in release 0.1 a repeated key meant the first step
             else:
                 name = f"{key} #{count + 1}" if count else key
                 is_ambiguous = first != digest or execution.running & {last, name} or (count and name in self._replay.seen)
@@ -130,7 +137,7 @@ class Step:
                     raise Invalid(f"run {execution.id!r} has two steps {key!r}; give each a key of its own")
                 self._replay.seen |= {name: (1, ""), key: (count + 1, digest)}
             execution.running.add(name)
-            execution.order.append(name)
+            execution.count += 1
         return name
 
     def leave(self) -> None:
@@ -147,11 +154,15 @@ class Step:
         while turn := self._replay.turn(key):
             await self._wait(turn, TICK)
             execution.check()
-        self._journal.expect(key, True)
         record = self._journal.step(key)
         if record is None:
             self._check_program()
-        elif "result" in record or "error" in record:
+            return True
+        if key not in self._replay.ordered:  # it had no turn in this replay, and gets one in the next
+            record = {name: part for name, part in record.items() if name not in ("optional", "handles")}
+            record |= {"handles": self._base["handles"]} if "handles" in self._base else {}
+            self._journal.put(key, record, last=True)
+        if has_outcome(record):
             if record["args"] == self._base["args"]:
                 return False
             self._moves = False
@@ -168,21 +179,21 @@ class Step:
 
     def _check_program(self) -> None:
         """Ask a person if this new step may be a recorded step under another key."""
-        if missing := sorted(self._replay.missing):
+        if missing := self._replay.replaced_by(self._base.get("handles", ())):
             keys = ", ".join(map(repr, missing[:SHOWN]))
-            question = f"The program has changed: it runs step {self.key!r}, and has not come to {keys}. Continue?"
+            end = f", and has not come to {keys}. Continue?"
             # Any of several parallel new steps may have been the one that asked.
-            asked = [text for text in list(self._journal.questions) if text.endswith(f", and has not come to {keys}. Continue?")]
-            self._execution.decide(asked[0] if asked else question, ["continue"])
+            asked = (text for text in list(self._journal.questions) if text.endswith(end))
+            self._execution.decide(next(asked, f"{CHANGED}: it runs step {self.key!r}{end}"), ["continue"])
             for key in missing:
-                self._journal.expect(key, False)
-            self._replay.missing.difference_update(missing)
+                self._journal.put(key, {**(self._journal.step(key) or {}), "optional": True})
+            self._replay.accept(missing)
 
     def _doubt(self, record: dict[str, Any]) -> str:
         """Return what to ask before a step without an outcome is called again, empty for nothing."""
         if "unkept" in record:
             return f"Step {self.key!r} has happened, but {record['unkept']}. Answer with its result, or: again"
-        is_once = self.policy.once or "once" in record or record.get("began") is True
+        is_once = self.policy.once or "once" in record or record.get("began") is True  # the form of release 0.1
         question = in_doubt(self.key)
         return question if "began" in record and (is_once or question in self._journal.questions) else ""
 
@@ -227,7 +238,7 @@ class Step:
     def _ended(self, value: Any, error: BaseException | None, began: dict[str, Any]) -> dict[str, Any]:
         """Return the record of an outcome."""
         if error is not None:
-            inner = list(self._execution.culprits(error))
+            inner = sorted(self._execution.culprits(error))
             more = {"once": True} if self.policy.once else {}
             return {**self._base, **more, "error": pack_error(error), **({"inner": inner} if inner else {})}
         try:
@@ -241,17 +252,16 @@ class Step:
             await self._block(self._save, record)
         except Stopped:
             if "last" not in record:
-                await self._wait(spawn(self._hand_in, began, record), None)
+                await self._wait(spawn(hand_in, self._journal.claim, self.key, began["began"], record), None)
             raise
         if doubt := self._doubt(saved := self._journal.step(self.key) or {}):
             self._execution.decide(doubt, error=Invalid(saved["unkept"]))
 
     def _save(self, record: dict[str, Any]) -> None:
-        """Save a record, and return while this process owns the run."""
-        has_ended = "result" in record or "error" in record
-        try:
-            self._journal.put(self.key, record, last=self._moves and has_ended)
-            if has_ended:
+        """Save a record. Stop unless this process still owns the run afterwards."""
+        with self._execution.saving():
+            self._journal.put(self.key, record, last=self._moves and has_outcome(record))
+            if has_outcome(record):
                 self._execution.note_outcome(self.key)
             try:
                 self._journal.save()
@@ -261,42 +271,12 @@ class Step:
                 self._journal.put(self.key, {**self._base, "unkept": f"the result of step {self.key!r} is too large for the run"})
                 self._journal.save()
             self._journal.claim.confirm()
-        except HawserError as error:
-            self._journal.claim.close()
-            self._execution.stop(None if isinstance(error, OwnershipLost) else error)
 
     def _hand_in_late(self, began: dict[str, Any], ended: Ended) -> None:
-        if isinstance(ended[1], Exception) or (ended[1] is None and not inspect.isawaitable(ended[0])):
-            self._hand_in(began, self._ended(*ended, began))
-
-    def _hand_in(self, began: dict[str, Any], record: dict[str, Any]) -> None:
-        """Record an outcome in a run that this process has lost, unless the step has gone on since that attempt began."""
-        claim, since = self._journal.claim, now()
-        agent = claim.own._db.agent(claim.own.name)
-
-        def is_wanted(found: dict[str, Any] | None) -> bool:
-            return found is not None and found.get("began") == began["began"]
-
-        while now() < since + min(OFFER, claim.linger):
-            try:
-                state = agent.load()
-                if "result" in state or not is_wanted(state["steps"].get(self.key)):
-                    return
-                with agent.claim(ttl=claim.own.hold.ttl, timeout=1, priority=1) as own:
-                    journal = Journal(own)
-                    if "result" not in journal.about and is_wanted(journal.step(self.key)):
-                        journal.put(self.key, record, last=True)
-                        journal.forget(in_doubt(self.key))
-                        with contextlib.closing(journal.claim):
-                            journal.save(OPEN)
-                    return
-            except (Busy, OwnershipLost):
-                continue
-            except HawserError as error:
-                if error.retry == "never":
-                    break
-                time.sleep(TICK)
-        log.warning("run %r: the outcome of step %r could not be recorded", self._execution.id, self.key)
+        """Record how a call has ended after its timeout."""
+        value, error = ended
+        if isinstance(error, Exception) or (error is None and not inspect.isawaitable(value)):
+            hand_in(self._journal.claim, self.key, began["began"], self._ended(value, error, began))
 
     def outcome(self) -> Any:
         """Return the recorded value, or raise the recorded error."""
@@ -309,8 +289,7 @@ class Step:
             if self._error:
                 error.__traceback__ = self._error.__traceback__
                 vars(error).update(vars(self._error))
-        with execution.lock:
-            execution.raised.append((error, self.key, len(execution.order)))
+        execution.note_error(self.key, error)
         raise error
 
     def _plain_call(self) -> Ended:

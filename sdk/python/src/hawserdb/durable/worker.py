@@ -18,7 +18,7 @@ from ..errors import Busy, HawserError, NotFound, OwnershipLost
 from ..hold import TTL, now
 from ..watch import Watch
 from .claim import fire, log
-from .execution import Execution, Stopped
+from .execution import CHANGED, Execution, Stopped
 from .journal import OPEN, PREFIX, STATUS, WAITING, WORKFLOW, is_old
 from .step import spawn
 from .workflow import WorkflowFunction
@@ -89,7 +89,7 @@ class Worker:
                 return
 
     def _work(self) -> None:
-        """Do one run after the other. No two threads have the same run, or one would take it from the other after an outage."""
+        """Do one run after the other. Two threads never have the same run, because they would compete for it after an outage."""
         while (found := self._found.get()) is not None:
             name = found[0]
             with self._lock:
@@ -152,11 +152,15 @@ class Worker:
         if not found and status == OPEN and name not in self._strangers and len(self._strangers) < MOST_FOUND:
             self._strangers.add(name)
             log.info("run %r is left to other workers, as are all runs of the workflow %r", agent.name, name)
-        if not found or not is_old(name) or status not in (OPEN, WAITING):
-            return found[0] if found and status == OPEN else None
+        if found and is_old(name) and status in (OPEN, WAITING):
+            return self._choose_old(agent, found, status == WAITING, since)
+        return found[0] if found and status == OPEN else None
+
+    def _choose_old(self, agent: Agent, found: list[WorkflowFunction], is_waiting: bool, since: float) -> WorkflowFunction | None:
+        """Return the workflow for a run of release 0.1. A run that has stopped for a changed file is judged anew."""
         state = agent.load()
-        was_misjudged = "starts" not in state and any(text.startswith("The program has changed") for text in state["questions"])
-        if status == WAITING and not was_misjudged:
+        was_misjudged = "starts" not in state and any(text.startswith(CHANGED) for text in state["questions"])
+        if is_waiting and not was_misjudged:
             return None
         same = [workflow for workflow in found if workflow._code == state.get("code")]
         if not same:

@@ -31,6 +31,8 @@ class WorkflowFunction:
     """A function that :func:`durable.workflow` has marked."""
 
     def __init__(self, function: Callable[..., Any], name: str | None = None) -> None:
+        if not callable(function):
+            raise TypeError(f"a workflow is a function, not {function!r}; to name it, write @durable.workflow(name=...)")
         if name is not None and not (isinstance(name, str) and name):
             raise Invalid(f"the name of a workflow is a text that is not empty, not {name!r}")
         self.__doc__ = function.__doc__
