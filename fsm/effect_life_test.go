@@ -159,6 +159,10 @@ func (r *effectRun) follow() {
 				r.forget(id, call)
 			case err != nil || got.State != e.state:
 				r.t.Fatalf("%s %s is %v (%v), want %v", id, call, got.State, err, e.state)
+			case !got.Inherited && !a.mine[call]: // a save has named it, and the fork has a result of its own
+				own := *e
+				own.gone = got.ResultGone
+				a.write(call, own)
 			case got.ResultGone && !e.gone:
 				e.gone = true
 				r.counts["dropped"]++

@@ -239,10 +239,7 @@ func (x *effectModel) step(
 		if x.agents[other] != nil {
 			return
 		}
-		from := 1 + rng.Uint64N(a.head)
-		if a.versions[from] == nil {
-			return
-		}
+		from := slices.Sorted(maps.Keys(a.versions))[rng.IntN(len(a.versions))]
 		res := apply(&history.Fork{Agent: other, Request: history.Request{Nonce: q.Nonce, Seen: x.heads[other]}, Source: id, Number: from})
 		if res.Err != nil {
 			t.Fatal(res.Err)
