@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// As many processes as there are blocks get ports that differ, and one more is
-// refused; what a process gave back goes to the next.
+// Processes get ports that differ, and each holds its block against the others.
 func TestTake_BlocksAreOnesOwn(t *testing.T) {
 	// The test holds only a few blocks, because the tests of other packages need theirs meanwhile.
 	seen := map[int]bool{}
