@@ -181,10 +181,10 @@ func (a *admission) shares() grpc.StreamServerInterceptor {
 	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 		counter, _ := a.standing(info.FullMethod)
 		if p, identity := places[counter], access.From(stream.Context()).Identity; p != nil && identity != "" {
-			if !p.Take(identity) {
+			if !p.Take(identity, 1) {
 				return errShare
 			}
-			defer p.Release(identity)
+			defer p.Release(identity, 1)
 		}
 		return handler(srv, stream)
 	}

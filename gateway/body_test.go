@@ -20,7 +20,7 @@ func decodeFor(t *testing.T, r route, query, body string) error {
 	for i := range takes.list {
 		takes.list[i].field.Tag = "" // so that none is required
 	}
-	held, _ := newLoad(1, maxStateBytes).begin()
+	held, _ := newLoad(1, maxStateBytes).begin("")
 	req := httptest.NewRequestWithContext(t.Context(), r.method, "/?"+query, strings.NewReader(body))
 	return takes.decode(httptest.NewRecorder(), req, reflect.New(r.in).Elem(), held)
 }

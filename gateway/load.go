@@ -9,10 +9,10 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/hawserdb/hawser"
+	shares "github.com/hawserdb/hawser/internal/share"
 )
 
 const (
@@ -27,65 +27,55 @@ const (
 	piece    = 1 << 20
 )
 
-// load bounds what requests hold together.
-type load struct {
-	mu       sync.Mutex
-	requests int // left; guarded by mu
-	bytes    int // left; guarded by mu
-}
+// load bounds what requests hold together. One identity gets seven eighths of what the others have left.
+type load struct{ requests, bytes *shares.Places }
 
-func newLoad(requests, bytes int) *load { return &load{requests: requests, bytes: bytes} }
+func newLoad(requests, bytes int) *load {
+	const weight = 7
+	return &load{shares.New(requests, weight), shares.New(bytes, weight)}
+}
 
 // share is what one request holds of a load.
 type share struct {
-	load  *load
-	bytes int
+	load     *load
+	identity string
+	bytes    int
 }
 
 var errLoad error = &hawser.Error{
 	Code: hawser.CodeOverloaded, Op: "request", Msg: "this node handles as many states as it may; repeat it after a moment, or at another node",
 }
 
-// begin admits a request. The caller calls end in any case.
-func (l *load) begin() (*share, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.requests == 0 {
+// begin admits a request of an identity. The caller calls end in any case.
+func (l *load) begin(identity string) (*share, error) {
+	if !l.requests.Take(identity, 1) {
 		return &share{}, errLoad
 	}
-	l.requests--
-	return &share{load: l}, nil
+	return &share{load: l, identity: identity}, nil
 }
 
 // grow takes room for n bytes more.
 func (s *share) grow(n int) error {
-	s.load.mu.Lock()
-	defer s.load.mu.Unlock()
-	if s.load.bytes < n {
+	if n > 0 && !s.load.bytes.Take(s.identity, n) {
 		return errLoad
 	}
-	s.load.bytes -= n
-	s.bytes += n
+	s.bytes += max(n, 0)
 	return nil
 }
 
 // shrink gives back the room that grow took.
 func (s *share) shrink() {
-	s.load.mu.Lock()
-	defer s.load.mu.Unlock()
-	s.load.bytes += s.bytes
+	s.load.bytes.Release(s.identity, s.bytes)
 	s.bytes = 0
 }
 
+// end gives back everything. It may be called again.
 func (s *share) end() {
-	if s.load == nil {
-		return
+	if s.load != nil {
+		s.shrink()
+		s.load.requests.Release(s.identity, 1)
+		s.load = nil
 	}
-	s.load.mu.Lock()
-	defer s.load.mu.Unlock()
-	s.load.requests++
-	s.load.bytes += s.bytes
-	s.load, s.bytes = nil, 0
 }
 
 // readBody reads a body of at most limit bytes, piece by piece: a client gets memory for what

@@ -13,11 +13,13 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/httproom"
 )
 
 // failing is a body that ends with an error.
@@ -56,11 +58,11 @@ func TestReadBody(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l := newLoad(1, room)
-			s, err := l.begin()
+			s, err := l.begin("")
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := l.begin(); !errors.Is(err, hawser.ErrOverloaded) {
+			if _, err := l.begin(""); !errors.Is(err, hawser.ErrOverloaded) {
 				t.Errorf("another request beyond the most: %v", err)
 			}
 			r := httptest.NewRequest(http.MethodPut, "/v1/state/x", tt.body)
@@ -69,15 +71,15 @@ func TestReadBody(t *testing.T) {
 			if hawser.CodeOf(err) != tt.want {
 				t.Errorf("%v, want %s", err, tt.want)
 			}
-			if taken := room - l.bytes; taken > tt.most {
+			if taken := s.bytes; taken > tt.most {
 				t.Errorf("it takes %d bytes, want %d at most", taken, tt.most)
 			}
-			if s.end(); l.bytes != room || l.requests != 1 {
-				t.Errorf("%d bytes and %d requests are left after it, want all", l.bytes, l.requests)
+			if s.end(); !l.bytes.Take("", room) || !l.requests.Take("", 1) {
+				t.Error("it has not given back all of its room")
 			}
 		})
 	}
-	s, _ := newLoad(1, piece/2).begin()
+	s, _ := newLoad(1, piece/2).begin("")
 	r := httptest.NewRequest(http.MethodPut, "/v1/state/x", strings.NewReader(strings.Repeat("x", piece)))
 	if _, err := readBody(httptest.NewRecorder(), r, s, limit); !errors.Is(err, hawser.ErrOverloaded) {
 		t.Errorf("a body without room: %v", err)
@@ -107,7 +109,7 @@ func TestReadBody_ClientStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		here, there := net.Pipe()
 		server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			s, err := newLoad(1, 2*piece).begin()
+			s, err := newLoad(1, 2*piece).begin("")
 			if err == nil {
 				_, err = readBody(w, r, s, piece)
 			}
@@ -179,8 +181,52 @@ func TestServer_TooManyStates(t *testing.T) {
 		t.Errorf("what carries no state: %s", served.Status)
 	}
 	_ = sender.CloseWithError(io.ErrUnexpectedEOF)
-	if status := <-first; status != http.StatusServiceUnavailable || s.states.requests != 1 {
-		t.Errorf("cut off: status %d, and room for %d", status, s.states.requests)
+	if status := <-first; status != http.StatusServiceUnavailable || !s.states.requests.Take("", 1) {
+		t.Errorf("cut off: status %d, or there is no room", status)
+	}
+}
+
+// Claim: one identity cannot take all the room for states, and a transaction that waits takes none of it.
+// Method: requests that wait for a node that never answers, in a bubble of time.
+func TestServer_NobodyTakesAllStates(t *testing.T) {
+	const txn = `{"participants":[{"agent":"a"}]}`
+	for _, tt := range []struct {
+		name, identity, method, path, body string
+		requests, bytes, refused           int
+	}{
+		{"saves by number", "greedy", "PUT", "/v1/state/a", "x", 16, piece, 6},
+		{"saves by size", "greedy", "PUT", "/v1/state/a", strings.Repeat("x", 999), 100, 16_000, 6},
+		{"transactions", "", "POST", "/v1/transactions", txn, 16, piece, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, err := New(Config{Endpoint: "node:1", Dial: func(ctx context.Context) (net.Conn, error) { <-ctx.Done(); return nil, ctx.Err() }})
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.states = newLoad(tt.requests, tt.bytes)
+			ctx, cancel := context.WithCancel(t.Context())
+			var calls sync.WaitGroup
+			statuses := make(chan int, 21)
+			call := func(identity, method, path, body string) {
+				calls.Go(func() {
+					r := httptest.NewRequestWithContext(httproom.WithCaller(ctx, httproom.Caller{Identity: identity}), method, "http://localhost"+path, strings.NewReader(body))
+					w := httptest.NewRecorder()
+					s.ServeHTTP(w, r)
+					statuses <- w.Code
+				})
+				synctest.Wait()
+			}
+			for range 20 {
+				call(tt.identity, tt.method, tt.path, tt.body)
+			}
+			call("other", "PUT", "/v1/state/b", "x")
+			if len(statuses) != tt.refused {
+				t.Errorf("%s: %d requests were refused, want %d", tt.name, len(statuses), tt.refused)
+			}
+			cancel()
+			calls.Wait()
+			_ = s.Close(t.Context())
+		})
 	}
 }
 

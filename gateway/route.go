@@ -50,7 +50,8 @@ func on[In, Out any](
 		handler: func(s *Server) http.Handler {
 			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				in := new(In)
-				leave, err := httproom.Enter(w, r, isStream(in, r))
+				waits := isStream(in, r)
+				leave, err := httproom.Enter(w, r, waits)
 				if err != nil {
 					fail(w, r, err)
 					return
@@ -58,7 +59,7 @@ func on[In, Out any](
 				defer leave()
 				held := &share{}
 				if _, carries := any(in).(carrier); carries || takes.body != nil {
-					if held, err = s.states.begin(); err != nil {
+					if held, err = s.states.begin(httproom.CallerOf(r.Context()).Identity); err != nil {
 						fail(w, r, err)
 						return
 					}
@@ -70,6 +71,8 @@ func on[In, Out any](
 				}
 				if c, ok := any(in).(carrier); ok {
 					c.carry(held)
+				} else if waits {
+					held.end() // it carries no state, and may wait for minutes
 				}
 				out, err := do(s, r.Context(), in)
 				if err != nil {

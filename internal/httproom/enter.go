@@ -36,6 +36,12 @@ func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
+// CallerOf returns what [WithCaller] was given, or the zero Caller.
+func CallerOf(ctx context.Context) Caller {
+	c, _ := ctx.Value(callerKey{}).(Caller)
+	return c
+}
+
 var (
 	errPlaces error = &hawser.Error{
 		Code: hawser.CodeOverloaded, Op: "request", Msg: "this node works on as many of your requests as it may; repeat the request after a moment, or at another node",
@@ -54,7 +60,7 @@ var (
 // A request that did not come through a [Room] always enters.
 func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(), err error) {
 	c, ok := r.Context().Value(connKey{}).(*conn)
-	who, _ := r.Context().Value(callerKey{}).(Caller)
+	who := CallerOf(r.Context())
 	switch {
 	case !ok:
 		return func() {}, nil
@@ -79,15 +85,15 @@ func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(),
 
 // take takes what a request needs. It waits a moment for a place, because most requests are short.
 func (r *Room) take(who Caller, isStream bool) (release func(), err error) {
-	if isStream && !r.streams.Take(who.Identity) {
+	if isStream && !r.streams.Take(who.Identity, 1) {
 		return nil, errStreams
 	}
 	endStream := func() {
 		if isStream {
-			r.streams.Release(who.Identity)
+			r.streams.Release(who.Identity, 1)
 		}
 	}
-	for began := time.Now(); !r.places.Take(who.Identity); time.Sleep(lookEvery) {
+	for began := time.Now(); !r.places.Take(who.Identity, 1); time.Sleep(lookEvery) {
 		if who.IsAdmin && !isStream {
 			return func() {}, nil
 		}
@@ -96,5 +102,5 @@ func (r *Room) take(who Caller, isStream bool) (release func(), err error) {
 			return nil, errPlaces
 		}
 	}
-	return func() { r.places.Release(who.Identity); endStream() }, nil
+	return func() { r.places.Release(who.Identity, 1); endStream() }, nil
 }

@@ -22,25 +22,26 @@ func New(most, weight int) *Places {
 	return &Places{weight: weight, free: most, held: map[string]int{}}
 }
 
-// Take takes a place, and reports whether the identity got one. The empty identity stands for all
-// callers of a cluster without access control, and may take every place.
-func (p *Places) Take(identity string) bool {
+// Take takes n places, all or none, and reports whether the identity got them. The empty identity stands
+// for all callers of a cluster without access control, and may take every place.
+func (p *Places) Take(identity string, n int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.free == 0 || identity != "" && p.held[identity] >= p.weight*p.free {
+	before := n - 1 // the last of the places decides
+	if p.free < n || identity != "" && int64(p.held[identity]+before) >= int64(p.weight)*int64(p.free-before) {
 		return false
 	}
-	p.free--
-	p.held[identity]++
+	p.free -= n
+	p.held[identity] += n
 	return true
 }
 
-// Release gives back a place that the identity has taken.
-func (p *Places) Release(identity string) {
+// Release gives back n places that the identity has taken.
+func (p *Places) Release(identity string, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.free++
-	if p.held[identity]--; p.held[identity] == 0 {
+	p.free += n
+	if p.held[identity] -= n; p.held[identity] == 0 {
 		delete(p.held, identity)
 	}
 }

@@ -13,14 +13,14 @@ func TestPlaces(t *testing.T) {
 		want     int
 	}{{"a", 48}, {"b", 12}, {"a", 0}, {"", 4}, {"c", 0}} {
 		got := 0
-		for p.Take(step.identity) {
+		for p.Take(step.identity, 1) {
 			got++
 		}
 		if got != step.want {
 			t.Errorf("%q took %d places, want %d", step.identity, got, step.want)
 		}
 	}
-	if p.Release("a"); !p.Take("c") {
+	if p.Release("a", 1); !p.Take("c", 1) {
 		t.Error("a released place is not free")
 	}
 }
