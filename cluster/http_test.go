@@ -123,3 +123,17 @@ func TestHTTP_UnknownHostsSeeNoAgents(t *testing.T) {
 		t.Error("an administrator's scrape lacks the agent")
 	}
 }
+
+// Claim: a grant without a namespace does not give a role for the whole cluster, unless the role has no other scope.
+func TestHTTP_GrantNamesItsNamespace(t *testing.T) {
+	c := hawsertest.StartCluster(t, 1)
+	withAPI(t, c)
+	for keys, want := range map[string]int{
+		`"role":"write"`: http.StatusBadRequest, `"role":"write","namespace":null`: http.StatusBadRequest, `"role":"admin"`: http.StatusNoContent,
+		`"role":"write","namespace":""`: http.StatusNoContent, `"role":"write","namespace":"default"`: http.StatusNoContent,
+	} {
+		if status, text := overHTTP(t, c, "PUT /v1/access/rules", "", "", `{"identity":"ci",`+keys+"}"); status != want {
+			t.Errorf("%s: %d %s, want %d", keys, status, text(), want)
+		}
+	}
+}

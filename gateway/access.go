@@ -11,10 +11,10 @@ import (
 )
 
 type accessRule struct {
-	Identity  string `json:"identity" required:"true" exact:"true"`
-	Role      string `json:"role" required:"true" enum:"read,write,operate,admin"`
+	Identity  string `json:"identity"`
+	Role      string `json:"role" enum:"read,write,operate,admin"`
 	Namespace string `json:"namespace" doc:"empty for the whole cluster"`
-	Prefix    string `json:"prefix" exact:"true" doc:"the first segments of the agents' names; empty for all of the namespace"`
+	Prefix    string `json:"prefix" doc:"the first segments of the agents' names; empty for all of the namespace"`
 }
 
 func viewAccessRule(r client.AccessRule) accessRule {
@@ -56,11 +56,23 @@ func (s *Server) showAccess(ctx context.Context, in *accessRequest) (*accessAnsw
 }
 
 type grantRequest struct {
-	Rule accessRule `body:"json"`
+	Rule struct {
+		Identity  string  `json:"identity" required:"true" exact:"true"`
+		Role      string  `json:"role" required:"true" enum:"read,write,operate,admin"`
+		Namespace *string `json:"namespace,omitempty" doc:"empty for the whole cluster; it may be missing only for the role admin"`
+		Prefix    string  `json:"prefix,omitempty" exact:"true" doc:"the first segments of the agents' names; empty for all of the namespace"`
+	} `body:"json"`
 }
 
 func (s *Server) grant(ctx context.Context, in *grantRequest) (*nothing, error) {
-	return nil, s.client.Access().Grant(ctx, client.AccessRule{Identity: in.Rule.Identity, Role: in.Rule.Role, Namespace: in.Rule.Namespace, Prefix: in.Rule.Prefix})
+	rule := client.AccessRule{Identity: in.Rule.Identity, Role: in.Rule.Role, Prefix: in.Rule.Prefix}
+	switch {
+	case in.Rule.Namespace != nil:
+		rule.Namespace = *in.Rule.Namespace
+	case rule.Role != "admin": // elsewhere a missing namespace means "default", so the caller may not mean the whole cluster
+		return nil, invalid("namespace", `is missing: name one, such as "default", or send "" for the whole cluster`)
+	}
+	return nil, s.client.Access().Grant(ctx, rule)
 }
 
 type ungrantRequest struct {
