@@ -14,7 +14,7 @@ import (
 
 // The rules of sessions are frozen at [table.Level1].
 const (
-	// maxSessions bounds those of a pool.
+	// maxSessions bounds the sessions of a pool; see [sessionRecord.pool].
 	maxSessions = 10_000
 	sessionTime = int64(24 * time.Hour)
 	// maxOpening is how far the deadline of an opening may lie ahead.

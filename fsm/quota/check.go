@@ -65,10 +65,14 @@ func CheckJournal(tx *table.Tx, op string, a *table.Agent, bytes uint64) (refusa
 	if err != nil || !u.IsThere() || !u.Complete || u.Count != tx.State.Counts || u.Most.Bytes == 0 || u.Bytes+bytes <= u.Most.Bytes {
 		return nil, err
 	}
+	return journalFull(op, a, u.Bytes, bytes, u.Most.Bytes), nil
+}
+
+func journalFull(op string, a *table.Agent, has, adds, most uint64) error {
 	return &hawser.Error{Code: hawser.CodeStorageFull, Op: op, Key: a.ID.String(), Msg: fmt.Sprintf(
 		"namespace %q has %d bytes of versions and this journal adds %d, which is more than the %d that it may have; "+
 			"raise the limit (hawser limits set), or forget old effects (hawser effect forget AGENT --through VERSION)",
-		a.ID.Namespace, u.Bytes, bytes, u.Most.Bytes)}, nil
+		a.ID.Namespace, has, adds, most)}
 }
 
 func full(op string, a *table.Agent, has, most uint64, what string) error {
@@ -78,8 +82,8 @@ func full(op string, a *table.Agent, has, most uint64, what string) error {
 	}
 }
 
-// counts matches the numbers in a refusal by full.
-var counts = regexp.MustCompile(`^(namespace "[^"]*") has \d+ (\w+) of the \d+ that it may have`)
+// counts matches the numbers in a refusal by full or journalFull.
+var counts = regexp.MustCompile(`^(namespace "[^"]*") has \d+ (\w+) of [^;]* that it may have`)
 
 // WithoutCounts returns the message of a refusal without what the namespace stores, which tells of the agents
 // of others. It returns any other message as it is.
