@@ -5,12 +5,17 @@ package client
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/wire"
 )
 
 // call is one operation, and the connection on which the generated API sends it. The router
@@ -87,13 +92,26 @@ func (c *conn) request(op string, id hawser.RequestID, repeat bool) *call {
 func (cl *call) Invoke(ctx context.Context, method string, req, resp any, opts ...grpc.CallOption) error {
 	if cl.at != nil {
 		cl.mark(req)
-		return cl.at.to.Invoke(ctx, method, req, resp, append(opts, cl.at.peer)...)
+		return cl.explainUnsent(req, cl.at.to.Invoke(ctx, method, req, resp, append(opts, cl.at.peer)...))
 	}
 	return cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 		err := cl.Invoke(ctx, method, req, resp, opts...)
 		answer, _ := resp.(interface{ GetHeader() *hawserv1.Header }) // all have one
 		return answer.GetHeader(), err
 	})
+}
+
+// explainUnsent turns the error of a request that cannot be encoded into a refusal. gRPC reports such a request
+// as an internal error, which the client would repeat until the deadline and then call an unknown outcome.
+func (cl *call) explainUnsent(req any, err error) error {
+	if m, ok := req.(proto.Message); ok && status.Code(err) == codes.Internal {
+		if _, why := proto.Marshal(m); why != nil {
+			return wire.ToStatus(&hawser.Error{
+				Code: hawser.CodeInvalid, Op: cl.op, Key: strings.ToValidUTF8(cl.key, "?"), Msg: "a label or another text is not UTF-8; write it as UTF-8",
+			}, wire.Leader{})
+		}
+	}
+	return err
 }
 
 // NewStream implements grpc.ClientConnInterface: it opens a stream at the node of the attempt

@@ -37,6 +37,10 @@ func TestNames_NewOnesEndInNoSpace(t *testing.T) {
 			func() error { return second(c.Lock(ctx, name)) },
 			func() error { return second(c.Agent(name).Claim(ctx)) },
 			func() error { return agent.Quarantine(ctx, c, name, "me", "a test") },
+			func() error { return second(c.SetRetention(ctx, name, hawser.Retention{KeepLast: 5})) },
+			func() error {
+				return c.Access().Grant(ctx, client.AccessRule{Identity: "ci", Role: "read", Namespace: "default", Prefix: name})
+			},
 		}
 	}
 	for _, name := range []string{"new ", "crew/new\u00a0"} {
@@ -49,6 +53,21 @@ func TestNames_NewOnesEndInNoSpace(t *testing.T) {
 	for i, call := range calls("old ") {
 		if err := call(); err != nil {
 			t.Errorf("call %d with the old agent: %v", i, err)
+		}
+	}
+}
+
+// Claim: the client refuses text that is not UTF-8 as invalid. It does not retry, or report an unknown outcome.
+func TestNames_OtherTextIsUTF8Too(t *testing.T) {
+	c, ctx := hawsertest.Start(t), t.Context()
+	const text = "J\xf6rg"
+	saveEach(t, c, "a")
+	_, saved := c.Agent("a").Save(ctx, nil, client.Overwrite(), client.Label("who", text))
+	_, sent := c.Send(ctx, "a", nil, client.Label("who", text))
+	_, cut := c.Cut(ctx, "c", client.CutAgents("a"), client.CutLabel(text))
+	for i, err := range []error{saved, sent, cut} {
+		if !errors.Is(err, hawser.ErrInvalid) || !strings.Contains(err.Error(), "UTF-8") {
+			t.Errorf("call %d: %v", i, err)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
+	rules "github.com/hawserdb/hawser/fsm/access"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/effect"
@@ -20,9 +21,9 @@ import (
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
-// checkNewNames refuses a command that would bring a name into the state that ends in a space: no list
-// tells such a name from the one without. The leader checks this before it proposes, so it is no rule of
-// the machine and needs no feature level.
+// checkNewNames refuses a command that would store a new name that ends in a space, because lists hide
+// that space. The leader checks this before it proposes, so it is no rule of the machine and needs no
+// feature level.
 func (b *Backend) checkNewNames(c fsm.Command) error {
 	switch c := c.(type) {
 	case *history.Save:
@@ -53,8 +54,24 @@ func (b *Backend) checkNewNames(c fsm.Command) error {
 			}
 			return true, err
 		})
+	case *history.SetRetention:
+		if c.Rules != nil {
+			return b.checkNewPrefix("retention", c.Namespace, c.Prefix)
+		}
+	case *rules.SetRule:
+		if c.Role != access.None {
+			return b.checkNewPrefix("grant", c.Namespace, c.Prefix)
+		}
 	}
 	return nil
+}
+
+// checkNewPrefix refuses a prefix that ends in a space, unless it covers an agent.
+func (b *Backend) checkNewPrefix(op, namespace, prefix string) error {
+	return b.checkNewName(op, hawser.AgentID{Namespace: namespace, Name: prefix}, func(view *fsm.View) (bool, error) {
+		below, err := view.Agents(namespace, prefix, "", 1)
+		return len(below) > 0, err
+	})
 }
 
 // checkNewName refuses a name that ends in a space, unless an agent has the name, the name is that of such an
