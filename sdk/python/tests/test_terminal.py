@@ -9,7 +9,8 @@ import sys
 
 import pytest
 
-from hawserdb.durable.__main__ import write
+from hawserdb.durable.__main__ import main, write
+from hawserdb.errors import Invalid
 
 
 @pytest.mark.parametrize(("is_terminal", "want"), [(True, "Jörg\t\\x1b[2J\\u202e\n"), (False, "Jörg\t\x1b[2J\u202e\n")])
@@ -20,3 +21,16 @@ def test_a_terminal_gets_escapes(
     monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)
     write("Jörg\t\x1b[2J\u202e\n")
     assert capsys.readouterr().out == want
+
+
+def test_errors_are_escaped(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The refusal of an answer quotes the questions and choices of the run."""
+
+    def refuse(*_: object, **__: object) -> None:
+        raise Invalid("name one of: \x1b[2J")
+
+    monkeypatch.setattr("hawserdb.durable.__main__.answer", refuse)
+    monkeypatch.setattr(sys, "argv", ["durable", "answer", "run", "yes"])
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+    with pytest.raises(SystemExit, match=r"name one of: \\x1b\[2J"):
+        main()

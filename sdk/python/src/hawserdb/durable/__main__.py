@@ -13,6 +13,7 @@ import signal
 import sys
 import threading
 import unicodedata
+from typing import TextIO
 
 from ..client import Hawser
 from ..errors import HawserError
@@ -45,7 +46,7 @@ def main() -> None:
         else:
             answer(arguments.run, json.loads(arguments.answer) if arguments.json else arguments.answer, question=arguments.question)
     except (HawserError, json.JSONDecodeError) as error:
-        sys.exit(str(error))
+        sys.exit(for_stream(sys.stderr, str(error)))
 
 
 def work(module: str, threads: int, ttl: float) -> None:
@@ -94,11 +95,16 @@ def show() -> None:
 
 
 def write(text: str) -> None:
-    """Write to stdout. A terminal gets control characters as escapes, because a model may have written the text."""
-    if sys.stdout.isatty():
-        obeyed = {c for c in text if c not in "\n\t\u200c\u200d" and unicodedata.category(c) in ("Cc", "Cf", "Zl", "Zp")}
-        text = text.translate({ord(c): c.encode("unicode_escape").decode() for c in obeyed})
-    sys.stdout.write(text)
+    """Write to stdout."""
+    sys.stdout.write(for_stream(sys.stdout, text))
+
+
+def for_stream(stream: TextIO, text: str) -> str:
+    """Return the text for a stream. A terminal gets control characters as escapes, because a model may have written the text."""
+    if not stream.isatty():
+        return text
+    obeyed = {c for c in text if c not in "\n\t\u200c\u200d" and unicodedata.category(c) in ("Cc", "Cf", "Zl", "Zp")}
+    return text.translate({ord(c): c.encode("unicode_escape").decode() for c in obeyed})
 
 
 if __name__ == "__main__":
