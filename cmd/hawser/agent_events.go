@@ -8,6 +8,7 @@ import (
 	"errors"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
 
@@ -101,6 +102,9 @@ func (p *program) decideByHand(do func(ctx context.Context, c *client.Client, na
 	return func(c *cli.Context) error {
 		if c.String(flagReason) == "" {
 			return usageErrorf("--%s: say why, for those who look at it later", flagReason)
+		}
+		if !utf8.ValidString(c.String(flagReason)) { // the record is JSON, which would garble it
+			return usageErrorf("--%s: the text is not UTF-8; write it as UTF-8", flagReason)
 		}
 		return withClient(c, func(ctx context.Context, conn *client.Client) error {
 			name := c.Args().First()

@@ -96,3 +96,12 @@ func TestTable_ShowsSpacesAtTheEnd(t *testing.T) {
 		t.Errorf("%q, %v", shown.String(), err)
 	}
 }
+
+// Claim: a reason in another encoding is refused, not stored garbled.
+func TestReason_IsUTF8(t *testing.T) {
+	var out strings.Builder
+	args := []string{"hawser", "agent", "quarantine", "a", "--reason", "J\xf6rg", "--endpoints", "127.0.0.1:0", "--timeout", "1ms"}
+	if code := run(t.Context(), args, strings.NewReader(""), &out, &out, func(string) string { return "" }); code != codeUsage || !strings.Contains(out.String(), "not UTF-8") {
+		t.Errorf("code %d: %s", code, &out)
+	}
+}

@@ -95,12 +95,11 @@ func (p *program) runServer(c *cli.Context) error {
 			cancel()
 		}()
 	}
-	return serve(ctx, cfg, cfg.HTTPHosts, level)
+	return serve(ctx, cfg, level)
 }
 
-// serve runs a node until ctx ends or the node stops itself. hosts are names of the node for
-// the HTTP API.
-func serve(ctx context.Context, cfg cluster.Config, hosts []string, level *logLevel) error {
+// serve runs a node until ctx ends or the node stops itself.
+func serve(ctx context.Context, cfg cluster.Config, level *logLevel) error {
 	hangups := make(chan os.Signal, 1) // from here on none ends the process
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
@@ -114,7 +113,7 @@ func serve(ctx context.Context, cfg cluster.Config, hosts []string, level *logLe
 		}
 		return own{err}
 	}
-	closeAPI, err := serveAPI(node, cfg, hosts)
+	closeAPI, err := serveAPI(node, cfg, cfg.HTTPHosts)
 	if err != nil {
 		return errors.Join(err, node.Close(ctx))
 	}
