@@ -59,7 +59,7 @@ func TestMain(m *testing.M) {
 // hang. All the time steps fail, and transactions arrive from outside. The seed (TEST_SEED) fixes the programs and
 // the draws of faults, but not their timing.
 func TestRun_Model(t *testing.T) {
-	long.Test(t)
+	long.Medium(t)
 	seed := testseed.Of(t)
 	logs := keptIfFailed(t)
 	nodes := startNodes(t, logs)

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Workflows whose runs release 0.1 has left in old_shop.json, stuck in every way that it knew.
+"""Workflows whose runs commit bc06c10a has left in old_shop.json, stuck in every way that it knew.
 
 To write that file, run this one with the package of commit bc06c10a in PYTHONPATH.
 """
@@ -43,7 +43,7 @@ def call(key: str, result: Any) -> Any:
 @durable.workflow
 def order(run: durable.Run, day: Any) -> Any:
     packed = run.step("pack", lambda _: call("pack", Parcel(2)), (day, {1}))
-    run.step("pack", lambda _: call("pack", Parcel(2)), (day, {1}))  # release 0.1 gave it the first result
+    run.step("pack", lambda _: call("pack", Parcel(2)), (day, {1}))  # commit bc06c10a gave it the first result
     paid = run.step("pay", lambda: call("pay", "receipt"), once=True)
     if run.ask("Ship it?", choices=["yes", "no"]) == "yes":
         return [day, paid, packed["weight"], run.step("ship", lambda: call("ship", Parcel(3)))["weight"]]

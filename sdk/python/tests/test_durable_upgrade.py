@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs that release 0.1 has started go on."""
+"""Runs that commit bc06c10a has started go on."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def test_an_old_run_goes_on(old: Any, run: str) -> None:
             durable.answer(run, answer, question=question, hawser=old)
         until(lambda: "result" in agent.load())
     assert (agent.load()["result"], old_shop.calls) == (result, calls)
-    assert agent.show().version.labels["workflow"] == RUNS[f"runs/{run}"]["labels"]["workflow"]  # for workers of release 0.1
+    assert agent.show().version.labels["workflow"] == RUNS[f"runs/{run}"]["labels"]["workflow"]  # for workers of commit bc06c10a
 
 
 def test_an_old_run_can_be_started_again(old: Any) -> None:

@@ -77,7 +77,7 @@ CONTAINERS: dict[str, Callable[..., Any]] = {
 class Values:
     """Writes and reads values. It remembers the classes that it has seen.
 
-    With ``as_json`` a value that has a JSON form comes back in that form, as in runs of release 0.1.
+    With ``as_json`` a value that has a JSON form comes back in that form, as in runs of commit bc06c10a.
     ``edit`` may replace each part of a value before it is written; it also gets the part's name.
     """
 

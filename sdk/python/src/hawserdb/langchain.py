@@ -87,7 +87,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         """Return a recorded answer as the model gave it."""
         self._answers += 1
         value, wanted = found["structured"], request.response_format
-        if isinstance(value, dict) and wanted is not None:  # runs of release 0.1 keep it as JSON
+        if isinstance(value, dict) and wanted is not None:  # runs of commit bc06c10a keep it as JSON
             value = _state.convert(value, wanted.schema)
         return ModelResponse(messages_from_dict(found["messages"]), value)
 

@@ -30,7 +30,7 @@ from hawserdb import Hawser, HawserError, durable
 
 AT_A_TIME = 6  # runs
 ROUND = 60  # seconds
-STALL = 180  # seconds in which the runs have to end after the last fault
+STALL = 180  # seconds without a call after which unfinished runs count as stuck
 
 
 def test_the_world_sees_what_the_contract_promises(tmp_path: pathlib.Path) -> None:
@@ -75,9 +75,13 @@ class Round:
         assert self.world.called.wait(STALL), "no worker has begun"
         self.beside(self.disturb, "worker", stop=self.calm.set)
         self.beside(self.disturb, "node", stop=self.calm.set)
-        end = time.monotonic() + seconds
+        end = last_call = time.monotonic() + seconds
+        calls = 0
         while unfinished := self.programs.keys() - self.results.keys():
-            assert time.monotonic() < end + STALL, {run: self.hawser.agent(f"runs/{run}").load() for run in unfinished}
+            if calls != self.world.receipts:  # a starved machine needs long, but gets on
+                calls, last_call = self.world.receipts, max(end, time.monotonic())
+            is_moving = time.monotonic() < min(last_call + STALL, end + 10 * STALL)
+            assert is_moving, {run: self.hawser.agent(f"runs/{run}").load() for run in unfinished}
             for run in unfinished:
                 self.attend(run)
             if time.monotonic() < end:

@@ -32,7 +32,7 @@ def labels_of(workflow: str, status: str) -> dict[str, str]:
 
 
 def is_old(workflow: str) -> bool:
-    """Report whether release 0.1 has started a run. It knew workflows by bare names, and its workers take no others."""
+    """Report whether commit bc06c10a has started a run. It knew workflows by bare names, and its workers take no others."""
     return ":" not in workflow
 
 
@@ -42,7 +42,7 @@ def has_outcome(record: Mapping[str, Any]) -> bool:
 
 
 def is_old_record(record: Mapping[str, Any] | None) -> bool:
-    """Report whether release 0.1 has recorded a step."""
+    """Report whether commit bc06c10a has recorded a step."""
     return record is not None and "lead" not in record
 
 

@@ -76,7 +76,7 @@ class Replay:
         self._lock = threading.Lock()
 
     def is_in_old_part(self) -> bool:
-        """Report whether steps of release 0.1 are still to come. Until then a repeated key means the first step, as it did."""
+        """Report whether steps of commit bc06c10a are still to come. Until then a repeated key means the first step, as it did."""
         return bool(self._old)
 
     def replaced_by(self, handles: Collection[str]) -> list[str]:

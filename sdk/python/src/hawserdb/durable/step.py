@@ -122,14 +122,14 @@ class Step:
     def _enter(self, key: str, outer: str) -> str:
         """Return the key of the record. A key that comes up again with the same arguments counts up."""
         execution, digest = self._execution, self._base["args"]
-        if outer and not is_old_record(self._journal.step(key)):  # release 0.1 recorded inner steps under their bare keys
+        if outer and not is_old_record(self._journal.step(key)):  # commit bc06c10a recorded inner steps under their bare keys
             key = f"{outer} / {key}"
         with execution.lock:
             count, first = self._replay.seen.get(key, (0, digest))
             last = f"{key} #{count}" if count > 1 else key
             is_old = self._replay.is_in_old_part() or (self._journal.is_old and self.policy.once)
             if count and is_old and first == digest and last not in execution.running:
-                name = last  # in release 0.1 a repeated key meant the first step
+                name = last  # in commit bc06c10a a repeated key meant the first step
             else:
                 name = f"{key} #{count + 1}" if count else key
                 is_ambiguous = first != digest or execution.running & {last, name} or (count and name in self._replay.seen)
@@ -193,7 +193,7 @@ class Step:
         """Return what to ask before a step without an outcome is called again, empty for nothing."""
         if "unkept" in record:
             return f"Step {self.key!r} has happened, but {record['unkept']}. Answer with its result, or: again"
-        is_once = self.policy.once or "once" in record or record.get("began") is True  # the form of release 0.1
+        is_once = self.policy.once or "once" in record or record.get("began") is True  # the form of commit bc06c10a
         question = in_doubt(self.key)
         return question if "began" in record and (is_once or question in self._journal.questions) else ""
 

@@ -26,7 +26,7 @@ from .workflow import WorkflowFunction
 MOST_FOUND = 1000  # runs that wait for a thread; more are found later
 PAUSE = 1.0  # seconds until the next connection
 LINGER = 30.0  # seconds that a stopped worker waits for the cluster to record its outcomes
-YIELD = 3.0  # seconds for which a run of release 0.1 is left to a worker with the very file that started it
+YIELD = 3.0  # seconds for which a run of commit bc06c10a is left to a worker with the very file that started it
 
 
 class Worker:
@@ -157,7 +157,7 @@ class Worker:
         return found[0] if found and status == OPEN else None
 
     def _choose_old(self, agent: Agent, found: list[WorkflowFunction], is_waiting: bool, since: float) -> WorkflowFunction | None:
-        """Return the workflow for a run of release 0.1. A run that has stopped for a changed file is judged anew."""
+        """Return the workflow for a run of commit bc06c10a. A run that has stopped for a changed file is judged anew."""
         state = agent.load()
         was_misjudged = "starts" not in state and any(text.startswith(CHANGED) for text in state["questions"])
         if is_waiting and not was_misjudged:

@@ -41,7 +41,7 @@ class WorkflowFunction:
         """The name by which workers know its runs: ``module:function``, or the given name after a colon."""
         if is_old(self.full_name):
             self.full_name = f":{name}"
-        self._names = {self.full_name, self.full_name.rpartition(":")[2], function.__name__}  # runs of release 0.1 have a bare name
+        self._names = {self.full_name, self.full_name.rpartition(":")[2], function.__name__}  # older runs have a bare name
         self._function = function
         self._code = _code_of(function)
 
@@ -135,7 +135,7 @@ def workflow(
 
 
 def _code_of(function: Callable[..., Any]) -> str:
-    """Return the digest of a function's file that release 0.1 kept with each run, empty if there is no file."""
+    """Return the digest of a function's file that commit bc06c10a kept with each run, empty if there is no file."""
     try:
         return hashlib.sha256(pathlib.Path(inspect.getsourcefile(function) or "").read_bytes()).hexdigest()[:16]
     except (OSError, TypeError):
