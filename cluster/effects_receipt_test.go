@@ -141,9 +141,9 @@ func TestEffects_LateOutcome(t *testing.T) {
 			if claims == 0 {
 				t.Errorf("%s is paid again", id)
 			}
-			_ = own.Release(t.Context())
+			_ = own.Release(t.Context()) //nolint:contextcheck // the test ends the claim, not the effect
 			for range claims - 1 {
-				_ = claim().Release(t.Context())
+				_ = claim().Release(t.Context()) //nolint:contextcheck // as above
 			}
 			return []byte("receipt"), outcome
 		}, client.WithFence(own.Fence().Token))
