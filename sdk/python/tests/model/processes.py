@@ -16,6 +16,7 @@ from hawserdb import dev, testing
 
 NODES = ["n1", "n2", "n3"]
 TEAMS = {"w1": "pair", "w2": "pair", "w3": "solo"}  # nobody can take the runs of w3
+WORKER = [sys.executable, "-X", "faulthandler", "-m", "hawserdb.durable"]
 
 
 class Processes:
@@ -34,7 +35,7 @@ class Processes:
             ]
             for name, (client, peer, gossip, http) in at.items()
         }
-        self._commands |= {name: [sys.executable, "-m", "hawserdb.durable", "work", "programs", "--ttl", "2"] for name in TEAMS}
+        self._commands |= {name: [*WORKER, "work", "programs", "--ttl", "2"] for name in TEAMS}
         path = os.pathsep.join(str(pathlib.Path(file).parents[up]) for file, up in ((dev.__file__, 1), (__file__, 0)))
         self._environment = {**os.environ, "WORLD": str(world), "PYTHONPATH": path}
 
@@ -58,6 +59,14 @@ class Processes:
             self.start(name)
         else:
             process.send_signal(signal.SIGCONT)
+
+    def abort_workers(self) -> None:
+        """End the workers so that each writes the stacks of its threads to its log."""
+        for name in TEAMS:
+            print(f"{name} has the exit code {self.running[name].poll()}")  # noqa: T201
+            self.running[name].send_signal(signal.SIGABRT)
+            self.running[name].send_signal(signal.SIGCONT)
+            self.running[name].wait(60)
 
     def close(self) -> None:
         for name in self.running:

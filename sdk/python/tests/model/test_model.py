@@ -81,6 +81,8 @@ class Round:
             if calls != self.world.receipts:  # a starved machine needs long, but gets on
                 calls, last_call = self.world.receipts, max(end, time.monotonic())
             is_moving = time.monotonic() < min(last_call + STALL, end + 10 * STALL)
+            if not is_moving:
+                self.processes.abort_workers()
             assert is_moving, {run: self.hawser.agent(f"runs/{run}").load() for run in unfinished}
             for run in unfinished:
                 self.attend(run)
