@@ -41,8 +41,13 @@ type instance struct {
 
 func (f *fleet) instance(t *testing.T, name, agent, script string) *instance {
 	t.Helper()
+	return f.instanceWithTTL(t, name, agent, "1s", script)
+}
+
+func (f *fleet) instanceWithTTL(t *testing.T, name, agent, ttl, script string) *instance {
+	t.Helper()
 	i := &instance{name: name, group: filepath.Join(t.TempDir(), "group"), done: make(chan struct{})}
-	i.cmd = exec.Command(f.bin, "agent", "run", agent, "--instance", name, "--ttl", "1s", "--", "sh", "-c", "echo $$ > "+i.group+"; "+script)
+	i.cmd = exec.Command(f.bin, "agent", "run", agent, "--instance", name, "--ttl", ttl, "--", "sh", "-c", "echo $$ > "+i.group+"; "+script)
 	i.cmd.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","), "HAWSER="+f.bin)
 	i.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // as without a terminal
 	if err := i.cmd.Start(); err != nil {
@@ -213,51 +218,48 @@ func judgeEvents(ctx context.Context, c *client.Client, watching chan<- struct{}
 	return nil
 }
 
-// An owner that was paused (SIGSTOP) for longer than its time to live finds that
-// out within 50 ms of being resumed, and stops its command.
+// An owner that was paused (SIGSTOP) for longer than its time to live finds that out when it is
+// resumed, and ends its command.
 func TestHolding_PausedOwner(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
 	c := f.dial(t, "test")
-	dir := t.TempDir()
-	out, ready := filepath.Join(dir, "told"), filepath.Join(dir, "ready")
-	i := f.instance(t, "paused", "a", `trap 'date +%s%N > `+out+`; exit 0' TERM; touch `+ready+`; while :; do sleep 0.005; done`)
-	for deadline := time.Now().Add(commandLimit); ; time.Sleep(10 * time.Millisecond) {
-		if _, err := os.Stat(ready); err == nil {
-			break
-		} else if time.Now().After(deadline) {
-			t.Fatal("the command did not start")
-		}
-	}
-	pid := i.cmd.Process.Pid // not its command: that is to be told
-	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+	file := filepath.Join(t.TempDir(), "pid")
+	i := f.instance(t, "paused", "a", `echo $$ > `+file+`; exec sleep 600`)
+	var command int
+	waitForFile(t, file, func(text string) bool {
+		command, _ = strconv.Atoi(strings.TrimSpace(text)) // 0 until it is written
+		return command != 0
+	})
+	if err := i.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	next, err := c.Agent("a").Claim(t.Context())
-	if err != nil {
+	if _, err := c.Agent("a").Claim(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := next.Save(t.Context(), []byte("the next one")); err != nil {
+	if err := i.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	resumed := time.Now()
-	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil {
-		t.Fatal(err)
+	select {
+	case <-i.done:
+	case <-time.After(commandLimit):
+		t.Fatal("the owner goes on beside the next one")
 	}
-	<-i.done
-	text, err := os.ReadFile(out)
-	if err != nil {
-		t.Fatal(err)
+	if code, err := i.cmd.ProcessState.ExitCode(), syscall.Kill(command, 0); code != codeConflict || err == nil {
+		t.Errorf("the owner has ended with %d, and a signal to its command gives %v", code, err)
 	}
-	nanos, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
-	took := time.Unix(0, nanos).Sub(resumed)
-	t.Logf("the command was told %v after its owner was resumed", took)
-	if took > 5*time.Second { // 50 ms, and what a busy machine and a shell take
-		t.Errorf("told after %v", took)
-	}
+}
+
+// A command is told that its agent is lost before it is killed. It has a tenth of the time to live
+// for that, so the time to live is long here.
+func TestHolding_ToldWhenLost(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, 1)
+	file := filepath.Join(t.TempDir(), "state")
+	f.instanceWithTTL(t, "lost", "a", "20s", `trap 'echo told > `+file+`; exit 0' TERM; echo runs > `+file+`; sleep 600 & wait`)
+	waitForFile(t, file, func(text string) bool { return text == "runs\n" })
+	f.want(t, 0, "", "agent", "unclaim", "a")
+	waitForFile(t, file, func(text string) bool { return text == "told\n" })
 }
 
 // Claim: nothing that a command has started works beside the next owner, however the

@@ -60,10 +60,15 @@ class Processes:
         else:
             process.send_signal(signal.SIGCONT)
 
+    def check(self) -> None:
+        for name, process in list(self.running.items()):
+            code = process.poll()
+            assert code is None or process.pid in self.killed, f"{name} has ended by itself, with the exit code {code}"
+
     def abort_workers(self) -> None:
         """End the workers so that each writes the stacks of its threads to its log."""
         for name in TEAMS:
-            print(f"{name} has the exit code {self.running[name].poll()}")  # noqa: T201
+            subprocess.run(["ps", "-L", "-o", "tid,stat,wchan:30", "-p", str(self.running[name].pid)], check=False)
             self.running[name].send_signal(signal.SIGABRT)
             self.running[name].send_signal(signal.SIGCONT)
             self.running[name].wait(60)

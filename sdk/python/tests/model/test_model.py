@@ -84,6 +84,7 @@ class Round:
             if not is_moving:
                 self.processes.abort_workers()
             assert is_moving, {run: self.hawser.agent(f"runs/{run}").load() for run in unfinished}
+            self.processes.check()
             for run in unfinished:
                 self.attend(run)
             if time.monotonic() < end:
@@ -95,8 +96,7 @@ class Round:
         with self.world.lock:
             for run, program in self.programs.items():
                 self.world.judge(run, program, self.results[run], grants[f"runs/{run}"])
-        for name, process in self.processes.running.items():
-            assert process.poll() is None or process.pid in self.processes.killed, f"{name} has ended by itself"
+        self.processes.check()
         return self.counts + collections.Counter(runs=len(self.programs), calls=self.world.receipts)
 
     def start_runs(self) -> None:
