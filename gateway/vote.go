@@ -103,6 +103,7 @@ type voteStateRequest struct {
 	carrying
 	Acknowledges bool   `query:"acknowledges" doc:"the agent has something to do after the decision, and acknowledges it"`
 	Instance     string `header:"Hawser-Instance" doc:"the process that votes"`
+	Labels       labels `header:"Hawser-Label" doc:"key=value, both percent-encoded; repeatable"`
 	Schema       string `header:"Hawser-Schema" doc:"what wrote the state, for later readers"`
 	ContentType  string `header:"Content-Type" doc:"what the state is; it is given back with it"`
 	State        []byte `body:"state"`
@@ -118,7 +119,7 @@ func (s *Server) voteState(ctx context.Context, in *voteStateRequest) (*nothing,
 	if err != nil {
 		return nil, err
 	}
-	options := []client.SaveOption{contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase()}
+	options := []client.SaveOption{client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase()}
 	for _, o := range writes {
 		options = append(options, o)
 	}

@@ -68,7 +68,7 @@ func TestVotes(t *testing.T) {
 	}
 	a.call("PUT", "/v1/state/alice", "0", fence["alice"]).want(t, 409, "txn_locked")
 	wait("bob")
-	a.call("PUT", "/v1/votes/bob?txn=move", "130", fence["bob"], `If-Match: "1"`).want(t, 204, "")
+	a.call("PUT", "/v1/votes/bob?txn=move", "130", fence["bob"], `If-Match: "1"`, "Hawser-Label: for=alice").want(t, 204, "")
 	if got := (<-decided).want(t, 200, ""); !strings.Contains(got.body, `"state":"COMMITTED"`) {
 		t.Errorf("decided: %s", got.body)
 	}
@@ -77,6 +77,7 @@ func TestVotes(t *testing.T) {
 			t.Errorf("%s has %s, want %s", name, got.body, want)
 		}
 	}
+	a.call("GET", "/v1/state/bob?label=for=alice", "").want(t, 200, "")
 	if d := wait("alice"); len(d.Decided) != 1 || d.Decided[0].Txn != "move" || d.Decided[0].State != "COMMITTED" {
 		t.Errorf("after the decision alice hears %+v", d)
 	}
