@@ -18,13 +18,27 @@ HEAD = """\
 `make reference` writes this page from the docstrings of the package. Begin with [the guide](python.md). The examples need `from hawserdb import *`, `hawser = Hawser()` and `agent = hawser.agent("writer")`.
 """  # noqa: E501
 # The modules in the order of the page: those of which the package exports something, and others.
-EXPORTED = ("client", "agent", "run", "message", "several", "watch", "hold", "version", "errors", "aio")
+EXPORTED = (
+    "client",
+    "agent",
+    "run",
+    "message",
+    "several",
+    "votes",
+    "calls",
+    "registry",
+    "watch",
+    "hold",
+    "version",
+    "errors",
+    "aio",
+)
 APART = {
     "durable": ("durable/__init__", "durable/workflow", "durable/run", "durable/journal"),
     "testing": ("testing",),
     "dev": ("dev",),
 }
-BUILT = ("Hawser", "AsyncHawser")  # the classes that users make themselves
+BUILT = ("Hawser", "AsyncHawser", "CallPolicy")  # the classes that users make themselves
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import dataclasses
 import threading
+from typing import Any
 
 import pytest
 from relay import Relay
@@ -99,3 +100,32 @@ def cut(watch: Watch) -> None:
 def test_a_watch_without_a_node_says_so(nobody: str) -> None:
     with pytest.raises(Unavailable):
         Hawser(nobody, timeout=0.1).watch()
+
+
+@pytest.mark.parametrize("check", [lambda state: isinstance(state["notes"], list), lambda state: state["notes"].append("copy")])
+def test_run_goes_back_to_a_version_that_the_check_accepts(hawser: testing.Server, agent: Agent, check: Any) -> None:
+    for state in ({"notes": ["old"]}, {"notes": ["good"]}, [1], {"notes": 7}):
+        agent.save(state)
+    assert hawser.run(agent.name, lambda _: Done, start={"notes": []}, check=check) == {"notes": ["good"]}
+    with pytest.raises(Corrupt, match="nothing was written"):
+        hawser.run(agent.name, lambda _: Done, start={}, check=lambda _: False)
+    assert agent.show().head == 6
+
+
+def test_a_check_that_cannot_finish_rolls_nothing_back(hawser: testing.Server, agent: Agent) -> None:
+    errors = [ConnectionError()]
+
+    def check(_: int) -> None:
+        if errors:
+            raise errors.pop()
+
+    agent.save(1)
+    agent.save(2)
+    assert hawser.run(agent.name, lambda _: Done, start=0, check=check) == 2
+
+
+def test_a_list_is_no_dataclass_with_defaults(hawser: testing.Server, agent: Agent) -> None:
+    kind = dataclasses.make_dataclass("Defaults", [("steps", int, 0)])
+    agent.save(kind(7))
+    agent.save([1, 2])
+    assert hawser.run(agent.name, lambda _: Done, start=kind()) == kind(7)

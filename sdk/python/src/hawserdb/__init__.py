@@ -5,9 +5,12 @@
 
 from .agent import Agent, Owned
 from .aio import AsyncAgent, AsyncHawser, AsyncTurn
+from .calls import CallPolicy
 from .client import Hawser
 from .errors import (
+    Aborted,
     Busy,
+    CallFailed,
     Conflict,
     Corrupt,
     EffectFailed,
@@ -24,21 +27,28 @@ from .errors import (
     TooLarge,
     Unavailable,
     VersionGone,
+    VoteNo,
 )
 from .hold import Hold
 from .message import Message
+from .registry import AsyncService, Instance, Service
 from .run import Done, Turn
 from .several import Transaction
 from .version import AgentInfo, Change, Diff, Version
+from .votes import TxnRequest
 from .watch import Event, Watch
 
 __all__ = [
+    "Aborted",
     "Agent",
     "AgentInfo",
     "AsyncAgent",
     "AsyncHawser",
+    "AsyncService",
     "AsyncTurn",
     "Busy",
+    "CallFailed",
+    "CallPolicy",
     "Change",
     "Conflict",
     "Corrupt",
@@ -53,6 +63,7 @@ __all__ = [
     "Hawser",
     "HawserError",
     "Hold",
+    "Instance",
     "Invalid",
     "Message",
     "NotDone",
@@ -60,11 +71,14 @@ __all__ = [
     "OutcomeUnknown",
     "Owned",
     "OwnershipLost",
+    "Service",
     "TooLarge",
     "Transaction",
     "Turn",
+    "TxnRequest",
     "Unavailable",
     "Version",
     "VersionGone",
+    "VoteNo",
     "Watch",
 ]

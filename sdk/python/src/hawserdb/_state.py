@@ -120,7 +120,7 @@ def decode(data: bytes, content_type: str, as_: Any = None) -> Any:
             return validate(data)
         value = json.loads(data)
         return value if as_ is None else convert(value, as_)
-    except (ValueError, TypeError, KeyError) as cause:
+    except (ValueError, TypeError, KeyError, AttributeError) as cause:
         wanted = "JSON" if as_ is None else getattr(as_, "__name__", str(as_))
         raise Invalid(f"the stored state is no {wanted}: {cause}") from cause
 
@@ -150,6 +150,8 @@ def convert(value: Any, kind: Any) -> Any:
     if not isinstance(kind, type):
         return value
     if dataclasses.is_dataclass(kind):
+        if not isinstance(value, Mapping):
+            raise TypeError(f"{kind.__name__} is an object of JSON, not {type(value).__name__}")
         hints = typing.get_type_hints(kind)
         known = {f.name: convert(value[f.name], hints[f.name]) for f in dataclasses.fields(kind) if f.init and f.name in value}
         return kind(**known)

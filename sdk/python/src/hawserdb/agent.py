@@ -20,7 +20,7 @@ from .errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUn
 from .hold import LONG_POLL, TTL, Hold, held, now
 from .message import ANSWERS, NO_MESSAGES, Message, Messages
 from .several import Saving, save_all
-from .version import AgentInfo, Diff, Version, header_of
+from .version import LAST_SAVE, AgentInfo, Diff, Version, header_of
 
 if TYPE_CHECKING:
     from ._http import Answer
@@ -73,7 +73,7 @@ class Agent:
         if not isinstance(name, str):
             raise TypeError(f"the name of an agent is a string, not {name!r}")
         self._db = db
-        self.name = name
+        self.name = db._name_of(name)
         self.head = 0
         """The version that this handle loaded or saved last, 0 for none. Its next save follows that one."""
         self._seen: str | None = None
@@ -322,7 +322,7 @@ class Agent:
         new = self._db.agent(name)
         body = json.dumps({"from": {"agent": self.name, "version": version or 0}}).encode()
         headers = {"Hawser-Instance": self._db.instance, "Idempotency-Key": secrets.token_hex(16)}
-        new._made(self._db.call("POST", "fork/" + name, headers=headers, body=body, write=True))
+        new._made(self._db.call("POST", "fork/" + new.name, headers=headers, body=body, write=True))
         return new
 
     def pin(self, version: int, *, pinned: bool = True) -> None:
@@ -445,6 +445,15 @@ class Owned(Agent):
         self.hold = hold
         self.head, self._seen = hold._grant["head"], hold._seen
         self._poll = hold.ttl  # so that it notices a loss while it waits for messages
+        newest = hold._grant.get("version") or {}
+        said = newest["labels"].get(LAST_SAVE, "") if newest.get("txn") else ""
+        self._by_txn = (self.head, int(said) if said.isdecimal() else self.head)  # a version, and its _last_save
+
+    @property
+    def _last_save(self) -> int:
+        """The newest version that no transaction has made. A repeated step has the same, whatever came between."""
+        number, last_save = self._by_txn
+        return last_save if number == self.head else self.head
 
     def check(self) -> None:
         """Raise :class:`OwnershipLost` if the agent may belong to somebody else by now."""

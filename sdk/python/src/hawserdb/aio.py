@@ -26,9 +26,11 @@ from .errors import OwnershipLost
 from .hold import TTL, Hold
 from .message import Message
 from .question import Questions
+from .registry import AsyncService, Registration
 from .run import Runner, Turn, is_transient
 from .several import Transaction
 from .version import Version
+from .votes import TIMEOUT, TxnRequest
 from .watch import Event, Watch
 
 if TYPE_CHECKING:
@@ -249,11 +251,51 @@ class AsyncTurn(Generic[S]):
     def __init__(self, turn: Turn[S]) -> None:
         self.sync = turn
         self.agent = AsyncOwned(turn.agent)
-        self.state = turn.state
-        """The agent's state, for the step to change."""
         self.send = turn.send
         self.answer = turn.answer
         self.progress = turn.progress
+
+    @property
+    def state(self) -> S:
+        """The agent's state, for the step to change."""
+        return self.sync.state
+
+    @state.setter
+    def state(self, state: S) -> None:
+        self.sync.state = state
+
+    @contextlib.asynccontextmanager
+    async def _aside(self) -> AsyncIterator[None]:
+        """Let transactions in for the time of a block."""
+        if self.sync._voter:
+            self.sync._voter.open(self.state)
+        try:
+            yield
+        finally:
+            await self._resume()
+
+    async def _resume(self) -> None:
+        if voter := self.sync._voter:
+            with self.sync._waiting("a transaction"):
+                await _wait(voter.close, lambda: None)
+            self.sync._resume()
+
+    async def wait(self, call: Awaitable[Any] | Callable[..., Awaitable[Any]] | None = None, *args: Any) -> Any:
+        """Let transactions change the state while a call or a coroutine is awaited. See :meth:`Turn.wait`."""
+        if call is not None:
+            async with self._aside():
+                return await (call(*args) if callable(call) else call)
+        stopped = threading.Event()
+        change = functools.partial(self.sync._voting().await_change, self.agent.head, stopped.is_set)
+        async with self._aside():
+            with self.sync._waiting("a transaction"):
+                return await _wait(change, stopped.set, leave=True)
+
+    async def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
+        """Begin a transaction in which this agent may take part. See :meth:`Turn.transact`."""
+        async with self._aside():
+            with self.sync._waiting("a transaction"):
+                return await _wait(lambda: self.sync.agent._db.transact(payloads, timeout=timeout), lambda: None, leave=True)
 
     async def effect(
         self,
@@ -272,8 +314,9 @@ class AsyncTurn(Generic[S]):
 
     async def receive(self, *, timeout: float | None = None) -> Message | None:
         """Wait for the agent's next message, which the save after this step consumes."""
-        with self.sync._waiting("a message"):
-            message = await self.agent.receive(timeout=timeout)
+        async with self._aside():
+            with self.sync._waiting("a message"):
+                message = await self.agent.receive(timeout=timeout)
         if message:
             self.sync._consume(message)
         return message
@@ -287,7 +330,7 @@ class AsyncTurn(Generic[S]):
 
     async def save(self) -> None:
         """Save the state in the middle of the step. If the step fails later, it is done again from here."""
-        self.sync.state = self.state
+        await self._resume()
         await _wait(self.sync.save, lambda: None)  # a cancelled step must not run again while its save goes on
 
 
@@ -400,6 +443,35 @@ class AsyncHawser:
         yield AsyncTransaction(transaction)
         await _call(transaction._commit)
 
+    async def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
+        """Ask the owners of agents to change them together. See :meth:`Hawser.transact`."""
+        return await _wait(functools.partial(self.sync.transact, payloads, timeout=timeout), lambda: None, leave=True)
+
+    @contextlib.asynccontextmanager
+    async def register(
+        self,
+        service: str,
+        address: str,
+        *,
+        labels: Mapping[str, str] | None = None,
+        load: Callable[[], float] | None = None,
+        check: Callable[[], object] | None = None,
+        ttl: float = TTL,
+    ) -> AsyncIterator[None]:
+        """Be an instance of a service for the time of a block. See :meth:`Hawser.register`; ``check`` may be async."""
+        back = _Back()
+        registration = Registration(self.sync, service, address, labels or {}, load, check and (lambda: back.call(check)), ttl)
+        try:
+            await _wait(registration.start, lambda: None, leave=True)
+            yield
+        finally:
+            await _call(registration.stop)
+            back.close()
+
+    def service(self, name: str, **policy: Any) -> AsyncService:
+        """Return a caller of a service's instances. See :meth:`Hawser.service`."""
+        return AsyncService(self.sync.service(name, **policy))
+
     def watch(self, prefix: str = "", *, kinds: Sequence[str] = (), after: str | None = None) -> AsyncWatch:
         """Yield what happens, for ``async for``. See :meth:`Hawser.watch`."""
         return AsyncWatch(functools.partial(self.sync.watch, prefix, kinds=kinds, after=after))
@@ -433,25 +505,28 @@ class AsyncHawser:
         transient: Callable[[Exception], bool] = is_transient,
         schema: str = "",
         migrations: Mapping[str, Callable[[Any], Any]] | None = None,
+        check: Callable[[S], object] | None = None,
+        prepare: Callable[[S, TxnRequest], Awaitable[S | None] | S | None] | None = None,
     ) -> S:
         """Run an agent in steps, which are coroutines. See :meth:`Hawser.run`.
 
         When the claim is lost, the step is cancelled.
         """
-        back = _Back()
+        back, beside = _Back(), _Back()
 
         def on_thread(turn: Turn[S]) -> object:
-            twin = AsyncTurn(turn)
             turn.agent.hold.on_lost = back.cancel
-            try:
-                return back.call(step, twin)
-            finally:
-                turn.state = twin.state
+            return back.call(step, AsyncTurn(turn))
 
-        runner = Runner(self.sync, name, on_thread, start, ttl, once, step_limit, transient, schema, migrations or {})
+        more: dict[str, Any] = {
+            "check": check and (lambda state: beside.call(check, state)),
+            "prepare": prepare and (lambda state, request: beside.call(prepare, state, request)),
+        }
+        runner = Runner(self.sync, name, on_thread, start, ttl, once, step_limit, transient, schema, migrations or {}, **more)
 
         def stop() -> None:
             back.close()
             runner.stop()
+            beside.close()
 
         return await _wait(runner.run, stop)

@@ -16,12 +16,15 @@ from . import _state
 from ._http import DEFAULT_URL, Answer, Transport
 from ._proof import Proof, environment
 from .agent import Agent
+from .calls import CallPolicy
 from .hold import TTL, Hold, Keeper, held
 from .message import Message, Sender
 from .question import Questions
+from .registry import Registration, Service
 from .run import Runner, Turn, is_transient
 from .several import Saving, Transaction, save_all
 from .version import AgentInfo, Version
+from .votes import TIMEOUT, TxnRequest, transact
 from .watch import Watch
 
 if TYPE_CHECKING:
@@ -174,6 +177,8 @@ class Hawser:
         transient: Callable[[Exception], bool] = is_transient,
         schema: str = "",
         migrations: Mapping[str, Callable[[Any], Any]] | None = None,
+        check: Callable[[S], object] | None = None,
+        prepare: Callable[[S, TxnRequest], S | None] | None = None,
     ) -> S:
         """Run an agent in steps until one raises :class:`Done`, and return its state.
 
@@ -196,8 +201,62 @@ class Hawser:
 
         ``schema`` names the form of the state, and is kept with each version. ``migrations`` has a
         function for each older one, which returns the state in the form of today.
+
+        ``check`` gets a restored state, and raises or returns False if the steps cannot use it. The
+        agent then goes back to the newest version that ``check`` accepts.
+
+        ``prepare`` votes in transactions (:meth:`Hawser.transact`), between steps and while a step
+        waits. It changes a copy of the state or returns the next state, or raises :class:`VoteNo`.
+        It may be called more than once for a transaction, and must change nothing else.
         """
-        return Runner(self, name, step, start, ttl, once, step_limit, transient, schema, migrations or {}).run()
+        more: dict[str, Any] = {"check": check, "prepare": prepare}
+        return Runner(self, name, step, start, ttl, once, step_limit, transient, schema, migrations or {}, **more).run()
+
+    def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
+        """Ask the owners of agents to change them together, and return the new versions by agent.
+
+        Each owner gets its payload in ``prepare`` of :meth:`Hawser.run`, in any language, and votes.
+        A no, or a vote that is missing after ``timeout`` seconds, raises :class:`Aborted` and changes
+        nothing. After :class:`OutcomeUnknown` the states of the agents tell what happened. A step
+        uses :meth:`Turn.transact`.
+        """
+        return transact(self, payloads, timeout)
+
+    @contextmanager
+    def register(
+        self,
+        service: str,
+        address: str,
+        *,
+        labels: Mapping[str, str] | None = None,
+        load: Callable[[], float] | None = None,
+        check: Callable[[], object] | None = None,
+        ttl: float = TTL,
+    ) -> Iterator[None]:
+        """Be an instance of a service for the time of a block, under the name of :meth:`Hawser.instance`.
+
+        >>> with hawser.register("search", "10.0.0.7:8080"):
+        ...     hawser.service("search").call(lambda instance: "asked " + instance.address)
+        'asked 10.0.0.7:8080'
+
+        ``load`` says how busy the instance is. While ``check`` raises or returns False, callers go
+        to other instances. Both are called once a second on a thread of the package. The instance
+        registers again by itself after an outage.
+        """
+        registration = Registration(self, service, address, labels or {}, load, check, ttl)
+        try:
+            registration.start()
+            yield
+        finally:
+            registration.stop()
+
+    def service(self, name: str, **policy: Any) -> Service:
+        """Return a caller of a service's instances. Keep it. The keywords are those of :class:`CallPolicy`."""
+        return Service(self, name, CallPolicy(name, **policy))
+
+    def _name_of(self, agent: str) -> str:
+        """Return the name of an agent. $HAWSER_AGENT of `hawser agent run` has the namespace before the name."""
+        return agent.removeprefix(self.namespace + "/") if self._given.get(agent) else agent
 
     def _asker(self) -> Agent:
         """Return an agent for the inbox that the answer to a program needs."""

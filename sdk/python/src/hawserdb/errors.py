@@ -145,6 +145,29 @@ class EffectResultGone(HawserError):
     code = "effect_result_gone"
 
 
+class CallFailed(HawserError):
+    """A call under a :class:`CallPolicy` has failed, and may succeed later. ``__cause__`` is the last error.
+
+    With ``attempts`` 0 nothing was sent.
+    """
+
+    code = "call_failed"
+    retry = "backoff"
+    attempts: int = 0
+
+
+class VoteNo(Exception):
+    """Raised by ``prepare`` to abort a transaction. Whoever began the transaction gets the text."""
+
+
+class Aborted(HawserError):
+    """A transaction has changed nothing. ``agent`` voted no for a ``reason``; both are empty if an owner was away or busy."""
+
+    code = "txn_aborted"
+    agent: str = ""
+    reason: str = ""
+
+
 _BY_CODE: dict[str, type[HawserError]] = {
     kind.code: kind
     for kind in (

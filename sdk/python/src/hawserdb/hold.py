@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from ._lease import COVERED, DUE, ENDED, EVERY, MOST_RENEWED, OWN, SURE, Slot, renew
 from ._lease import now as now
 from ._renewer import renewer
-from .errors import Busy, HawserError, OwnershipLost
+from .errors import Busy, HawserError, NotFound, OwnershipLost
 
 if TYPE_CHECKING:
     from ._http import Transport
@@ -146,10 +146,26 @@ class Hold:
     def _acquire(self, timeout: float | None) -> None:
         """Wait for the ownership, by default without end. A wait that fails leaves the queue."""
         try:
-            self._wait(None if timeout is None else now() + timeout)
+            if not self._borrow():
+                self._wait(None if timeout is None else now() + timeout)
         except BaseException:
             self.release()
             raise
+
+    def _borrow(self) -> bool:
+        """Use the claim that `hawser agent run` holds for this process, which would wait for it for ever."""
+        fence = self._db._given.get(f"{self._db.namespace}/{self.name}") if self._path.startswith("claims/") else None
+        if not fence or not any(
+            h["fence"] == fence and not h["ending"] for h in self._db.call("GET", self._path).json()["holders"]
+        ):
+            return False
+        self._grant = {"head": 0}
+        with contextlib.suppress(NotFound):
+            answer = self._db.call("GET", "agents/" + self.name)
+            if newest := answer.json().get("version"):
+                self._grant, self._seen = {"head": newest["version"], "version": newest}, answer.headers["Hawser-Seen"]
+        self.fence, self._confirmed = fence, math.inf  # the command ends this process with its claim
+        return True
 
     def _wait(self, end: float | None) -> None:
         late = 0  # grants that came after the TTL
@@ -199,7 +215,7 @@ class Hold:
     def release(self) -> None:
         """Give back what is owned, or have another thread stop waiting for it."""
         self._released = True
-        if not self.lease or self._pid != os.getpid():
+        if not (self.lease or self.fence) or self._pid != os.getpid():
             return
         self._reason = self._reason or "it was given back"  # before the next process can get it
         self._close()

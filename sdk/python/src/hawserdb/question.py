@@ -43,13 +43,14 @@ class Questions:
     def ask(self, to: str, question: Any, timeout: float | None, is_stopped: Callable[[], bool] = lambda: False) -> Message | None:
         """Return the answer, None when the time is over."""
         own = self._own
+        to = own._db._name_of(to)
         if to == own.name:
             raise Invalid("an agent that asks itself would wait for ever")
         payload, _ = _state.encode(question)
         with self._founding:
             self._found()
         what = hashlib.sha256(f"{own.name}\n{to}\n".encode() + payload).hexdigest()
-        session = hashlib.sha256(f"{what} {own.head} {self._answered[what]}".encode()).hexdigest()[:32]
+        session = hashlib.sha256(f"{what} {own._last_save} {self._answered[what]}".encode()).hexdigest()[:32]
         self._sessions.add(session)
         end = None if timeout is None else now() + timeout
         after, is_sent = 0, False

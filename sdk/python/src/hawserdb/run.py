@@ -6,22 +6,25 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import inspect
 import logging
 import random
-import socket
 import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from . import _state
+from ._form import Form
 from .agent import Owned
 from .effect import Policy
-from .errors import Corrupt, Fenced, HawserError, Invalid, NotFound, OwnershipLost, VersionGone
+from .errors import Conflict, Corrupt, Fenced, HawserError, Invalid, NotFound, OwnershipLost, VersionGone
 from .hold import Hold, held
 from .message import ANSWER_TO, ANSWERS, Message, Messages
 from .question import Questions
+from .transient import is_transient as is_transient
 from .version import FINISHED, Version
+from .votes import TIMEOUT, Prepare, Voter
 
 if TYPE_CHECKING:
     from .client import Hawser
@@ -31,7 +34,6 @@ T = TypeVar("T")
 log = logging.getLogger("hawserdb")
 
 FIRST_PAUSE, LAST_PAUSE = 0.05, 3.0
-TRANSIENT_STATUS = (408, 425, 429, 500, 502, 503, 504)
 MOST_REASON = 64  # characters of an error for those who look at the health: a node takes 256 bytes
 
 
@@ -57,6 +59,7 @@ class Turn(Generic[S]):
         self._consumed: list[int] = []
         self._sent: list[tuple[str, bytes, Mapping[str, str]]] = []
         self._questions = Questions(own, found)
+        self._voter: Voter | None = None
         own._taken = 0  # what no save has consumed comes again
         self._limit = limit
         self.progress()
@@ -70,7 +73,7 @@ class Turn(Generic[S]):
 
         The save after this step consumes it. If the step fails, it gets the message again.
         """
-        with self._waiting("a message"):
+        with self._aside(), self._waiting("a message"):
             message = self.agent.receive(timeout=timeout)
         if message:
             self._consume(message)
@@ -86,6 +89,48 @@ class Turn(Generic[S]):
         finally:
             self.agent.hold.waits_for = ""
             self.progress()
+
+    def wait(self, call: Callable[..., Any] | None = None, *args: Any) -> Any:
+        """Let transactions change the state during a long call, and return what the call returns.
+
+        Without a call, wait until a transaction has changed the state. Nothing of the step is saved.
+        The call must not use the state; read ``turn.state`` again afterwards.
+        """
+        if call:
+            with self._aside():
+                return call(*args)
+        voter, head = self._voting(), self.agent.head
+        with self._aside(), self._waiting("a transaction"):
+            return voter.await_change(head)
+
+    def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
+        """Begin a transaction in which this agent may take part. See :meth:`Hawser.transact`.
+
+        A committed transaction stays if the step fails: let ``prepare`` note it in the state.
+        """
+        with self._aside(), self._waiting("a transaction"):
+            return self.agent._db.transact(payloads, timeout=timeout)
+
+    def _voting(self) -> Voter:
+        if not self._voter:
+            raise Invalid("no transaction can change this agent: give run a function prepare=, or wait a call")
+        return self._voter
+
+    @contextlib.contextmanager
+    def _aside(self) -> Iterator[None]:
+        """Let transactions in for the time of a block."""
+        if self._voter:
+            self._voter.open(self.state)
+        try:
+            yield
+        finally:
+            self._resume()
+
+    def _resume(self) -> None:
+        """Wait for a decision that is due, and have the state be the step's again."""
+        if voter := self._voter:
+            with self._waiting("a transaction"):
+                self.state = voter.resume(self.state)
 
     def _consume(self, message: Message) -> None:
         """Have the save after this step consume a message that was received in another way."""
@@ -127,6 +172,7 @@ class Turn(Generic[S]):
 
     def save(self) -> None:
         """Save the state in the middle of the step. If the step fails later, it is done again from here."""
+        self._resume()
         with self._waiting(""):
             self._save(self)
 
@@ -150,30 +196,6 @@ class Turn(Generic[S]):
             self.progress()
 
 
-def is_transient(error: BaseException) -> bool:
-    """Report whether a step that failed so may succeed later.
-
-    That is the case for broken connections, timeouts, and answers of HTTP that say so, also
-    when a library has wrapped them in an error of its own, and for a message to an agent that
-    has not started yet.
-    """
-    cause: BaseException | None = error
-    for _ in range(20):
-        if cause is None:
-            return False
-        if isinstance(cause, HawserError):
-            return cause.retry != "never" or (isinstance(cause, NotFound) and bool(cause.agent))
-        if isinstance(cause, (ConnectionError, TimeoutError, socket.gaierror)):
-            return True
-        response = getattr(cause, "response", None)
-        status = getattr(cause, "status_code", None) or getattr(response, "status_code", None) or getattr(cause, "code", None)
-        if isinstance(status, int) and status in TRANSIENT_STATUS:
-            return True
-        reason = getattr(cause, "reason", None)  # of urllib
-        cause = cause.__cause__ or (reason if isinstance(reason, BaseException) else cause.__context__)
-    return False
-
-
 class Runner(Generic[S]):
     """One call of :meth:`Hawser.run`."""
 
@@ -189,17 +211,22 @@ class Runner(Generic[S]):
         transient: Callable[[Exception], bool],
         schema: str,
         migrations: Mapping[str, Callable[[Any], Any]],
+        *,
+        check: Callable[[Any], object] | None = None,
+        prepare: Prepare | None = None,
     ) -> None:
-        if inspect.iscoroutinefunction(step):
-            raise TypeError("the step is a coroutine function; call it with AsyncHawser.run")
+        for what, function in (("the step", step), ("check", check), ("prepare", prepare)):
+            if inspect.iscoroutinefunction(function):
+                raise TypeError(f"{what} is a coroutine function; call it with AsyncHawser.run")
         self._agent, self._step, self._ttl, self._once, self._limit = db.agent(name), step, ttl, once, limit
         self._transient = transient
         self._schema, self._migrations = schema, migrations
         self._steps, self._trouble = 0, ""
         self._begin, self._content_type = _state.encode(start)
-        self._kind = _state.kind_of(start)
+        self._form, self._prepare = Form(self._content_type, _state.kind_of(start), schema, check), prepare
         self._pause = FIRST_PAUSE
         self._hold: Hold | None = None
+        self._voter: Voter | None = None
         self._stopped = False
 
     def run(self) -> S:
@@ -240,23 +267,49 @@ class Runner(Generic[S]):
         self._saved = self._restore(own, newest) if newest else self._begin
         if newest and self._is_finished(newest):
             return self._decode()
+        if self._prepare:
+            self._found(own)
+            self._voter = Voter(own, self._saved, self._form, self._prepare)
         while True:
+            self._between_steps(own, lambda: None)
             turn = Turn(own, self._decode(), lambda turn: self._save(own, turn, {}), self._limit, lambda: self._found(own))
+            turn._voter = self._voter
             try:
-                done = self._step(turn) is Done  # returned instead of raised
-            except Done:
-                done = True
+                done = self._do(turn)
             except Exception as error:
                 self._check(own)  # what fails after the loss of the claim may fail because of it
                 if not self._transient(error):
                     raise
-                self._rest(error)
+                self._between_steps(own, functools.partial(self._rest, error))
                 continue
             finally:
                 own.hold.progress(None)
             self._save(own, turn, {FINISHED: "true"} if done else {})
             if done:
                 return self._decode()
+
+    def _do(self, turn: Turn[S]) -> bool:
+        """Do a step, and report whether it was the last."""
+        try:
+            try:
+                done = self._step(turn) is Done  # returned instead of raised
+            except Done:
+                done = True
+            turn._resume()  # after a wait that the step has left behind
+            return done
+        finally:
+            turn._voter = None
+
+    def _between_steps(self, own: Owned, rest: Callable[[], None]) -> None:
+        """Rest, and let transactions change the saved state."""
+        if not self._voter:
+            rest()
+            return
+        own.hold.progress(None)
+        try:
+            self._saved = self._voter.between_steps(rest)
+        except OwnershipLost as lost:
+            raise _Moved(lost.detail) from lost
 
     def _restore(self, own: Owned, newest: Version) -> bytes:
         """Return the newest state that can be used. If that is not the newest, it becomes it."""
@@ -289,7 +342,7 @@ class Runner(Generic[S]):
                     code="schema",
                 )
             data, _ = _state.encode(self._migrations[version.schema](_state.decode(data, version.content_type)))
-        _state.decode(data, self._content_type, self._kind)
+        self._form.verify(data)
         return data
 
     def _check(self, own: Owned) -> None:
@@ -300,7 +353,7 @@ class Runner(Generic[S]):
 
     def _decode(self) -> S:
         """Return the saved state, as any other process would restore it."""
-        state: S = _state.decode(self._saved, self._content_type, self._kind)
+        state: S = self._form.decode(self._saved)
         return state
 
     def _is_finished(self, newest: Version) -> bool:
@@ -320,6 +373,8 @@ class Runner(Generic[S]):
         data, content_type = _state.encode(turn.state)
         self._write(own, data, content_type, labels, turn._messages())
         self._saved, self._pause = data, FIRST_PAUSE
+        if self._voter:
+            self._voter.saved = data
         self._steps, self._trouble = self._steps + 1, ""
         turn._forget()
 
@@ -341,7 +396,10 @@ class Runner(Generic[S]):
                     raise
             except HawserError as error:
                 self._check(own)
-                if error.retry == "never":
+                if isinstance(error, Conflict) and error.version and error.version.txn:
+                    own.hold._lose(f"version {error.head}, for which an earlier owner voted, has to be loaded first")
+                    self._check(own)
+                if error.retry == "never" and error.code != "txn_locked":
                     raise
                 self._rest(error)
             else:

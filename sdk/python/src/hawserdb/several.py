@@ -47,8 +47,9 @@ class Saving:
         if self.schema:
             head["schema"] = self.schema
         if self.messages:
+            name_of = self.agent._db._name_of
             head["consume"] = self.messages.consume
-            head["send"] = [{"agent": to, "labels": labels, **part_of(payload)} for to, payload, labels in self.messages.send]
+            head["send"] = [{"agent": name_of(to), "labels": labels, **part_of(data)} for to, data, labels in self.messages.send]
         return head
 
 

@@ -13,6 +13,7 @@ from typing import Any
 from urllib.parse import quote
 
 FINISHED = "hawser.finished"  # the label by which all languages know an agent's last version
+LAST_SAVE = "hawser.last-save"  # the label of a version that a transaction made: the newest version that none made
 
 
 def moment(text: str) -> datetime.datetime:
@@ -55,6 +56,8 @@ class Version:
     """``"live"``, ``"gone"`` or ``"bad"``."""
     origin: tuple[str, int] | None
     """The agent and version whose content a fork or a rollback repeats."""
+    txn: str = ""
+    """The transaction that made it, empty for none."""
 
     @classmethod
     def of(cls, found: Mapping[str, Any]) -> Version:
@@ -64,7 +67,7 @@ class Version:
             agent=found["agent"], number=found["version"], size=found["size"], stored_size=found["stored_size"],
             sha256=found["sha256"], parent=found["parent"], created_at=moment(found["created_at"]), labels=found["labels"],
             instance=found["instance"], content_type=found["content_type"], schema=found["schema"], pinned=found["pinned"],
-            state=found["state"], origin=(origin["agent"], origin["version"]) if origin else None,
+            state=found["state"], origin=(origin["agent"], origin["version"]) if origin else None, txn=found.get("txn", ""),
         )  # fmt: skip
 
 

@@ -1,0 +1,40 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The form of the states that the steps of a run expect."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from . import _state
+from .errors import Invalid, Unavailable
+from .transient import is_transient
+
+
+@dataclass(frozen=True)
+class Form:
+    """How states are decoded, and which of them can be used."""
+
+    content_type: str
+    kind: Any
+    schema: str
+    check: Callable[[Any], object] | None
+
+    def decode(self, data: bytes) -> Any:
+        """Return a state as a step gets it."""
+        return _state.decode(data, self.content_type, self.kind)
+
+    def verify(self, data: bytes) -> None:
+        """Raise Invalid for a state that does not decode, or that the program's check refuses."""
+        state = self.decode(data)
+        try:
+            is_refused = self.check is not None and (found := self.check(state)) is not None and not found
+        except Exception as error:
+            if is_transient(error):  # which says nothing about the state
+                raise Unavailable(f"the check of the state could not finish: {error}") from error
+            raise Invalid(f"the check refuses the state: {type(error).__name__}: {error}") from error
+        if is_refused:
+            raise Invalid("the check refuses the state")

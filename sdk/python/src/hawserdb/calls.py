@@ -1,0 +1,274 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Calls to models, tools and services that survive failures on the other side.
+
+A call is a generator that yields what it waits for, so that threads and asyncio share all rules.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import contextvars
+import functools
+import inspect
+import math
+import random
+import threading
+import time
+from collections.abc import Callable, Collection, Generator
+from typing import Any, TypeVar, cast
+
+from .errors import CallFailed, Invalid, NotDone
+from .run import Done
+from .transient import BUSY, NOT_EXECUTED, causes, field, status_of, verdict
+
+T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Any])
+Future = concurrent.futures.Future[Any] | asyncio.Future[Any]
+Work = Generator[tuple[Collection[Future], float], None, T]
+"""Yields futures and seconds, and goes on when one of the futures is done or the time is over."""
+
+FAILURES, OPEN_FOR = 5, 3.0  # so many failures in a row open the breaker for so many seconds
+MOST_PAUSES = 3  # a pause grows to so many times the first
+MOST_ASKED = 60.0  # seconds of a Retry-After
+MOST_LEFT_BEHIND = 256  # threads of attempts that were given up and have not returned
+LOOK = 0.02  # seconds between two looks for a free place
+BUGS = (TypeError, NameError, AttributeError, ImportError, AssertionError, NotImplementedError, RecursionError)
+
+
+class CallPolicy:
+    """A decorator for the functions that call one target, plain or async: retries, a breaker, a timeout and limits.
+
+    >>> @CallPolicy("model", idempotent=True)
+    ... def ask(question):
+    ...     return "a rope"
+    >>> ask("What is a hawser?")
+    'a rope'
+
+    A failed call is made up to ``attempts`` times if it is ``idempotent``, or if the target says that
+    nothing happened (408, 425, 429). The first ``pause`` is about a second, the longest three times that.
+    An attempt fails after ``timeout`` seconds: a coroutine is cancelled, and a plain function is left
+    behind on its thread. With ``timeout=None`` a plain function runs on the caller's thread. At most
+    ``concurrent`` attempts run at a time, and ``per_second`` begin; the others wait.
+
+    Trouble of the target ends in :class:`CallFailed`, after which :meth:`Hawser.run` repeats the step.
+    Permanent errors are raised as they are: :class:`NotDone`, a status such as 401, a bug such as a
+    ``TypeError``, and an error whose attribute ``transient`` is False.
+    """
+
+    def __init__(
+        self,
+        target: str,
+        *,
+        idempotent: bool = False,
+        attempts: int = 5,
+        pause: float = 1,
+        timeout: float | None = 30,
+        concurrent: int = 64,
+        per_second: float | None = None,
+    ) -> None:
+        if not isinstance(target, str):
+            raise TypeError('a policy needs the name of its target: write @CallPolicy("model")')
+        limits = {"attempts": attempts, "timeout": timeout, "concurrent": concurrent, "per_second": per_second}
+        for name, limit in limits.items():
+            if limit is not None and not limit > 0:
+                raise Invalid(f"{name} must be above 0, not {limit!r}")
+        if not 0 <= pause < math.inf:
+            raise Invalid(f"pause must be a number of seconds from 0 on, not {pause!r}")
+        self.target = target
+        self._idempotent, self._attempts, self._pause, self._timeout = idempotent, attempts, pause, timeout or math.inf
+        self._concurrent, self._interval = concurrent, 1 / (per_second or math.inf)
+        self._lock = threading.Lock()  # guards what follows
+        self._running = self._failures = 0
+        self._next = self._open_until = -math.inf
+        self._is_trying = False  # the one attempt that decides about an open breaker is under way
+        self._left_behind: set[Future] = set()
+
+    def __call__(self, function: F) -> F:
+        """Return the function under this policy. All functions of one policy share its breaker and its limits."""
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError("a policy cannot repeat a generator; read the whole stream within the function")
+
+        async def awaited(*args: Any, **more: Any) -> Any:
+            return await on_loop(self._work(lambda end: self._once(as_task(functools.partial(function, *args, **more)), end)))
+
+        def plain(*args: Any, **more: Any) -> Any:
+            return on_thread(self._work(lambda end: self._once(self._start(functools.partial(function, *args, **more)), end)))
+
+        return cast("F", functools.wraps(function)(awaited if inspect.iscoroutinefunction(function) else plain))
+
+    def _work(self, attempt: Callable[[float], Work[T]]) -> Work[T]:
+        """Make attempts, each of which gets the moment at which its time is over."""
+        made, last = 0, None
+        while True:
+            is_trial = yield from self._enter(made, last)
+            made, is_well = made + 1, None
+            try:
+                result = yield from attempt(time.monotonic() + self._timeout)
+                is_well = True
+                return result
+            except Exception as error:
+                is_well, last = is_permanent(error), error
+                if is_well:
+                    raise
+            finally:
+                self._leave(is_trial, is_well)
+            if made >= self._attempts or not self._may_repeat(last):
+                raise self._failure(made, last) from last
+            yield from _sleep(max(self._pause * min(made, MOST_PAUSES) * random.uniform(0.5, 1.5), _asked(last)))  # noqa: S311
+
+    def _may_repeat(self, error: BaseException) -> bool:
+        return self._idempotent or any(status_of(e) in NOT_EXECUTED or field(e, "transient") is True for e in causes(error))
+
+    def _failure(self, made: int, last: Exception | None, why: str = "") -> CallFailed:
+        reasons = [f"{type(last).__name__}: {last}" if last else "", why]
+        error = CallFailed(f"call to {self.target!r} (attempts: {made}): {'; '.join(filter(None, reasons))}")
+        error.attempts = made
+        return error
+
+    def _enter(self, made: int, last: Exception | None) -> Work[bool]:
+        """Wait for a place within the limits, and report whether this attempt decides about the breaker."""
+        while True:
+            with self._lock:
+                now, is_open = time.monotonic(), self._failures >= FAILURES
+                if is_open and (now < self._open_until or self._is_trying):
+                    raise self._failure(made, last, "the breaker is open") from last
+                self._left_behind = {future for future in self._left_behind if not future.done()}
+                if len(self._left_behind) >= MOST_LEFT_BEHIND:
+                    raise self._failure(made, last, "too many calls hang; give the function a timeout of its own") from last
+                if self._running < self._concurrent and now >= self._next:
+                    self._running, self._next = self._running + 1, now + self._interval
+                    self._is_trying |= is_open
+                    return is_open
+                rest = self._next - now if now < self._next else LOOK
+            yield (), rest
+
+    def _leave(self, is_trial: bool, is_well: bool | None) -> None:
+        """Note what an attempt says of the target; a cancelled attempt says nothing."""
+        with self._lock:
+            self._running -= 1
+            self._is_trying &= not is_trial
+            if is_well is not None:
+                self._failures = 0 if is_well else self._failures + 1
+                self._open_until = time.monotonic() + OPEN_FOR
+
+    def _start(self, function: Callable[[], Any]) -> Future:
+        return in_thread(function, is_here=self._timeout == math.inf)
+
+    def _once(self, future: Future, end: float) -> Work[Any]:
+        try:
+            while not future.done():
+                yield [future], self._time_left(end)
+            return result_of(future)
+        finally:
+            self._abandon(future)
+
+    def _time_left(self, end: float) -> float:
+        left = end - time.monotonic()
+        if left <= 0:
+            raise TimeoutError(f"no answer within the policy's timeout of {self._timeout:g} s")
+        return left
+
+    def _abandon(self, future: Future) -> None:
+        """Cancel an attempt that has not ended. A thread cannot be cancelled, so it is counted."""
+        future.add_done_callback(lambda done: done.cancelled() or done.exception())  # of no interest any more
+        if not future.cancel() and not future.done():
+            with self._lock:
+                self._left_behind.add(future)
+
+
+class _BusyAnswer(Exception):
+    """A response of requests or httpx that a function has returned although its status says "later"."""
+
+    def __init__(self, response: Any) -> None:
+        super().__init__(f"HTTP {response.status_code}")
+        self.response = response
+
+
+def result_of(future: Future) -> Any:
+    """Return what an attempt has returned, or raise its failure."""
+    result = future.result()
+    if inspect.isawaitable(result):
+        getattr(result, "close", lambda: None)()
+        raise TypeError("the function has returned something to await; write it with async def, and await the call within it")
+    if field(result, "raise_for_status") and field(result, "status_code") in BUSY:
+        raise _BusyAnswer(result)
+    return result
+
+
+def is_permanent(error: Exception) -> bool:
+    """Report whether an error says that the target is well, and that another attempt would fail too."""
+    found = verdict(error)
+    return isinstance(error, (NotDone, Done)) or found is False or (found is None and isinstance(error, BUGS))
+
+
+def _asked(error: Exception) -> float:
+    """Return the seconds of a Retry-After, 0 for none."""
+    for cause in causes(error):
+        with contextlib.suppress(AttributeError, TypeError, ValueError):
+            headers = field(cause, "headers") or field(cause, "response", "headers")
+            return min(MOST_ASKED, float(headers.get("Retry-After")))
+    return 0
+
+
+def _sleep(seconds: float) -> Work[None]:
+    yield (), seconds
+
+
+def in_thread(function: Callable[[], Any], *, is_here: bool = False) -> Future:
+    """Call a function on a thread that does not keep the process alive, or on this one."""
+    future: concurrent.futures.Future[Any] = concurrent.futures.Future()
+    future.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            future.set_result(function())
+        except BaseException as error:
+            future.set_exception(error)
+
+    if is_here:
+        run()
+    else:
+        threading.Thread(target=contextvars.copy_context().run, args=(run,), name="hawserdb call", daemon=True).start()
+    return future
+
+
+def as_task(function: Callable[[], Any]) -> Future:
+    """Await what a function returns in a task of its own."""
+
+    async def run() -> Any:
+        return await function()
+
+    return asyncio.ensure_future(run())
+
+
+def on_thread(work: Work[T]) -> T:
+    """Do work, and block while it waits."""
+    with contextlib.closing(work):
+        while True:
+            try:
+                futures, seconds = next(work)
+            except StopIteration as end:
+                return cast("T", end.value)
+            if futures:
+                concurrent.futures.wait(cast("Any", futures), min(seconds, 3600), concurrent.futures.FIRST_COMPLETED)
+            else:
+                time.sleep(seconds)
+
+
+async def on_loop(work: Work[T]) -> T:
+    """Do work, and await what it waits for."""
+    with contextlib.closing(work):
+        while True:
+            try:
+                futures, seconds = next(work)
+            except StopIteration as end:
+                return cast("T", end.value)
+            if futures:
+                awaited = [asyncio.wrap_future(future) for future in futures]
+                await asyncio.wait(awaited, timeout=min(seconds, 3600), return_when=asyncio.FIRST_COMPLETED)
+            else:
+                await asyncio.sleep(seconds)

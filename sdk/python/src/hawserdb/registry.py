@@ -1,0 +1,333 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Services whose instances all work at once. Records, loads and the choice by key are those of Go's client/registry."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import dataclasses
+import datetime
+import functools
+import hashlib
+import logging
+import math
+import os
+import random
+import threading
+import time
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, TypeVar, cast
+from urllib.parse import quote, unquote
+
+from .agent import Owned
+from .calls import CallPolicy, Future, Work, as_task, in_thread, is_permanent, on_loop, on_thread, result_of
+from .errors import Busy, Corrupt, Fenced, HawserError, Invalid, NotFound, OwnershipLost, Unavailable, VersionGone
+from .hold import Hold, held
+
+if TYPE_CHECKING:
+    from .client import Hawser
+
+T = TypeVar("T")
+log = logging.getLogger("hawserdb")
+
+SCHEMA = "hawser.registry/1"
+MOST_ADDRESS, MOST_LABELS, MOST_SHED, MOST_PROBLEM = 1 << 10, 16 << 10, 10, 64
+EVERY = 1.0  # seconds between two reports of an instance, and two lists of a caller
+SILENT = 10.0  # seconds after which a check that has not returned has failed
+PATIENCE = 0.25  # seconds that a call waits for a newer list than the one that it has
+FIRST_SHUN, LAST_SHUN = 1.0, 30.0
+MOST_TRIES = 3  # instances within one attempt
+LEAST_HEDGE, FIRST_HEDGE, HEDGE_FACTOR = 1.0, 2.0, 4
+
+
+@dataclasses.dataclass(frozen=True)
+class Instance:
+    """A registered instance of a service."""
+
+    name: str
+    address: str
+    labels: Mapping[str, str]
+    load: float = 0
+    """How busy the instance said it was."""
+    health: str = "unknown"
+    """``"healthy"``, ``"degrading"``, ``"unhealthy"`` or ``"unknown"``."""
+    _fence: str = dataclasses.field(default="", repr=False)
+    _shed: int = dataclasses.field(default=0, repr=False)
+
+
+class Registration:
+    """Keeps an instance registered, on a thread of its own."""
+
+    def __init__(
+        self,
+        db: Hawser,
+        service: str,
+        address: str,
+        labels: Mapping[str, str],
+        load: Callable[[], float] | None,
+        check: Callable[[], object] | None,
+        ttl: float,
+    ) -> None:
+        if not all(isinstance(text, str) for text in (address, *labels, *labels.values())):
+            raise TypeError('the address and the labels of an instance are strings, such as "10.0.0.7:8080"')
+        if not 0 < len(address.encode()) <= MOST_ADDRESS or len("".join((*labels, *labels.values())).encode()) > MOST_LABELS:
+            raise Invalid(f"an instance needs an address of at most {MOST_ADDRESS} bytes, and labels of at most {MOST_LABELS}")
+        self._db, self._service, self._load, self._check, self._ttl = db, service.removesuffix("/"), load, check, ttl
+        self._name = f"{self._service}/{quote(db.instance, safe='$&+=:@')}"
+        shed = os.environ.get("HAWSER_SHED", "")
+        self._record = {"address": address, "labels": dict(labels), "shed": min(int(shed), MOST_SHED) if shed.isdecimal() else 0}
+        self._measured: tuple[float, dict[str, Any]] = (time.monotonic(), {})
+        self._tried, self._stopped = threading.Event(), threading.Event()
+        self._error: HawserError | None = None
+        self._own: Owned | None = None
+        self._hold: Hold | None = None
+
+    def start(self) -> None:
+        """Return after the first attempt to register. Raise what no further attempt would mend."""
+        threading.Thread(target=self._run, name="hawserdb registration", daemon=True).start()
+        self._tried.wait()
+        if self._error:
+            raise self._error
+
+    def stop(self) -> None:
+        """Take the instance off the list, without waiting for a check that hangs."""
+        if self._own:
+            with contextlib.suppress(HawserError):  # else a later instance does
+                self._own.delete()
+        self._stopped.set()
+        if self._hold:
+            self._hold.release()
+
+    def _run(self) -> None:
+        while not self._stopped.is_set():
+            try:
+                self._serve()
+            except HawserError as error:
+                if self._stopped.is_set():
+                    return
+                if error.retry == "never" and not isinstance(error, (OwnershipLost, Fenced, Busy)) and not self._tried.is_set():
+                    self._error = error
+                    return
+                log.warning("%r is not registered, and tries again: %s", self._name, error)
+            finally:
+                self._tried.set()
+            self._stopped.wait(EVERY / 2)
+
+    def _serve(self) -> None:
+        """Be registered until the claim ends."""
+        self._hold = hold = Hold(self._db, "claims", self._name, self._ttl, {})
+        hold._report = self._report
+        with held(hold, self._ttl + 2):  # a killed instance of this name holds it for a TTL
+            if self._stopped.is_set():
+                return
+            own = Owned(self._db, hold)
+            own.save(self._record, schema=SCHEMA)
+            self._own = own
+            self._tried.set()
+            in_thread(self._sweep)
+            while not self._stopped.is_set():
+                self._measured = (time.monotonic(), self._measure())
+                self._stopped.wait(EVERY)
+                hold.check()
+
+    def _measure(self) -> dict[str, Any]:
+        try:
+            load = float(self._load()) if self._load else math.nan
+            problem = "its check fails" if self._check and self._check() is False else ""
+        except Exception as error:
+            return {"problem": f"{type(error).__name__}: {error}"[:MOST_PROBLEM].encode(errors="replace").decode()}
+        return {"problem": problem, "metrics": {"load": load} if math.isfinite(load) else {}}
+
+    def _report(self) -> dict[str, Any]:
+        at, measured = self._measured
+        late = {"problem": "its check does not return"} if time.monotonic() > at + SILENT else {}
+        return {"steps": 0, "waiting": True, **measured, **late}
+
+    def _sweep(self) -> None:
+        """Delete the records of instances that were killed more than a day ago."""
+        before = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(days=1)
+        for found in self._db.agents(self._service + "/"):
+            if found.version and found.version.schema == SCHEMA and found.version.created_at < before and not found.owner:
+                with contextlib.suppress(HawserError), self._db.agent(found.name).claim(timeout=0) as own:
+                    own.delete()
+
+
+class Service:
+    """Calls the healthy instances of a service. It is for all threads and tasks of a process, and needs no close."""
+
+    def __init__(self, db: Hawser, name: str, policy: CallPolicy) -> None:
+        self.name = name.removesuffix("/")
+        self._db, self._policy = db, policy
+        self._lock = threading.Lock()  # guards what follows
+        self._known: list[Instance] | None = None
+        self._trouble: HawserError | None = None
+        self._looking: Future | None = None
+        self._looked = -math.inf
+        self._shunned: dict[str, tuple[float, float]] = {}  # by name and fence: until when, and for how long
+        self._calls: collections.Counter[str] = collections.Counter()
+        self._times: collections.deque[float] = collections.deque(maxlen=20)
+
+    def instances(self) -> list[Instance]:
+        """Return the registered instances, by name. While the cluster is away, the last list stays."""
+        return on_thread(self._list(math.inf))
+
+    def call(self, function: Callable[[Instance], T], *, key: str | None = None) -> T:
+        """Call a function with an instance, and with another instance if that fails.
+
+        The same ``key`` gets the same instance, in all languages. Without a key the less busy of two is chosen.
+        """
+        start = lambda instance: self._policy._start(functools.partial(function, instance))  # noqa: E731
+        return cast("T", on_thread(self._policy._work(lambda end: self._attempt(start, key, end))))
+
+    def _attempt(self, start: Callable[[Instance], Future], key: str | None, end: float) -> Work[Any]:
+        """Ask up to three instances: the next when one has failed, or is slow and the call may happen twice."""
+        instances = yield from self._list(end)
+        policy, running = self._policy, dict[Future, tuple[Instance, float]]()
+        tries, due = 0, -math.inf
+        failure: Exception = _NoInstance(f"service {self.name!r} has no registered instance; see `hawser agent claims {self.name}`")
+        try:
+            while True:
+                for future in [future for future in running if future.done()]:
+                    instance, began = running.pop(future)
+                    try:
+                        result = result_of(future)
+                    except Exception as error:
+                        self._ended(instance, is_well=is_permanent(error))
+                        if is_permanent(error) or not policy._may_repeat(error):
+                            raise
+                        failure, due = error, -math.inf
+                    else:
+                        self._ended(instance, is_well=True, took=time.monotonic() - began)
+                        end = min(end, began)  # who was asked earlier is too slow
+                        return result
+                left = policy._time_left(end)
+                may_ask = bool(instances) and tries < MOST_TRIES
+                if may_ask and time.monotonic() >= due:
+                    instance, began = self._pick(instances, key), time.monotonic()
+                    instances.remove(instance)
+                    running[start(instance)] = (instance, began)
+                    tries, due = tries + 1, began + self._patience()
+                elif running:
+                    yield list(running), min(left, due - time.monotonic()) if may_ask else left
+                else:
+                    raise failure
+        finally:
+            for future, (instance, began) in running.items():
+                policy._abandon(future)
+                self._ended(instance, is_well=False if began < end <= time.monotonic() else None)
+
+    def _patience(self) -> float:
+        """Return the seconds after which a second instance is asked too."""
+        with self._lock:
+            usual = max(LEAST_HEDGE, HEDGE_FACTOR * max(self._times)) if self._times else FIRST_HEDGE
+        return usual if self._policy._idempotent else math.inf
+
+    def _pick(self, instances: list[Instance], key: str | None) -> Instance:
+        with self._lock:
+            healthy = [i for i in instances if i.health != "unhealthy"]
+            usable = [i for i in healthy if self._shunned.get(i.name + i._fence, (-math.inf, 0))[0] <= time.monotonic()]
+            usable = usable or healthy or instances
+            if key is None:
+                two = random.choices(usable, k=2)  # noqa: S311
+                chosen = min(two, key=lambda i: ((i.load + self._calls[i.name]) * 2**i._shed, i._shed))
+            else:
+                chosen = max(usable, key=functools.partial(_weight, key))
+            self._calls[chosen.name] += 1
+            return chosen
+
+    def _ended(self, instance: Instance, *, is_well: bool | None, took: float | None = None) -> None:
+        """Note the end of a call. An instance that fails is skipped for 1 s, 2 s, up to 30 s."""
+        with self._lock:
+            self._calls -= collections.Counter([instance.name])
+            until, pause = self._shunned.get(instance.name + instance._fence, (-math.inf, FIRST_SHUN / 2))
+            if is_well:
+                self._shunned.pop(instance.name + instance._fence, None)
+            elif is_well is False and until <= time.monotonic():
+                pause = min(2 * pause, LAST_SHUN)
+                self._shunned[instance.name + instance._fence] = (time.monotonic() + pause, pause)
+            if took is not None:
+                self._times.append(took)
+
+    def _list(self, end: float) -> Work[list[Instance]]:
+        """Return the instances. A list of more than a second is read again, but no call waits long for that."""
+        with self._lock:
+            if not self._looking or (self._looking.done() and (time.monotonic() >= self._looked + EVERY or not self._known)):
+                self._looking, self._looked = in_thread(self._look), time.monotonic()
+            looking, enough = self._looking, self._looked + PATIENCE
+        while not looking.done() and (not self._known or time.monotonic() < enough):
+            yield [looking], max(enough - time.monotonic(), 0) if self._known else self._policy._time_left(end)
+        if self._known is None:
+            looking.result()
+            raise cast("HawserError", self._trouble)
+        return list(self._known)
+
+    def _look(self) -> None:
+        try:
+            found = list(self._read())
+        except HawserError as error:
+            if self._known and not self._trouble:
+                log.warning("the instances of %r cannot be listed; the last list stays: %s", self.name, error)
+            self._trouble = error
+            return
+        with self._lock:
+            self._known, self._trouble = sorted(found, key=lambda i: i.name), None
+            self._shunned = {i.name + i._fence: shun for i in found if (shun := self._shunned.get(i.name + i._fence))}
+
+    def _read(self) -> Iterator[Instance]:
+        """Yield those that own an agent of the service, with their records and reports."""
+        prefix, known = self.name + "/", {(i.name, i._fence): i for i in self._known or ()}
+        holdings = list(self._db._pages("claims", "holdings", {"prefix": prefix}, None))
+        reports = self._db.call("GET", "health", query={"prefix": prefix}).json()["instances"]
+        told = {report["agent"]: report for report in reports if report["role"] == "owner"}
+        for holding in holdings:
+            segment, holders = holding["name"].split("/", prefix.count("/"))[-1], holding["holders"]
+            if "/" in segment or not holders or holders[0]["ending"]:
+                continue
+            name, fence, report = unquote(segment), holders[0]["fence"], told.get(holding["name"], {})
+            if instance := known.get((name, fence)) or self._locate(holding["name"], name, fence):
+                health = holders[0]["health"] if report.get("state", "unknown") == "unknown" else report["state"]
+                yield dataclasses.replace(instance, health=health, load=report.get("metrics", {}).get("load", instance.load))
+
+    def _locate(self, agent: str, name: str, fence: str) -> Instance | None:
+        """Return an instance by its record, None if this registration has no usable record."""
+        with contextlib.suppress(NotFound, VersionGone, Corrupt, Invalid):
+            version = self._db.call("GET", "agents/" + agent).json().get("version")
+            if version and version["schema"] == SCHEMA and version["epoch"] == int(fence) % (1 << 32):
+                record = self._db.agent(agent).load(version=version["version"], as_=_Record)
+                return Instance(name, record.address, record.labels, _fence=fence, _shed=min(max(record.shed, 0), MOST_SHED))
+        return None
+
+
+class AsyncService:
+    """A :class:`Service` whose methods are awaited."""
+
+    def __init__(self, sync: Service) -> None:
+        self.sync = sync
+
+    async def instances(self) -> list[Instance]:
+        """Return the registered instances, by name."""
+        return await on_loop(self.sync._list(math.inf))
+
+    async def call(self, function: Callable[[Instance], Awaitable[T]], *, key: str | None = None) -> T:
+        """Await a function with an instance, and with another instance if that fails. See :meth:`Service.call`."""
+        start = lambda instance: as_task(functools.partial(function, instance))  # noqa: E731
+        return cast("T", await on_loop(self.sync._policy._work(lambda end: self.sync._attempt(start, key, end))))
+
+
+@dataclasses.dataclass
+class _Record:
+    address: str
+    labels: dict[str, str] = dataclasses.field(default_factory=dict)
+    shed: int = 0
+
+
+class _NoInstance(Unavailable):
+    transient = True  # nothing was sent, so every call may be repeated
+
+
+def _weight(key: str, instance: Instance) -> tuple[bool, int]:
+    """Return the weight of rendezvous hashing. An instance that was told to do less counts for fewer keys."""
+    weight = int.from_bytes(hashlib.sha256(f"{instance.name}\0{key}".encode()).digest()[:8], "little")
+    return weight % 2**instance._shed == 0, weight

@@ -1,0 +1,305 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Transactions in which the owners of agents vote: how a program begins one, and how a run takes part."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import datetime
+import json
+import logging
+import secrets
+import threading
+import time
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any
+
+from . import _state
+from ._form import Form
+from .errors import Aborted, Conflict, Fenced, HawserError, Invalid, NotFound, OutcomeUnknown, OwnershipLost, VoteNo
+from .hold import LONG_POLL
+from .message import part_of, payload_of
+from .transient import is_transient
+from .version import LAST_SAVE, Version, header_of, moment
+
+if TYPE_CHECKING:
+    from .agent import Owned
+    from .client import Hawser
+
+log = logging.getLogger("hawserdb")
+
+TIMEOUT, MOST_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
+IN_STEP = "it is in the middle of a step"  # begins the no of a Go agent that is only busy
+MOST_REASON = 256  # bytes
+FIRST_LOOK, LAST_LOOK = 0.005, 0.25  # seconds between two looks for a decision
+
+
+@dataclasses.dataclass(frozen=True)
+class TxnRequest:
+    """What a transaction asks of one agent."""
+
+    id: str
+    """The id of the transaction."""
+    payload: bytes
+
+    def json(self, as_: Any = None) -> Any:
+        """Return the payload as a dict, list or other value of JSON, or as a dataclass or model."""
+        return _state.decode(self.payload, _state.JSON, as_)
+
+
+Prepare = Callable[[Any, TxnRequest], Any]
+
+
+def transact(db: Hawser, payloads: Mapping[str, Any], timeout: float) -> dict[str, int]:
+    """Begin a transaction and wait for its decision. See :meth:`Hawser.transact`."""
+    if not 0 < timeout <= MOST_TIMEOUT:
+        raise Invalid(f"the timeout of a transaction is above 0 and at most {MOST_TIMEOUT:g} s, not {timeout!r}")
+    parts = [{"agent": db._name_of(name), **part_of(_state.encode(payload, "payload")[0])} for name, payload in payloads.items()]
+    deadline = moment(db._transport.call("GET", "cluster").json()["machine_time"]) + datetime.timedelta(seconds=timeout)
+    txn = secrets.token_hex(16)
+    body = json.dumps({"id": txn, "deadline": deadline.isoformat(), "participants": parts}).encode()
+    try:  # a repetition at another node joins the same transaction; none of them falls on the deadline
+        decided = db.call("POST", "transactions", body=body, timeout=timeout + SLACK, attempt=0.4 * timeout).json()
+    except NotFound as error:
+        raise NotFound(error.detail, retry="backoff") from None  # the agents of a crew do not start at once
+    except HawserError as error:
+        if error.code == "txn_aborted":
+            raise _aborted(db, txn, error.detail) from None
+        if error.retry == "never" and error.code != "request_expired":
+            raise
+        raise OutcomeUnknown(f"transaction {txn} may have committed; the states of its agents tell: {error.detail}") from error
+    return {part["agent"]: part.get("version", 0) for part in decided["participants"]}
+
+
+def _aborted(db: Hawser, txn: str, detail: str) -> Aborted:
+    """Return the error of an aborted transaction. It is transient unless somebody was against it."""
+    votes = []
+    with contextlib.suppress(HawserError):  # it is forgotten after its deadline
+        votes = db.call("GET", "transactions/" + txn).json()["participants"]
+    against = [vote for vote in votes if vote["vote"] == "no" and not vote.get("reason", "").startswith(IN_STEP)]
+    if not against:
+        hint = "An owner votes if it runs with prepare=: between steps, and in turn.wait, turn.receive and turn.transact"
+        return Aborted(f"{detail}. {hint}", retry="backoff")
+    error = Aborted(detail)
+    error.agent, error.reason = against[0]["agent"], against[0].get("reason", "")
+    return error
+
+
+class Voter:
+    """Votes for an agent during one ownership, on a thread of its own.
+
+    The state belongs to the steps, except between ``open`` and ``close``. The voter sees only
+    bytes: the saved state, and a copy of the state of a step that waits. A vote carries nothing
+    of that step, so the step stays atomic with its messages.
+    """
+
+    def __init__(self, own: Owned, saved: bytes, form: Form, prepare: Prepare) -> None:
+        self._own, self._form, self._prepare = own, form, prepare
+        self.saved = saved
+        """The state of the newest version."""
+        self._unsaved = saved  # the state of the step that waits, with what transactions have made of it
+        self._before: bytes | None = None  # that state when the step began to wait
+        self._changed = threading.Condition()  # guards what follows
+        self._is_open = False
+        self._is_wanted = False  # a transaction waits for the states, or has them
+        self._failure: Exception | None = None
+        threading.Thread(target=self._run, name="hawserdb votes", daemon=True).start()
+
+    def open(self, state: Any) -> None:
+        """Let transactions in while a step with this state waits."""
+        if self._before is None:
+            self._before = self._unsaved = _state.encode(state)[0]
+        self._open()
+
+    def _open(self) -> None:
+        with self._changed:
+            self._is_open = True
+            self._changed.notify_all()
+
+    def close(self) -> None:
+        """Wait for the transaction that wants the states, and let no other one in."""
+        with self._changed:
+            self._await(lambda: not (self._is_open and self._is_wanted))
+            self._is_open = False
+
+    def resume(self, state: Any) -> Any:
+        """Close, and return the state of the step with what transactions have made of it."""
+        self.close()
+        if self._before is not None and self._unsaved != self._before:
+            if _state.encode(state)[0] != self._before:  # a step that catches this gets it again before any save
+                raise HawserError("the step changed its state while it waited, and so did a transaction", retry="backoff")
+            state = _patch(state, self._form.decode(self._unsaved))
+        self._before = None
+        return state
+
+    def between_steps(self, rest: Callable[[], None]) -> bytes:
+        """Let transactions in while no step runs, and return the saved state."""
+        self.close()
+        self._before, self._unsaved = None, self.saved
+        self._open()
+        rest()
+        self.close()
+        return self.saved
+
+    def await_change(self, head: int, is_stopped: Callable[[], bool] = lambda: False) -> None:
+        """Wait until a transaction has made a version after this one."""
+        with self._changed:
+            self._await(lambda: self._own.head != head or is_stopped())
+
+    def _await(self, condition: Callable[[], object]) -> None:
+        while True:
+            if self._failure:
+                raise self._failure
+            self._own.check()
+            if condition():
+                return
+            self._changed.wait(LAST_LOOK)
+
+    def _run(self) -> None:
+        """Vote until the claim ends."""
+        own = self._own
+        while True:
+            try:
+                if self._duties(min(own._poll, LONG_POLL)).get("turn"):
+                    self._take_turn()
+            except (OwnershipLost, Fenced) as lost:
+                own.hold._lose(lost.detail)
+                return
+            except Exception as error:
+                if not is_transient(error):
+                    self._failure = error
+                    return
+                log.warning("agent %r votes again in a moment: %s", own.name, error)
+                time.sleep(LAST_LOOK)
+            finally:
+                with self._changed:
+                    self._is_wanted = False
+                    self._changed.notify_all()
+
+    def _duties(self, wait: float) -> Any:
+        """Return what transactions want of the agent, and acknowledge what an earlier owner left open."""
+        own = self._own
+        own.check()
+        duties = own._db.call("GET", "votes/" + own.name, query={"wait_ms": int(1000 * wait)}, wait=wait).json()
+        for txn in duties["decided"]:
+            query = {"txn": txn["txn"], "committed": json.dumps(txn["state"] == "COMMITTED")}
+            with contextlib.suppress(NotFound):
+                own._db.call("DELETE", "votes/" + own.name, query=query, headers=own._fence())
+        return duties
+
+    def _take_turn(self) -> None:
+        """Wait for the states, and keep them from the vote to the decision."""
+        with self._changed:
+            self._is_wanted = True
+            self._await(lambda: self._is_open)
+        duties = self._duties(0)  # the step may have outlasted the transaction
+        if duties["head"] > self._own.head:
+            raise OwnershipLost(f"version {duties['head']}, for which an earlier owner voted, has to be loaded first")
+        if duties.get("turn"):
+            self._vote(TxnRequest(duties["turn"]["txn"], payload_of(duties, "payload")))
+
+    def _change(self, data: bytes, request: TxnRequest) -> bytes:
+        """Return what prepare makes of a state."""
+        state = self._form.decode(data)
+        result = self._prepare(state, request)
+        if isinstance(result, bool) and not isinstance(state, bool):
+            raise TypeError("prepare returns the next state or None, not True or False; raise VoteNo to vote no")
+        data, _ = _state.encode(state if result is None else result)
+        self._form.verify(data)
+        return data
+
+    def _vote(self, request: TxnRequest) -> None:
+        try:
+            saved = self._change(self.saved, request)
+            unsaved = saved if self._unsaved == self.saved else self._change(self._unsaved, request)
+        except Exception as error:
+            if not isinstance(error, VoteNo):
+                self._own.check()
+                if is_transient(error):
+                    raise
+                log.exception("agent %r votes no, because prepare has failed", self._own.name)
+            reason = str(error) if isinstance(error, VoteNo) else f"prepare has failed with {type(error).__name__}"
+            text = "".join(c if c.isprintable() else " " for c in reason).encode()[:MOST_REASON].decode(errors="ignore").strip()
+            self._cast("POST", request, {}, json.dumps({"reason": text or "for no reason given"}).encode())
+            return
+        self._vote_yes(request, saved)
+        if self._settle(request):
+            self.saved, self._unsaved = saved, unsaved
+
+    def _vote_yes(self, request: TxnRequest, state: bytes) -> None:
+        own = self._own
+        headers = {"Content-Type": self._form.content_type, "Hawser-Instance": own._db.instance, **own._condition()}
+        headers |= {"Idempotency-Key": secrets.token_hex(16), **({"Hawser-Schema": self._form.schema} if self._form.schema else {})}
+        try:
+            self._cast("PUT", request, {**headers, **header_of({LAST_SAVE: str(own._last_save)})}, state)
+        except Invalid:  # a node of an earlier release takes no label
+            self._cast("PUT", request, headers, state)
+
+    def _cast(self, method: str, request: TxnRequest, headers: Mapping[str, str], body: bytes) -> None:
+        """Send a vote until a node has taken it, or says that it comes too late."""
+        own = self._own
+        while True:
+            try:
+                every = {**headers, **own._fence()}
+                own._db.call(
+                    method, "votes/" + own.name, query={"txn": request.id}, headers=every, body=body, write=method == "PUT"
+                )
+            except HawserError as error:
+                if isinstance(error, Conflict) or error.code in ("refused", "not_found", "request_mismatch", "request_expired"):
+                    return
+                if error.retry == "never" and error.code not in ("txn_locked", "storage_full"):
+                    raise
+                if isinstance(error, OutcomeUnknown) and method == "PUT":
+                    headers = {**headers, "Hawser-Attempt": "2"}
+                time.sleep(LAST_LOOK)
+            else:
+                return
+
+    def _settle(self, request: TxnRequest) -> bool:
+        """Wait for the decision, and move the handle to the version that a commit has made."""
+        own, pause = self._own, FIRST_LOOK
+        while True:
+            own.check()
+            try:
+                if not self._is_undecided(request.id):
+                    answer = own._db.call("GET", "agents/" + own.name)
+                    break
+            except HawserError as error:
+                if error.retry == "never":
+                    raise
+            time.sleep(pause)
+            pause = min(2 * pause, LAST_LOOK)
+        newest = Version.of(answer.json()["version"])
+        if newest.number == own.head:
+            return False
+        if newest.txn != request.id:
+            raise OwnershipLost(f"version {newest.number} has to be loaded first")
+        own._by_txn = (newest.number, own._last_save)
+        own._at(newest.number, answer.headers["Hawser-Seen"])
+        return True
+
+    def _is_undecided(self, txn: str) -> bool:
+        try:
+            return self._own._db.call("GET", "transactions/" + txn).json()["state"] in ("PENDING", "PREPARED")
+        except NotFound:
+            return False
+
+
+def _patch(old: Any, new: Any) -> Any:
+    """Return ``new``, made of the containers of ``old``: ``turn.state["log"].append(turn.receive())`` holds one of them."""
+    if type(old) is not type(new):
+        return new
+    if isinstance(old, list):
+        old[:] = [old[i] if old[i : i + 1] == [item] else item for i, item in enumerate(new)]
+    elif isinstance(old, dict):
+        items = {key: _patch(old.get(key), item) for key, item in new.items()}
+        old.clear()
+        old.update(items)
+    elif _state.kind_of(old):
+        for name in [field.name for field in dataclasses.fields(old)] if dataclasses.is_dataclass(old) else vars(new):
+            object.__setattr__(old, name, _patch(getattr(old, name, None), getattr(new, name)))
+    else:
+        return new
+    return old
