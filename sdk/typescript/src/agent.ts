@@ -12,7 +12,7 @@ import { Message } from "./message.js";
 import { answers } from "./question.js";
 import { type Saving, type Sending, saveAll } from "./several.js";
 import { decode, type Encoded, encode, json } from "./state.js";
-import { type AgentInfo, type Diff, labelHeader, labelQuery, type Version } from "./version.js";
+import { type AgentInfo, type Diff, labelHeader, labelQuery, lastSave, type Version } from "./version.js";
 
 // A handle keeps the last state if its bytes are in this range, and sends other machines what differs.
 const leastDelta = 64 << 10;
@@ -75,7 +75,7 @@ export class Agent {
   constructor(db: Hawser, name: string) {
     if (typeof name !== "string") throw new TypeError(`the name of an agent is a string, not ${name}`);
     this.db = db;
-    this.name = name;
+    this.name = db.nameOf(name);
   }
 
   /** The version on top of which this handle saves, 0 for none. */
@@ -383,6 +383,8 @@ export class Owned extends Agent {
   readonly hold: Hold;
   /** @internal Ends a wait for messages. */
   stop: AbortSignal;
+  /** @internal A version that a transaction made, and its `lastSave`. */
+  byTxn: [version: number, lastSave: number];
 
   /** @internal */
   constructor(db: Hawser, held: Hold) {
@@ -391,6 +393,12 @@ export class Owned extends Agent {
     this.hold = held;
     this.signal = held.signal;
     this.stop = held.signal;
+    this.byTxn = [this.head, Number(held.version?.txn && held.version.labels[lastSave]) || this.head];
+  }
+
+  /** @internal The newest version that no transaction has made. A repeated step has the same, whatever came between. */
+  get lastSave(): number {
+    return this.byTxn[0] === this.head ? this.byTxn[1] : this.head;
   }
 
   /** Throws if the agent may belong to another process by now. */

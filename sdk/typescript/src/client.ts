@@ -3,16 +3,19 @@
 
 import { Agent, type ReceiveOptions } from "./agent.js";
 import { random } from "./bytes.js";
+import { CallPolicy, type CallPolicyOptions } from "./calls.js";
 import { hold, Keeper, type Lock, type LockOptions } from "./hold.js";
 import { type Answer, type Call, defaultUrl, Transport } from "./http.js";
 import { type Message, Sender } from "./message.js";
 import { environment, Proof } from "./proof.js";
 import { Questions } from "./question.js";
+import { type RegisterOptions, type Registration, register, Service } from "./registry.js";
 import { Runner, type RunOptions, type Step } from "./run.js";
 import { variable } from "./runtime.js";
 import { loadAll, saveAll, Transaction } from "./several.js";
 import { encode } from "./state.js";
 import type { AgentInfo, Version, VersionRef } from "./version.js";
+import { type TransactOptions, transact } from "./votes.js";
 import { Watch, type WatchOptions } from "./watch.js";
 
 const askerTtl = 30_000; // ms that a program may stand still without losing its answer
@@ -78,6 +81,12 @@ export class Hawser {
   /** @internal Returns the fence of an agent that `hawser agent run` owns for this process. */
   given(name: string): string | undefined {
     return variable("HAWSER_AGENT") === `${this.namespace}/${name}` ? variable("HAWSER_FENCE") : undefined;
+  }
+
+  /** @internal Returns the name of an agent. `$HAWSER_AGENT` of `hawser agent run` has the namespace before the name. */
+  nameOf(agent: string): string {
+    const name = String(agent).slice(this.namespace.length + 1);
+    return agent === `${this.namespace}/${name}` && this.given(name) ? name : agent;
   }
 
   /** Calls a route of the HTTP API within the namespace, for what this package has no method for. */
@@ -146,6 +155,25 @@ export class Hawser {
       },
       { ttl: askerTtl },
     );
+  }
+
+  /**
+   * Asks the owners of agents to change them together, and returns the new versions by agent. Each owner gets its
+   * payload in `prepare` of `run`, in any language, and votes. A no or a missing vote throws `txn_aborted` and
+   * changes nothing. After `outcome_unknown` the states of the agents tell what happened. A step uses `Turn.transact`.
+   */
+  async transact(payloads: Record<string, unknown>, options: TransactOptions = {}): Promise<Record<string, number>> {
+    return transact(this, payloads, options);
+  }
+
+  /** Makes this process an instance of a service, under the name `instance`, until the registration is closed. */
+  async register(service: string, address: string, options: RegisterOptions = {}): Promise<Registration> {
+    return register(this, service, address, options);
+  }
+
+  /** Returns a caller of a service's instances, with a `CallPolicy` of these options. Keep it. */
+  service(name: string, options: CallPolicyOptions = {}): Service {
+    return new Service(this, name, new CallPolicy(name, options));
   }
 
   /** Watches what happens to agents and locks, from the moment at which this returns. */

@@ -16,6 +16,8 @@ export interface Problem {
   version?: Version;
   agent?: string;
   owner?: string;
+  reason?: string;
+  attempts?: number;
 }
 
 const advice: Record<string, string> = {
@@ -45,10 +47,14 @@ export class HawserError extends Error {
   declare readonly head?: number;
   /** conflict: that version. */
   declare readonly version?: Version;
-  /** not_found: the agent to which a message could not be sent. */
+  /** not_found: the agent to which a message could not be sent. txn_aborted: the agent that voted no. */
   declare readonly agent?: string;
   /** fenced: the instance that owns the agent. */
   declare readonly owner?: string;
+  /** txn_aborted: why the agent voted no. */
+  declare readonly reason?: string;
+  /** call_failed: how many attempts were made. With 0 nothing was sent. */
+  declare readonly attempts?: number;
 
   /** @internal */
   constructor(problem: Problem, options?: ErrorOptions) {
@@ -62,6 +68,8 @@ export class HawserError extends Error {
     if (problem.version) this.version = problem.version;
     if (problem.agent) this.agent = problem.agent;
     if (problem.owner) this.owner = problem.owner;
+    if (problem.reason) this.reason = problem.reason;
+    if (problem.attempts !== undefined) this.attempts = problem.attempts;
   }
 }
 

@@ -142,12 +142,31 @@ export async function hold<T>(
   query: Call["query"],
   work: (held: Hold) => Promise<T>,
 ): Promise<T> {
-  const held = await acquire(db, `${kind}/${name}`, name, options, query);
+  const borrowed = kind === "claims" && db.given(name) && (await borrow(db, name, options));
+  const held = borrowed || (await acquire(db, `${kind}/${name}`, name, options, query));
   try {
     return await work(held);
   } finally {
     await release(db, held);
   }
+}
+
+/** Returns the claim that `hawser agent run` holds for this process, which would wait for it for ever. */
+async function borrow(db: Hawser, name: string, options: HoldOptions): Promise<Hold | undefined> {
+  const { holders } = (await db.call("GET", `claims/${name}`)).json() as { holders: { fence: string; ending: boolean }[] };
+  const holder = holders.find(({ fence, ending }) => fence === db.given(name) && !ending);
+  if (!holder) return undefined;
+  const held = new Hold(name, options.ttl ?? 3000);
+  held.fence = holder.fence;
+  held.renewed([Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]); // the command ends this process with its claim
+  try {
+    const answer = await db.call("GET", `agents/${name}`);
+    held.version = (answer.json() as { version?: Version }).version;
+    held.seen = answer.headers.get("Hawser-Seen");
+  } catch (error) {
+    if (!hasCode(error, "not_found")) throw error;
+  }
+  return held;
 }
 
 async function acquire(db: Hawser, path: string, name: string, options: HoldOptions, query: Call["query"]): Promise<Hold> {
@@ -205,9 +224,9 @@ async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
 
 /** Gives back what is owned, or stops waiting. If no node answers, the lease ends with its TTL. */
 async function release(db: Hawser, held: Hold): Promise<void> {
+  held.lose("it was given back"); // before the next process can get it
   if (!held.lease) return;
   db.keeper.remove(held);
-  held.lose("it was given back"); // before the next process can get it
   const call = { query: { namespace: undefined }, timeout: held.ttl };
   await db.call("DELETE", `leases/${held.lease}`, call).catch(() => {});
 }

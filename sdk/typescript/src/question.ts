@@ -37,14 +37,15 @@ export class Questions {
   }
 
   /** Returns the answer, undefined when the time is over. */
-  async ask(to: string, question: unknown, options: ReceiveOptions): Promise<Message | undefined> {
+  async ask(agent: string, question: unknown, options: ReceiveOptions): Promise<Message | undefined> {
     const own = this.#own;
+    const to = own.db.nameOf(agent);
     if (to === own.name) throw invalid("an agent that asks itself would wait for ever");
     const { data } = encode(question);
     await this.#found();
     const what = await digest(`${own.name}\n${to}\n`, data);
     const count = this.#answered.get(what) ?? 0;
-    const session = (await digest(`${what} ${own.head} ${count}`)).slice(0, 32);
+    const session = (await digest(`${what} ${own.lastSave} ${count}`)).slice(0, 32);
     const end = performance.now() + (options.timeout ?? Number.POSITIVE_INFINITY);
     let after = 0;
     let isSent = false;

@@ -5,13 +5,17 @@
 
 import type { Agent, Owned, ReceiveOptions } from "./agent.js";
 import type { EffectOptions } from "./effect.js";
-import { HawserError, hasCode } from "./errors.js";
-import { isNetworkError, sleep } from "./http.js";
+import { HawserError, hasCode, invalid } from "./errors.js";
+import { sleep } from "./http.js";
 import type { Message } from "./message.js";
 import { answers, answerTo, Questions } from "./question.js";
 import type { Saving, Sending } from "./several.js";
 import { decode, type Encoded, encode } from "./state.js";
+import { isAbsent, isTransient } from "./transient.js";
 import { finished, type Version } from "./version.js";
+import { overtaken, type TransactOptions, type TxnRequest, Voter } from "./votes.js";
+
+export { isTransient };
 
 /** The type of `done`. */
 export interface Done {
@@ -32,6 +36,14 @@ export interface RunOptions<S> {
   start: S;
   /** Checks a state that was loaded, such as the `parse` of a schema. What it refuses cannot be used. */
   parse?: (state: unknown) => S;
+  /** Gets a restored state, and throws or returns false if it cannot be used. The agent then goes back to one that can. */
+  check?: (state: NoInfer<S>) => unknown;
+  /**
+   * Votes in transactions (`Hawser.transact`), between steps and while a step waits. It changes a copy of the state
+   * or returns the next state, or throws `VoteNo`. It may be called more than once, and must change nothing else.
+   */
+  // biome-ignore lint/suspicious/noConfusingVoidType: a function that changes the state returns nothing
+  prepare?: (state: NoInfer<S>, request: TxnRequest) => Promise<NoInfer<S> | void> | NoInfer<S> | void;
   /** The form of the states that the steps make, such as `research/2`. A state of another one is refused. */
   schema?: string;
   /** Functions that convert states of older forms, by their schemas. */
@@ -72,6 +84,8 @@ export class Turn<S> {
   readonly agent: Owned;
   /** Aborts when the agent belongs to another process. Pass it to whatever the step calls. */
   readonly signal: AbortSignal;
+  /** @internal Votes while the step waits. */
+  voter: Voter | undefined;
   readonly #save: (turn: Turn<S>) => Promise<void>;
   readonly #limit: number | undefined;
   readonly #questions: Questions;
@@ -123,7 +137,7 @@ export class Turn<S> {
   /** Waits for some time only. */
   receive(options: ReceiveOptions): Promise<Message | undefined>;
   async receive(options: ReceiveOptions = {}): Promise<Message | undefined> {
-    const message = await this.#wait("a message", () => this.agent.receive(options));
+    const message = await this.#aside(() => this.#wait("a message", () => this.agent.receive(options)));
     if (message) this.#consumed.push(message);
     return message;
   }
@@ -145,6 +159,44 @@ export class Turn<S> {
   answer(question: Message, payload: unknown): void {
     const asker = question.labels[answerTo];
     if (asker !== undefined) this.#sent.push([asker, encode(payload).data, { [answers]: question.id }]);
+  }
+
+  /**
+   * Lets transactions change the state during a long call, and returns the call's result. Nothing of the step is
+   * saved. The call must not use the state; read `turn.state` again afterwards.
+   */
+  wait<T>(call: () => Promise<T> | T): Promise<T>;
+  /** Waits until a transaction has changed the state. */
+  wait(): Promise<void>;
+  async wait(call?: () => unknown): Promise<unknown> {
+    const { voter } = this;
+    if (call) return this.#aside(call);
+    if (!voter) throw invalid("no transaction can change this agent: give run a function prepare, or wait a call");
+    return this.#aside(() => this.#wait("a transaction", () => voter.change()));
+  }
+
+  /**
+   * Begins a transaction in which this agent may take part: see `Hawser.transact`. A committed transaction stays
+   * if the step fails: let `prepare` note it in the state.
+   */
+  async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>> {
+    return this.#aside(() => this.#wait("a transaction", () => this.agent.db.transact(payloads, options)));
+  }
+
+  /** Lets transactions in during some work. */
+  async #aside<T>(work: () => Promise<T> | T): Promise<T> {
+    this.voter?.open(this.state);
+    try {
+      return await work();
+    } finally {
+      await this.resume();
+    }
+  }
+
+  /** @internal Waits for a decision that is due, and has the state be the step's again. */
+  async resume(): Promise<void> {
+    const { voter } = this;
+    if (voter) await this.#wait("a transaction", () => voter.resume(this));
   }
 
   /** Expects no progress while the step waits. */
@@ -170,6 +222,7 @@ export class Turn<S> {
 
   /** Saves the state in the middle of the step. If the step fails later, it is done again from here. */
   async save(): Promise<void> {
+    if (this.voter) await this.resume();
     await this.#wait("", () => this.#save(this));
   }
 
@@ -198,6 +251,7 @@ export class Runner<S> {
   #pause = firstPause;
   #steps = 0;
   #trouble = "";
+  #voter: Voter | undefined;
 
   constructor(agent: Agent, step: Step<S>, options: RunOptions<S>) {
     this.#agent = agent;
@@ -233,25 +287,64 @@ export class Runner<S> {
     const newest = own.hold.version;
     this.#saved = newest ? await this.#restore(own, newest) : encode(this.#options.start);
     if (newest && this.#isFinished(newest, before)) return this.#state();
+    this.#voter = await this.#vote(own);
     for (;;) {
+      await this.#betweenSteps(own, async () => {});
       this.#options.signal?.throwIfAborted();
       let founding: Promise<void> | undefined; // one for all questions of the step
       const found = () => (founding ??= this.#found(own));
       const turn = new Turn(own, this.#state(), (turn) => this.#save(own, turn), this.#options.stepLimit, found);
+      turn.voter = this.#voter;
       let isLast: boolean;
       try {
         isLast = (await this.#step(turn)) === done;
+        await turn.resume(); // after a wait that the step has left behind
       } catch (error) {
+        turn.voter = undefined;
         this.#check(own); // what fails after the loss of the claim may fail because of it
         if (!this.#isTransient(error)) throw error;
-        await this.#rest(error);
+        await this.#betweenSteps(own, () => this.#rest(error));
         continue;
       } finally {
+        turn.voter = undefined;
         own.hold.progress();
         own.again(); // what no save has consumed comes again
       }
       await this.#save(own, turn, isLast);
       if (isLast) return this.#state();
+    }
+  }
+
+  /** Begins to vote, if the program does. */
+  async #vote(own: Owned): Promise<Voter | undefined> {
+    const { prepare, schema } = this.#options;
+    if (!prepare) return undefined;
+    await this.#found(own);
+    const change = async (before: Encoded, request: TxnRequest) => {
+      const state = this.#decode(before);
+      const result = await prepare(state, request);
+      if (result !== undefined && state !== null && typeof result !== typeof state) {
+        throw new TypeError(`prepare returns the next state or nothing, not a ${typeof result}; throw VoteNo to vote no`);
+      }
+      return this.#verify(encode(result === undefined ? state : result));
+    };
+    return new Voter(own, this.#saved, {
+      change,
+      decode: (state) => this.#decode(state),
+      log: (text) => this.#log(text),
+      schema,
+    });
+  }
+
+  /** Rests, and lets transactions change the saved state. */
+  async #betweenSteps(own: Owned, rest: () => Promise<void>): Promise<void> {
+    if (!this.#voter) return rest();
+    own.hold.progress();
+    try {
+      this.#saved = await this.#voter.betweenSteps(rest);
+    } catch (error) {
+      this.#check(own);
+      throw error;
     }
   }
 
@@ -289,8 +382,20 @@ export class Runner<S> {
       }
       state = encode(migrate(decode(data, type)));
     }
-    this.#decode(state);
-    return state;
+    return this.#verify(state);
+  }
+
+  /** Returns a state that decodes, and that the program's check accepts. */
+  async #verify(encoded: Encoded): Promise<Encoded> {
+    const state = this.#decode(encoded);
+    try {
+      if ((await this.#options.check?.(state)) !== false) return encoded;
+    } catch (cause) {
+      if (!isTransient(cause)) throw invalid(`the check refuses the state: ${cause}`, cause);
+      const detail = `the check of the state could not finish: ${cause}`; // which says nothing about the state
+      throw new HawserError({ code: "unavailable", retry: "backoff", detail }, { cause });
+    }
+    throw invalid("the check refuses the state");
   }
 
   /** Returns the saved state, as any other process would restore it. */
@@ -326,6 +431,7 @@ export class Runner<S> {
     const state = encode(turn.state);
     await turn.carry((messages) => this.#write(own, { ...state, ...messages, labels: isLast ? { [finished]: "true" } : {} }));
     this.#saved = state;
+    if (this.#voter) this.#voter.saved = state;
     this.#pause = firstPause;
     this.#steps++;
     this.#trouble = "";
@@ -338,6 +444,7 @@ export class Runner<S> {
         await own.write({ ...saving, schema: this.#options.schema });
         return;
       } catch (error) {
+        if (hasCode(error, "conflict") && error.version?.txn) own.hold.lose(overtaken(error.head));
         this.#check(own);
         if (hasCode(error, "fenced")) throw new Moved(error.detail);
         if (hasCode(error, "not_found")) {
@@ -347,7 +454,7 @@ export class Runner<S> {
           if (isAnswer) continue; // its asker is gone
         }
         const mayPass = isAbsent(error) ? this.#isTransient(error) : error instanceof HawserError && error.retry !== "never";
-        if (!mayPass) throw error;
+        if (!mayPass && !hasCode(error, "txn_locked")) throw error;
         await this.#rest(error);
       }
     }
@@ -377,31 +484,4 @@ export class Runner<S> {
   #log(message: string): void {
     this.#options.log?.(`agent ${this.#agent.name}: ${message}`);
   }
-}
-
-/** Reports whether a message was for an agent that does not exist. Agents of a crew do not start at once. */
-function isAbsent(error: unknown): error is HawserError & { agent: string } {
-  return hasCode(error, "not_found") && error.agent !== undefined;
-}
-
-const transientStatus = [408, 425, 429, 500, 502, 503, 504];
-
-/** What the errors of libraries have. */
-interface Failure {
-  cause?: unknown;
-  name?: string;
-  response?: { status?: number };
-  status?: number;
-  statusCode?: number;
-  transient?: boolean;
-}
-
-/** Reports whether a step that failed so may succeed later, also when a library has wrapped the reason. */
-export function isTransient(error: unknown): boolean {
-  for (let depth = 0, found = error as Failure | undefined; found && depth < 20; depth++, found = found.cause as Failure) {
-    if (found instanceof HawserError) return found.retry !== "never" || isAbsent(found);
-    if (found.transient || found.name === "TimeoutError" || isNetworkError(found)) return true;
-    if (transientStatus.includes(found.status ?? found.statusCode ?? found.response?.status ?? 0)) return true;
-  }
-  return false;
 }

@@ -35,7 +35,7 @@ export async function saveAll(db: Hawser, savings: [Agent, Saving][]): Promise<V
       labels,
       schema,
       consume,
-      send: send?.map(([agent, payload, labels]) => ({ agent, labels, ...partOf(payload) })),
+      send: send?.map(([agent, payload, labels]) => ({ agent: db.nameOf(agent), labels, ...partOf(payload) })),
       ...agent.condition(),
     };
     return [new TextEncoder().encode(`${JSON.stringify(head)}\n`), data];
@@ -55,7 +55,8 @@ export async function saveAll(db: Hawser, savings: [Agent, Saving][]): Promise<V
  */
 export async function loadAll(db: Hawser, wanted: VersionRef[]): Promise<unknown[]> {
   if (wanted.length === 0) return [];
-  const { body } = await db.call("POST", "states", { body: JSON.stringify({ get: wanted, deltas: true }) });
+  const get = wanted.map((ref) => (ref.namespace ? ref : { ...ref, agent: db.nameOf(ref.agent) }));
+  const { body } = await db.call("POST", "states", { body: JSON.stringify({ get, deltas: true }) });
   const states: unknown[] = [];
   let state: Bytes = new Uint8Array();
   for (let at = 0; at < body.length; ) {

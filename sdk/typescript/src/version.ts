@@ -37,6 +37,10 @@ export interface Version extends VersionRef {
   state: "live" | "gone" | "bad";
   /** The version whose content a fork or a rollback repeats. */
   origin?: VersionRef;
+  /** The transaction that made it. */
+  txn?: string;
+  /** @internal The ownership under which it was saved. */
+  epoch?: number;
 }
 
 /** An agent in a list. */
@@ -97,3 +101,6 @@ export function labelHeader(labels: Record<string, string> = {}): Record<string,
 export function labelQuery(labels: Record<string, string> = {}): string[] {
   return Object.entries(labels).map((label) => label.join("="));
 }
+
+/** The label of a version that a transaction made: the newest version that none made. */
+export const lastSave = "hawser.last-save";

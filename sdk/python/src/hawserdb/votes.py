@@ -204,8 +204,9 @@ class Voter:
         """Return what prepare makes of a state."""
         state = self._form.decode(data)
         result = self._prepare(state, request)
-        if isinstance(result, bool) and not isinstance(state, bool):
-            raise TypeError("prepare returns the next state or None, not True or False; raise VoteNo to vote no")
+        kinds = {type(state), type(result)}
+        if len(kinds) > 1 and type(None) not in kinds and kinds != {int, float}:
+            raise TypeError(f"prepare returns the next state or None, not {type(result).__name__}; raise VoteNo to vote no")
         data, _ = _state.encode(state if result is None else result)
         self._form.verify(data)
         return data

@@ -1,0 +1,346 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Services whose instances all work at once. Records, loads and the choice by key are those of Go's client/registry.
+
+import { Owned } from "./agent.js";
+import { sha256 } from "./bytes.js";
+import { type CallPolicy, checked, isPermanent } from "./calls.js";
+import type { Hawser } from "./client.js";
+import { HawserError, hasCode, invalid } from "./errors.js";
+import { type Hold, hold } from "./hold.js";
+import { sleep } from "./http.js";
+import { variable } from "./runtime.js";
+
+const schema = "hawser.registry/1";
+const mostAddress = 1 << 10;
+const mostLabels = 16 << 10;
+const mostShed = 10;
+const mostProblem = 64;
+const every = 1000; // ms between two reports of an instance, and two lists of a caller
+const silent = 10_000; // ms after which a check that has not returned has failed
+const patience = 250; // ms that a call waits for a newer list than the one that it has
+const day = 24 * 3600 * 1000;
+const firstShun = 1000;
+const lastShun = 30_000;
+const mostTries = 3; // instances within one attempt
+const hedge = { first: 2000, least: 1000, factor: 4, times: 20 };
+
+/** A registered instance of a service. */
+export interface Instance {
+  /** The `instance` of its client. */
+  name: string;
+  /** Where it can be called. */
+  address: string;
+  /** What it registered with. */
+  labels: Record<string, string>;
+  /** How busy it said it was. */
+  load: number;
+  /** `healthy`, `degrading`, `unhealthy` or `unknown`. */
+  health: string;
+  /** @internal Tells it from other instances and from its other registrations. */
+  id: string;
+  /** @internal How often it was told to do half as much. */
+  shed: number;
+}
+
+/** What an instance tells beside its address. */
+export interface RegisterOptions {
+  /** Such as a zone or a version. */
+  labels?: Record<string, string>;
+  /** Says once a second how busy the instance is. */
+  load?: () => number;
+  /** Called once a second. While it throws or returns false, callers go to other instances. */
+  check?: () => unknown;
+  /** ms after which a dead instance leaves the list; 3000. */
+  ttl?: number;
+  /** Told when the instance is not registered, and why: `console.warn` for example. */
+  log?: (message: string) => void;
+}
+
+/** An instance that stays registered, also after an outage. */
+export interface Registration {
+  /** Takes the instance off the list. */
+  close(): Promise<void>;
+}
+
+/** Returns after the first attempt to register, or throws what no further attempt would mend. */
+export async function register(db: Hawser, service: string, address: string, options: RegisterOptions): Promise<Registration> {
+  const { labels = {}, ttl = 3000 } = options;
+  const size = (texts: string[]) => new TextEncoder().encode(texts.join("")).length;
+  const areTexts = [address, ...Object.values(labels)].every((text) => typeof text === "string");
+  if (!areTexts || !address || size([address]) > mostAddress || size(Object.entries(labels).flat()) > mostLabels) {
+    throw invalid(`an instance needs an address of at most ${mostAddress} bytes and labels of at most ${mostLabels}, as strings`);
+  }
+  const prefix = `${service.replace(/\/$/, "")}/`;
+  const name = prefix + segmentOf(db.instance);
+  const closing = new AbortController();
+  const { signal } = closing;
+  let tried: ((error?: unknown) => void) | undefined;
+  const first = new Promise((resolve) => {
+    tried = (error) => {
+      tried = undefined;
+      resolve(error);
+    };
+  });
+  const serve = async (held: Hold) => {
+    const own = new Owned(db, held);
+    held.report = reporter(db, name, options);
+    await own.save({ address, labels, shed: shedOf(variable("HAWSER_SHED")) }, { schema });
+    tried?.();
+    sweep(db, prefix).catch(() => {}); // the next instance does it
+    const end = AbortSignal.any([signal, held.signal]);
+    while (!end.aborted) await sleep(day, end).catch(() => {});
+    held.check();
+    await own.delete();
+  };
+  const running = (async () => {
+    while (!signal.aborted) {
+      try {
+        await hold(db, "claims", name, { ttl, timeout: ttl + 2000, signal }, {}, serve); // a killed namesake has it for a TTL
+      } catch (error) {
+        const isOver = hasCode(error, "ownership_lost", "fenced", "busy");
+        if (tried && !isOver && !(error instanceof HawserError && error.retry !== "never")) return tried(error);
+        tried?.();
+        if (!signal.aborted) options.log?.(`${name} is not registered, and tries again: ${error}`);
+        await sleep(every / 2, signal).catch(() => {});
+      }
+    }
+  })();
+  const error = await first;
+  if (error) throw error;
+  return {
+    close() {
+      closing.abort();
+      return running;
+    },
+  };
+}
+
+/** Returns the reports of an instance. A report begins the next measurement, and waits for none. */
+function reporter(db: Hawser, agent: string, { load, check }: RegisterOptions): () => object {
+  let measured = {};
+  let began = Number.NEGATIVE_INFINITY;
+  let isMeasuring = false;
+  const measure = async () => {
+    [began, isMeasuring] = [performance.now(), true];
+    try {
+      const busy = load?.();
+      measured = {
+        problem: (await check?.()) === false ? "its check fails" : "",
+        metrics: Number.isFinite(busy) ? { load: busy } : {},
+      };
+    } catch (error) {
+      measured = { problem: String(error).slice(0, mostProblem).toWellFormed() };
+    }
+    isMeasuring = false;
+  };
+  return () => {
+    if (!isMeasuring && performance.now() >= began + 0.9 * every) void measure();
+    const late = isMeasuring && performance.now() > began + silent && { problem: "its check does not return" };
+    return { namespace: db.namespace, agent, steps: 0, waiting: true, ...measured, ...late };
+  };
+}
+
+/** Deletes the records of instances that were killed more than a day ago. */
+async function sweep(db: Hawser, prefix: string): Promise<void> {
+  for await (const { agent, version, owner } of db.agents({ prefix })) {
+    if (version?.schema !== schema || owner || Date.parse(version.created_at) > Date.now() - day) continue;
+    await db.agent(agent).claim((own) => own.delete(), { timeout: 0 });
+  }
+}
+
+/** Escapes a name exactly as Go's url.PathEscape does: Go finds a record by that. */
+function segmentOf(name: string): string {
+  return encodeURIComponent(name)
+    .replace(/[!'()*]/g, (c) => `%${c.charCodeAt(0).toString(16).toUpperCase()}`)
+    .replace(/%(24|26|2B|3A|3D|40)/g, decodeURIComponent);
+}
+
+const shedOf = (said: unknown) => Math.min(Math.max(Math.trunc(Number(said)) || 0, 0), mostShed);
+
+type Holding = { name: string; holders: { fence: string; ending: boolean; health: string }[] };
+type Report = { agent: string; role: string; state: string; metrics?: { load?: number } };
+type Outcome<T> = { instance: Instance; began: number } & ({ result: T } | { error: unknown });
+
+/** Calls the healthy instances of a service. It needs no close. */
+export class Service {
+  /** The name of the service. */
+  readonly name: string;
+  readonly #db: Hawser;
+  readonly #policy: CallPolicy;
+  #known: Instance[] = [];
+  #looking: Promise<void> | undefined;
+  #looked = Number.NEGATIVE_INFINITY;
+  #shunned = new Map<string, { until: number; pause: number }>();
+  readonly #calls = new Set<{ instance: Instance }>();
+  #times: number[] = [];
+
+  /** @internal */
+  constructor(db: Hawser, name: string, policy: CallPolicy) {
+    this.name = name.replace(/\/$/, "");
+    this.#db = db;
+    this.#policy = policy;
+  }
+
+  /** Returns the registered instances, by name. While the cluster is away, the last list stays. */
+  async instances(): Promise<Instance[]> {
+    if (!this.#looking && (performance.now() >= this.#looked + every || this.#known.length === 0)) {
+      this.#looked = performance.now();
+      this.#looking = this.#look().finally(() => {
+        this.#looking = undefined;
+      });
+    }
+    if (this.#known.length === 0) await this.#looking;
+    else if (this.#looking) await within(this.#looked + patience - performance.now(), [this.#looking.catch(() => {})]);
+    return [...this.#known];
+  }
+
+  /**
+   * Calls `work` with an instance, and with another instance if that fails: see `CallPolicy.call`. The same `key`
+   * gets the same instance, in all languages. Without a key the less busy of two is chosen.
+   */
+  async call<T>(
+    work: (instance: Instance, signal: AbortSignal) => Promise<T> | T,
+    options: { key?: string; signal?: AbortSignal } = {},
+  ): Promise<T> {
+    return this.#policy.call((signal) => this.#attempt(work, options.key, signal), options);
+  }
+
+  /** Asks up to three instances: the next when one has failed, or is slow and the call may happen twice. */
+  async #attempt<T>(
+    work: (i: Instance, s: AbortSignal) => Promise<T> | T,
+    key: string | undefined,
+    signal: AbortSignal,
+  ): Promise<T> {
+    const left = await this.instances();
+    const running = new Map<
+      Instance,
+      { instance: Instance; began: number; stop: AbortController; outcome: Promise<Outcome<T>> }
+    >();
+    const detail = `service ${this.name} has no registered instance; see \`hawser agent claims ${this.name}\``;
+    let failure: unknown = Object.assign(new Error(detail), { transient: true });
+    let slowBefore = Number.NEGATIVE_INFINITY; // who was asked before this moment and has not answered has failed
+    try {
+      for (let tries = 0; ; ) {
+        if (left.length > 0 && tries++ < mostTries) {
+          const instance = await this.#pick(left, key);
+          signal.throwIfAborted();
+          left.splice(left.indexOf(instance), 1);
+          const [began, stop] = [performance.now(), new AbortController()];
+          const outcome = checked(() => work(instance, AbortSignal.any([signal, stop.signal]))).then(
+            (result) => ({ instance, began, result }),
+            (error) => ({ instance, began, error }),
+          );
+          const call = { instance, began, stop, outcome };
+          running.set(instance, call);
+          this.#calls.add(call);
+        }
+        if (running.size === 0) throw failure;
+        const outcomes = Array.from(running.values(), (call) => call.outcome);
+        const ended = await within(this.#patience(), outcomes, signal);
+        if (!ended) continue;
+        this.#calls.delete(running.get(ended.instance) ?? ended);
+        running.delete(ended.instance);
+        this.#judge(ended.instance, "result" in ended || isPermanent(ended.error));
+        if ("result" in ended) {
+          this.#times = [performance.now() - ended.began, ...this.#times].slice(0, hedge.times);
+          slowBefore = ended.began;
+          return ended.result;
+        }
+        failure = ended.error;
+        if (isPermanent(failure) || !this.#policy.mayRepeat(failure)) throw failure;
+      }
+    } finally {
+      for (const call of running.values()) {
+        this.#calls.delete(call);
+        if (call.began <= slowBefore || signal.reason?.name === "TimeoutError") this.#judge(call.instance, false);
+        call.stop.abort();
+      }
+    }
+  }
+
+  /** Returns the ms after which a second instance is asked too. */
+  #patience(): number {
+    if (!this.#policy.options.idempotent) return Number.POSITIVE_INFINITY;
+    return this.#times.length > 0 ? Math.max(hedge.least, hedge.factor * Math.max(...this.#times)) : hedge.first;
+  }
+
+  async #pick(instances: Instance[], key: string | undefined): Promise<Instance> {
+    const healthy = instances.filter((i) => i.health !== "unhealthy");
+    const rested = healthy.filter((i) => (this.#shunned.get(i.id)?.until ?? 0) <= performance.now());
+    const usable = [rested, healthy].find((list) => list.length > 0) ?? instances;
+    if (key !== undefined) {
+      const weights = await Promise.all(usable.map((i) => weightOf(key, i)));
+      return usable[weights.reduce((best, weight, i) => (weight > (weights[best] as bigint) ? i : best), 0)] as Instance;
+    }
+    const busy = (i: Instance) => (i.load + [...this.#calls].filter((call) => call.instance.id === i.id).length) * 2 ** i.shed;
+    const two = [0, 1].map(() => usable[Math.floor(Math.random() * usable.length)] as Instance);
+    return two.sort((a, b) => busy(a) - busy(b) || a.shed - b.shed)[0] as Instance;
+  }
+
+  /** An instance that fails is skipped for 1 s, 2 s, up to 30 s. */
+  #judge({ id }: Instance, isWell: boolean): void {
+    const { until, pause: last } = this.#shunned.get(id) ?? { until: 0, pause: firstShun / 2 };
+    const pause = Math.min(2 * last, lastShun);
+    if (isWell) this.#shunned.delete(id);
+    else if (until <= performance.now()) this.#shunned.set(id, { until: performance.now() + pause, pause });
+  }
+
+  /** Reads who owns an agent of the service, with their records and reports. */
+  async #look(): Promise<void> {
+    const prefix = `${this.name}/`;
+    const { instances } = (await this.#db.call("GET", "health", { query: { prefix } })).json() as { instances: Report[] };
+    const told = new Map(instances.filter((report) => report.role === "owner").map((report) => [report.agent, report]));
+    const known = new Map(this.#known.map((i) => [i.id, i]));
+    const found: Instance[] = [];
+    for await (const { name, holders } of this.#db.pages<Holding>("claims", "holdings", { prefix })) {
+      const [holder] = holders;
+      if (!holder || holder.ending || name.split("/").length !== prefix.split("/").length) continue;
+      const instance = known.get(`${name} ${holder.fence}`) ?? (await this.#locate(name, holder.fence));
+      const { state = "unknown", metrics } = told.get(name) ?? {};
+      if (instance)
+        found.push({ ...instance, health: state === "unknown" ? holder.health : state, load: metrics?.load ?? instance.load });
+    }
+    this.#known = found.sort((a, b) => (a.name < b.name ? -1 : 1));
+    this.#shunned = new Map([...this.#shunned].filter(([id]) => found.some((i) => i.id === id)));
+  }
+
+  /** Returns an instance by its record, `undefined` if this registration has no usable record. */
+  async #locate(agent: string, fence: string): Promise<Instance | undefined> {
+    try {
+      const version = await this.#db.agent(agent).newest();
+      if (version?.schema !== schema || version.epoch !== Number(BigInt(fence) % 2n ** 32n)) return undefined;
+      const {
+        address,
+        labels = {},
+        shed,
+      } = (await this.#db.agent(agent).load<Partial<Instance>>({ version: version.version })) ?? {};
+      const name = decodeURIComponent(agent.slice(agent.lastIndexOf("/") + 1));
+      return address
+        ? { name, address, labels, load: 0, health: "unknown", id: `${agent} ${fence}`, shed: shedOf(shed) }
+        : undefined;
+    } catch (error) {
+      if (error instanceof URIError || hasCode(error, "not_found", "version_gone", "corrupt", "invalid")) return undefined;
+      throw error;
+    }
+  }
+}
+
+/** Returns the first result, `undefined` after some ms. */
+async function within<T>(ms: number, promises: Promise<T>[], signal?: AbortSignal): Promise<T | undefined> {
+  const over = new AbortController();
+  try {
+    const timer = sleep(Math.min(Math.max(ms, 0), 24 * day), signal ? AbortSignal.any([signal, over.signal]) : over.signal);
+    return await Promise.race([timer.then(() => undefined), ...promises]);
+  } finally {
+    over.abort();
+  }
+}
+
+/** Returns the weight of rendezvous hashing. An instance that was told to do less counts for fewer keys. */
+async function weightOf(key: string, { name, shed }: Instance): Promise<bigint> {
+  const sum = await sha256(new TextEncoder().encode(`${name}\0${key}`));
+  const weight = new DataView(sum.buffer, sum.byteOffset).getBigUint64(0, true);
+  return weight % 2n ** BigInt(shed) === 0n ? weight + 2n ** 64n : weight;
+}

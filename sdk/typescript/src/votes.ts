@@ -1,0 +1,343 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Transactions in which the owners of agents vote: how a program begins one, and how a run takes part.
+
+import type { Owned } from "./agent.js";
+import { type Bytes, fromBase64, random } from "./bytes.js";
+import { unlessAborted } from "./calls.js";
+import type { Hawser } from "./client.js";
+import { HawserError, hasCode, invalid } from "./errors.js";
+import { longPoll } from "./hold.js";
+import { sleep } from "./http.js";
+import { partOf } from "./message.js";
+import { decodeJson, type Encoded, encode } from "./state.js";
+import { isTransient } from "./transient.js";
+import { type AgentInfo, labelHeader, lastSave } from "./version.js";
+
+const mostTimeout = 600_000;
+const slack = 5000;
+const inStep = "it is in the middle of a step"; // begins the no of a Go agent that is only busy
+const mostReason = 256; // bytes
+const firstLook = 5; // ms between two looks for a decision
+const lastLook = 250;
+
+/** What a transaction asks of one agent. */
+export interface TxnRequest {
+  /** The id of the transaction. */
+  id: string;
+  /** What the initiator gave this agent. */
+  payload: Uint8Array;
+  /** Returns the payload as a value of JSON. */
+  json<T = unknown>(): T;
+}
+
+/** Thrown by `prepare` to abort a transaction. Whoever began the transaction gets the message. */
+export class VoteNo extends Error {}
+
+/** How to begin a transaction. */
+export interface TransactOptions {
+  /** ms after which a missing vote aborts the transaction; 10,000. */
+  timeout?: number;
+}
+
+type Txn = { txn: string; state: string; participants: { agent: string; vote: string; reason?: string; version?: number }[] };
+type Duties = { turn?: Txn; payload?: string; payload_base64?: string; head: number; decided: Txn[] };
+
+/** Begins a transaction and waits for its decision. */
+export async function transact(
+  db: Hawser,
+  payloads: object,
+  { timeout = 10_000 }: TransactOptions,
+): Promise<Record<string, number>> {
+  if (!(timeout > 0 && timeout <= mostTimeout))
+    throw invalid(`the timeout of a transaction is 1 to ${mostTimeout} ms, not ${timeout}`);
+  const participants = Object.entries(payloads).map(([name, payload]) => ({
+    agent: db.nameOf(name),
+    ...partOf(encode(payload).data),
+  }));
+  const { machine_time } = (await db.call("GET", "cluster", { query: { namespace: undefined } })).json() as {
+    machine_time: string;
+  };
+  const id = random(16);
+  const body = JSON.stringify({ id, deadline: new Date(Date.parse(machine_time) + timeout), participants });
+  try {
+    // A repetition at another node joins the same transaction. None of them falls on the deadline.
+    const decided = (
+      await db.call("POST", "transactions", { body, timeout: timeout + slack, attempt: 0.4 * timeout })
+    ).json() as Txn;
+    return Object.fromEntries(decided.participants.map(({ agent, version = 0 }) => [agent, version]));
+  } catch (error) {
+    if (!(error instanceof HawserError)) throw error;
+    const { code, detail } = error;
+    if (code === "not_found") throw new HawserError({ code, retry: "backoff", detail }); // a crew does not start at once
+    if (code === "txn_aborted") throw await aborted(db, id, detail);
+    if (error.retry === "never" && code !== "request_expired") throw error;
+    const unknown = `transaction ${id} may have committed; the states of its agents tell: ${detail}`;
+    throw new HawserError({ code: "outcome_unknown", retry: "same-id", detail: unknown }, { cause: error });
+  }
+}
+
+/** Returns the error of an aborted transaction. It is transient unless somebody was against it. */
+async function aborted(db: Hawser, id: string, detail: string): Promise<HawserError> {
+  const txn = await show(db, id).catch(() => undefined);
+  const against = txn?.participants.find(({ vote, reason }) => vote === "no" && !reason?.startsWith(inStep));
+  if (against)
+    return new HawserError({ code: "txn_aborted", retry: "never", detail, agent: against.agent, reason: against.reason ?? "" });
+  const hint = "An owner votes if it runs with prepare: between steps, and in turn.wait, turn.receive and turn.transact";
+  return new HawserError({ code: "txn_aborted", retry: "backoff", detail: `${detail}. ${hint}` });
+}
+
+/** Returns a transaction, `undefined` if it is over and forgotten. */
+async function show(db: Hawser, id: string): Promise<Txn | undefined> {
+  try {
+    return (await db.call("GET", `transactions/${id}`)).json() as Txn;
+  } catch (error) {
+    if (hasCode(error, "not_found")) return undefined;
+    throw error;
+  }
+}
+
+/** What a voter needs of its run. */
+export interface Voting {
+  /** Returns what the program's `prepare` makes of a state. */
+  change(state: Encoded, request: TxnRequest): Promise<Encoded>;
+  decode(state: Encoded): unknown;
+  log(message: string): void;
+  schema: string | undefined;
+}
+
+/**
+ * Votes for an agent during one ownership.
+ *
+ * The state belongs to the steps, except between `open` and `resume`. The voter sees only bytes: the
+ * saved state, and a copy of the state of a step that waits. A vote carries nothing of that step, so
+ * the step stays atomic with its messages.
+ */
+export class Voter {
+  /** The state of the newest version. */
+  saved: Encoded;
+  readonly #own: Owned;
+  readonly #run: Voting;
+  /** The state of the step that waits, with what transactions have made of it. */
+  #unsaved: Encoded;
+  /** That state when the step began to wait. */
+  #before: Encoded | undefined;
+  #isOpen = false;
+  /** A transaction waits for the states, or has them. */
+  #isWanted = false;
+  #failure: unknown;
+  #waiting: (() => void)[] = [];
+
+  constructor(own: Owned, saved: Encoded, run: Voting) {
+    this.#own = own;
+    this.#run = run;
+    this.saved = this.#unsaved = saved;
+    void this.#attend();
+  }
+
+  /** Lets transactions in while a step with this state waits. */
+  open(state: unknown): void {
+    if (!this.#before) this.#before = this.#unsaved = encode(state);
+    this.#isOpen = true;
+    this.#notify();
+  }
+
+  /** Waits for the transaction that wants the states, and lets no other one in. */
+  async #close(): Promise<void> {
+    await this.#await(() => {
+      if (!this.#isWanted) this.#isOpen = false;
+      return !this.#isOpen;
+    });
+  }
+
+  /** Closes, and gives a step the state that transactions have made of its own. */
+  async resume(step: { state: unknown }): Promise<void> {
+    do await this.#close();
+    while (this.#isOpen); // by another wait of the step
+    if (this.#before && !isSame(this.#unsaved, this.#before)) {
+      const detail = "the step changed its state while it waited, and so did a transaction";
+      // A step that catches this gets it again before any save.
+      if (!isSame(encode(step.state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
+      step.state = patch(step.state, this.#run.decode(this.#unsaved));
+    }
+    this.#before = undefined;
+  }
+
+  /** Lets transactions in while no step runs, and returns the saved state. */
+  async betweenSteps(rest: () => Promise<void>): Promise<Encoded> {
+    await this.#close();
+    this.#before = this.#unsaved = this.saved;
+    this.open(undefined);
+    await rest();
+    await this.#close();
+    this.#before = undefined;
+    return this.saved;
+  }
+
+  /** Waits until a transaction has made the next version. */
+  async change(): Promise<void> {
+    const { head, stop } = this.#own;
+    await this.#await(() => this.#own.head !== head, stop);
+  }
+
+  async #await(condition: () => boolean, signal = this.#own.signal): Promise<void> {
+    for (;;) {
+      if (this.#failure) throw this.#failure;
+      this.#own.check();
+      if (condition()) return;
+      await unlessAborted(new Promise<void>((resolve) => this.#waiting.push(resolve)), signal);
+    }
+  }
+
+  #notify(): void {
+    for (const wake of this.#waiting.splice(0)) wake();
+  }
+
+  /** Votes until the claim ends. */
+  async #attend(): Promise<void> {
+    const own = this.#own;
+    while (!own.signal.aborted && !this.#failure) {
+      try {
+        if ((await this.#duties(longPoll)).turn) await this.#takeTurn();
+      } catch (error) {
+        if (hasCode(error, "ownership_lost", "lease_expired", "fenced")) own.hold.lose(error.detail);
+        else if (!isTransient(error)) this.#failure = error;
+        else {
+          this.#run.log(`it votes again in a moment: ${error}`);
+          await sleep(lastLook);
+        }
+      }
+      this.#isWanted = false;
+      this.#notify();
+    }
+  }
+
+  /** Returns what transactions want of the agent, and acknowledges what an earlier owner left open. */
+  async #duties(wait: number): Promise<Duties> {
+    const { db, name, signal } = this.#own;
+    const duties = (await db.call("GET", `votes/${name}`, { query: { wait_ms: wait }, wait, signal })).json() as Duties;
+    for (const { txn, state } of duties.decided) {
+      const call = { query: { txn, committed: String(state === "COMMITTED") }, headers: this.#own.fence() };
+      await db.call("DELETE", `votes/${name}`, call).catch((error) => hasCode(error, "not_found") || Promise.reject(error));
+    }
+    return duties;
+  }
+
+  /** Waits for the states, and keeps them from the vote to the decision. */
+  async #takeTurn(): Promise<void> {
+    this.#isWanted = true;
+    await this.#await(() => this.#isOpen);
+    const { turn, head, payload: text, payload_base64 = "" } = await this.#duties(0); // the step may have outlasted it
+    if (head > this.#own.head) return this.#own.hold.lose(overtaken(head));
+    if (!turn) return;
+    const payload = text === undefined ? fromBase64(payload_base64) : new TextEncoder().encode(text);
+    await this.#vote({ id: turn.txn, payload, json: <T>() => decodeJson(payload) as T });
+  }
+
+  async #vote(request: TxnRequest): Promise<void> {
+    let saved: Encoded;
+    let unsaved: Encoded;
+    try {
+      saved = await this.#run.change(this.saved, request);
+      unsaved = isSame(this.#unsaved, this.saved) ? saved : await this.#run.change(this.#unsaved, request);
+    } catch (error) {
+      const isNo = error instanceof VoteNo;
+      if (!isNo && isTransient(error)) throw error;
+      if (!isNo) this.#run.log(`it votes no, because prepare has failed: ${error}`);
+      const reason = isNo ? error.message : `prepare has failed with ${(error as Error)?.name}`;
+      return this.#cast("POST", request.id, {}, JSON.stringify({ reason: reasonOf(reason) }));
+    }
+    await this.#voteYes(request.id, saved);
+    if (await this.#settle(request.id)) [this.saved, this.#unsaved] = [saved, unsaved];
+  }
+
+  async #voteYes(txn: string, { data, type }: Encoded): Promise<void> {
+    const [own, { schema }] = [this.#own, this.#run];
+    const { if_match, seen } = own.condition();
+    const headers = {
+      ...{ "Content-Type": type, "Hawser-Instance": own.db.instance, "Idempotency-Key": random(16), "If-Match": `"${if_match}"` },
+      ...(seen && { "Hawser-Seen": seen }),
+      ...(schema && { "Hawser-Schema": schema }),
+    };
+    try {
+      await this.#cast("PUT", txn, { ...headers, ...labelHeader({ [lastSave]: String(own.lastSave) }) }, data);
+    } catch (error) {
+      if (!hasCode(error, "invalid")) throw error;
+      await this.#cast("PUT", txn, headers, data); // a node of an earlier release takes no label
+    }
+  }
+
+  /** Sends a vote until a node has taken it, or says that it comes too late. */
+  async #cast(method: string, txn: string, headers: Record<string, string>, body: Bytes | string): Promise<void> {
+    const own = this.#own;
+    const write = method === "PUT";
+    for (;;) {
+      try {
+        await own.db.call(method, `votes/${own.name}`, { query: { txn }, headers: { ...headers, ...own.fence() }, body, write });
+        return;
+      } catch (error) {
+        if (hasCode(error, "conflict", "refused", "not_found", "request_mismatch", "request_expired")) return;
+        if (!isTransient(error) && !hasCode(error, "txn_locked", "storage_full")) throw error;
+        if (write && hasCode(error, "outcome_unknown")) headers["Hawser-Attempt"] = "2";
+        await sleep(lastLook, own.signal);
+      }
+    }
+  }
+
+  /** Waits for the decision, and moves the handle to the version that a commit has made. */
+  async #settle(txn: string): Promise<boolean> {
+    const own = this.#own;
+    for (let pause = firstLook; ; pause = Math.min(2 * pause, lastLook)) {
+      await sleep(pause, own.signal);
+      try {
+        if (["PENDING", "PREPARED"].includes((await show(own.db, txn))?.state ?? "")) continue;
+        const answer = await own.db.call("GET", `agents/${own.name}`);
+        const { head, version } = answer.json() as AgentInfo;
+        if (head === own.head) return false;
+        if (version?.txn !== txn) throw new HawserError({ code: "ownership_lost", retry: "never", detail: overtaken(head) });
+        own.byTxn = [head, own.lastSave];
+        own.stand(head, answer.headers.get("Hawser-Seen"));
+        return true;
+      } catch (error) {
+        if (!isTransient(error)) throw error;
+      }
+    }
+  }
+}
+
+/** Says why an owner begins anew. */
+export const overtaken = (version?: number) => `version ${version}, for which an earlier owner voted, has to be loaded first`;
+
+const isSame = ({ data: a }: Encoded, { data: b }: Encoded) => a.length === b.length && a.every((byte, i) => byte === b[i]);
+
+/** Returns a text as a node takes it. */
+function reasonOf(text: string): string {
+  const { read } = new TextEncoder().encodeInto(text.toWellFormed(), new Uint8Array(mostReason));
+  return (
+    text
+      .toWellFormed()
+      .slice(0, read)
+      .replace(/[\p{C}\p{Zl}\p{Zp}]/gu, " ")
+      .trim() || "for no reason given"
+  );
+}
+
+/** Returns `next`, made of the containers of `old`: `turn.state.log.push(await turn.receive())` holds one of them. */
+function patch(old: unknown, next: unknown): unknown {
+  if (Array.isArray(old) && Array.isArray(next)) {
+    for (const [i, item] of next.entries()) if (i >= old.length || !isSame(encode(old[i]), encode(item))) old[i] = item;
+    old.length = next.length;
+    return old;
+  }
+  if (!isRecord(old) || !isRecord(next) || Object.isFrozen(old)) return next;
+  for (const key of Object.keys(old)) if (!Object.hasOwn(next, key)) delete old[key];
+  for (const [key, item] of Object.entries(next)) {
+    const value = Object.hasOwn(old, key) ? patch(old[key], item) : item;
+    Object.defineProperty(old, key, { value, enumerable: true, writable: true, configurable: true }); // also for "__proto__"
+  }
+  return old;
+}
+
+const isRecord = (value: unknown): value is Record<string, unknown> =>
+  Object.prototype.toString.call(value) === "[object Object]";

@@ -1,0 +1,167 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Calls that survive failures of their targets, and services with several instances.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { sleep } from "../src/http.js";
+import { CallPolicy, done, Hawser, type Instance, NotDone, type RegisterOptions } from "../src/index.js";
+import { type Server, startServer } from "../src/testing.js";
+import { isTransient } from "../src/transient.js";
+import { until } from "./relay.js";
+
+let hawser: Server;
+before(async () => {
+  hawser = await startServer();
+});
+after(() => hawser.stop());
+
+const like = (fields: object) => Object.assign(new Error("no"), fields);
+const answer = (status: number, headers = {}) => new Response("", { status, headers });
+const never = () => new Promise<never>(() => {});
+
+/** Returns a function that has these outcomes, one for each call. */
+const scripted = (outcomes: unknown[]) => () => {
+  const outcome = outcomes.shift();
+  if (outcome instanceof Error) throw outcome;
+  return outcome;
+};
+
+test("tells what passes", () => {
+  class APIConnectionTimeoutError extends Error {}
+  const passing = [
+    new APIConnectionTimeoutError(),
+    like({ status: 529 }),
+    like({ error: { type: "error", error: { type: "overloaded_error" } } }),
+    like({ lastError: like({ statusCode: 429 }) }),
+    like({ $metadata: { httpStatusCode: 503 } }),
+    like({ code: "ECONNABORTED" }),
+    like({ code: 14, details: "no connection" }),
+    new AggregateError([like({ code: "ECONNREFUSED" })]),
+    new Error("search: HTTP 503"),
+    new Error("HTTP error! status: 429"),
+    answer(503),
+  ];
+  const lasting = [
+    like({ status: 404 }),
+    like({ code: 5, details: "" }),
+    like({ status: 503, transient: false }),
+    new Error("order 503"),
+    "",
+    7,
+  ];
+  assert.deepEqual(
+    passing.filter((error) => !isTransient(error)),
+    [],
+  );
+  assert.deepEqual(lasting.filter(isTransient), []);
+});
+
+test("repeats only what may happen twice, and never what is permanent", async () => {
+  const left = [answer(429, { "Retry-After": "0.2" }), answer(503), "paid"];
+  const began = performance.now();
+  await assert.rejects(new CallPolicy("bank", { pause: 0 }).call(scripted(left)), { code: "call_failed", attempts: 2 });
+  assert.ok(performance.now() - began > 190);
+  assert.deepEqual(left, ["paid"]);
+  const model = new CallPolicy("model", { pause: 0, idempotent: true });
+  assert.equal(await model.call(scripted([answer(503), new Error("tired"), "rope"])), "rope");
+  for (const error of [like({ status: 401 }), new NotDone(), new TypeError()]) {
+    await assert.rejects(model.call(scripted([error, "rope"])), (found) => found === error);
+  }
+});
+
+test("the breaker opens, and an agent waits until it closes", async () => {
+  const model = new CallPolicy("model", { pause: 0, idempotent: true, attempts: 9 });
+  const left = [...Array(5).fill(new Error("tired")), done];
+  await assert.rejects(model.call(scripted(left)), { attempts: 5, message: /breaker is open/ });
+  await hawser.run("patient", () => model.call(scripted(left) as () => typeof done), { start: {} });
+  assert.deepEqual(left, []);
+});
+
+test("keeps to its limits, and ends what hangs", async () => {
+  let [running, most] = [0, 0];
+  const work = async () => {
+    most = Math.max(most, ++running);
+    await sleep(10);
+    running--;
+  };
+  const limited = new CallPolicy("model", { concurrent: 2 });
+  for (const _ of [1, 2]) await assert.rejects(limited.call(never, { signal: AbortSignal.timeout(5) }), { name: "TimeoutError" });
+  await Promise.all(Array.from({ length: 6 }, () => limited.call(work)));
+  assert.equal(most, 2);
+  const slow = new CallPolicy("model", { perSecond: 10 });
+  const began = performance.now();
+  await Promise.all([1, 2, 3].map(() => slow.call(() => {})));
+  assert.ok(performance.now() - began >= 200);
+  await assert.rejects(new CallPolicy("model", { timeout: 5 }).call(never), { code: "call_failed", message: /no answer within/ });
+});
+
+const register = (service: string, instance: string, options: RegisterOptions = {}) =>
+  new Hawser({ url: hawser.url, instance }).register(service, `${instance}:80`, { ttl: 12_000, ...options });
+
+test("lists who is registered, also after the claim was lost", async () => {
+  const service = hawser.service("listed", { attempts: 2, pause: 0 });
+  const registration = await register("listed", "a/b:c (1)", { labels: { zone: "x" } });
+  const [first] = await service.instances();
+  assert.deepEqual([first?.name, first?.labels], ["a/b:c (1)", { zone: "x" }]);
+  await hawser.call("POST", "open/listed/a%2Fb:c%20%281%29", { body: '{"reason":"a test"}' }); // as Go names it
+  await until(async () => (await service.instances()).some((instance) => instance.id !== first?.id));
+  await registration.close();
+  await until(async () => (await service.instances()).length === 0);
+  await assert.rejects(service.call(never), { attempts: 2, message: /no registered instance/ });
+  await assert.rejects(hawser.register("no//name", "x"), { code: "invalid" });
+});
+
+test("a key stays with its instance until that fails or freezes", async () => {
+  const registrations = await Promise.all(["a", "b", "c"].map((name) => register("keyed", name)));
+  const service = hawser.service("keyed");
+  const names = await Promise.all(Array.from({ length: 12 }, (_, key) => service.call((i) => i.name, { key: String(key) })));
+  assert.equal(names.join(""), "bcccbbccbbac"); // as in Go
+  const reset = ({ name }: Instance) => (name === "b" ? Promise.reject(like({ code: "ECONNRESET" })) : name);
+  await assert.rejects(service.call(reset, { key: "0" }), { code: "call_failed" }); // it may have happened
+  const twice = () => hawser.service("keyed", { idempotent: true, attempts: 1, timeout: 600_000 });
+  const other = await twice().call(reset, { key: "0" });
+  let frozen: AbortSignal | undefined;
+  const freeze = ({ name }: Instance, signal: AbortSignal) => {
+    if (name !== "b") return name;
+    frozen = signal;
+    return never();
+  };
+  assert.deepEqual([await twice().call(freeze, { key: "0" }), frozen?.aborted], [other, true]);
+  await Promise.all(registrations.map((registration) => registration.close()));
+});
+
+test("an unhealthy instance is skipped", async () => {
+  const registrations = [
+    await register("mixed", "a", { load: () => 7 }),
+    await register("mixed", "b", { check: () => false, ttl: 6000 }),
+  ];
+  const service = hawser.service("mixed");
+  await until(async () => (await service.instances()).filter((i) => i.load === 7 || i.health === "unhealthy").length === 2);
+  for (let i = 0; i < 20; i++) assert.equal(await service.call((instance) => instance.name), "a");
+  await Promise.all(registrations.map((registration) => registration.close()));
+});
+
+test("HAWSER_AGENT names the agent of hawser agent run, whose claim is used", async (t) => {
+  await hawser.agent("planner").claim(
+    async (parent) => {
+      await parent.save(1000);
+      Object.assign(process.env, { HAWSER_AGENT: "default/planner", HAWSER_FENCE: parent.hold.fence });
+      t.after(() => delete process.env.HAWSER_FENCE);
+      const agent = hawser.agent("default/planner");
+      await agent.save((await agent.load<number>()) + 1, { send: [["default/planner", 10]] });
+      const state = await hawser.run(
+        "default/planner",
+        async (turn) => {
+          turn.state += (await turn.receive()).json<number>();
+          return done;
+        },
+        { start: 0 },
+      );
+      assert.deepEqual([state, hawser.agent("default/else").name], [1011, "default/else"]);
+    },
+    { ttl: 60_000 },
+  );
+  assert.equal(await hawser.agent("planner").load(), 1011);
+});

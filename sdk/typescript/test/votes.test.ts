@@ -1,0 +1,153 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Owners that vote, and steps that stay atomic meanwhile.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { done, type Step, type Turn, type TxnRequest, VoteNo } from "../src/index.js";
+import { type Server, startServer } from "../src/testing.js";
+import { isTransient } from "../src/transient.js";
+import { until } from "./relay.js";
+
+let hawser: Server;
+before(async () => {
+  hawser = await startServer();
+});
+after(() => hawser.stop());
+
+type Wallet = { credits: number; log: unknown[] };
+const long = { timeout: 120_000 }; // for what must not run out on a busy machine
+
+function prepare(state: Wallet, request: TxnRequest): void {
+  state.credits += request.json<number>().valueOf();
+  if (state.credits < 0) throw new VoteNo("no funds");
+}
+
+const options = { start: { credits: 100, log: [] } as Wallet, prepare, ttl: 30_000 };
+const idle: Step<Wallet> = (turn) => turn.receive().then(() => done);
+const inbox = (name: string) => hawser.agent(name).inbox(0, 0);
+
+/** Runs an agent, and returns what ends it. */
+async function wallet(name: string, step = idle): Promise<() => Promise<number>> {
+  const running = hawser.run(name, step, options);
+  await until(() => hawser.agent(name).newest());
+  return async () => {
+    await hawser.agent(name).send("end");
+    return (await running).credits;
+  };
+}
+
+test("all change or none", async () => {
+  const [alice, bob] = [await wallet("alice"), await wallet("bob")];
+  assert.deepEqual(await hawser.transact({ alice: -30, bob: 30 }, long), { alice: 2, bob: 2 });
+  const no = { code: "txn_aborted", retry: "never", agent: "alice" };
+  await assert.rejects(hawser.transact({ alice: -71, bob: 71 }, long), { ...no, reason: "no funds" });
+  await assert.rejects(hawser.transact({ alice: null, bob: 1 }, long), { ...no, reason: "prepare has failed with TypeError" });
+  await hawser.transact({ alice: -70, bob: 70 }, long);
+  assert.deepEqual([await alice(), await bob()], [0, 200]);
+});
+
+test("a partner that is away is transient", async () => {
+  await assert.rejects(hawser.transact({ away: 1 }, long), isTransient);
+  await hawser.agent("away").save({});
+  await assert.rejects(hawser.transact({ away: 1 }, { timeout: 500 }), isTransient);
+});
+
+test("a vote saves nothing of the step that waits", async () => {
+  await hawser.saveAll([
+    [hawser.agent("boss"), options.start],
+    [hawser.agent("clerk"), {}],
+  ]);
+  await hawser.agent("boss").send("order");
+  const seen: unknown[] = [];
+  const outside = async () => {
+    await assert.rejects(hawser.transact({ boss: -60 }, long), { reason: "no funds" }); // the step has spent them
+    await hawser.transact({ boss: -10 }, long);
+    seen.push(await hawser.agent("boss").load());
+    return "answer";
+  };
+  const step = async (turn: Turn<Wallet>) => {
+    turn.state.log.push((await turn.receive()).json());
+    turn.send("clerk", "job");
+    turn.state.credits -= 50;
+    turn.state.log.push(await turn.wait(outside)); // the list was looked up before the transaction
+    if (seen.length === 1) throw new Error("HTTP 503");
+    return done;
+  };
+  assert.deepEqual(await hawser.run("boss", step, options), { credits: 30, log: ["order", "answer"] });
+  assert.deepEqual(
+    seen,
+    [90, 80].map((credits) => ({ credits, log: [] })),
+  );
+  assert.deepEqual([(await inbox("clerk")).length, await inbox("boss")], [1, []]);
+});
+
+test("transactions come between busy steps", async () => {
+  let steps = 0;
+  const end = await wallet("busy", async (turn) => {
+    if (await turn.agent.receive({ timeout: 0 })) return done; // which lets no transaction in
+    turn.state.credits += 1000;
+    steps++;
+    return undefined;
+  });
+  for (let i = 0; i < 10; i++) await hawser.transact({ busy: 1 }, long);
+  assert.equal(await end(), 110 + 1000 * steps);
+});
+
+test("a step that changes its state within wait runs again", async () => {
+  let attempts = 0;
+  const step = async (turn: Turn<Wallet>) => {
+    const careless = () => hawser.transact({ careless: 5 }, long).then(() => turn.state.log.push("lost"));
+    if (++attempts === 1) await turn.wait(careless).catch(() => {});
+    return done;
+  };
+  assert.deepEqual([await hawser.run("careless", step, options), attempts], [{ credits: 105, log: [] }, 2]);
+});
+
+test("a question is not asked again after a transaction", async () => {
+  await hawser.agent("expert").save({});
+  const step = async (turn: Turn<Wallet>) => {
+    await turn.ask("expert", "Why?", { timeout: 0 });
+    await turn.transact({ asker: 1 }, long);
+    throw new Error(`ends with ${turn.state.credits}`);
+  };
+  for (const credits of [101, 102, 103])
+    await assert.rejects(hawser.run("asker", step, options), { message: `ends with ${credits}` });
+  assert.equal((await inbox("expert")).length, 1);
+});
+
+test("the yes of an earlier owner binds, and wait returns after a transaction", async () => {
+  await hawser.agent("heir").save(options.start);
+  await hawser.agent("late").save({});
+  const vote = async (method: string, name: string, body: object, headers = {}) => {
+    const asked = await hawser.call("GET", `votes/${name}`, { query: { wait_ms: 60_000 }, wait: 60_000 });
+    const query = { txn: (asked.json() as { turn: { txn: string } }).turn.txn };
+    await hawser.call(method, `votes/${name}`, { query, body: JSON.stringify(body), headers });
+  };
+  const decision = hawser.transact({ heir: -30, late: 0 }, long);
+  const headers = { "Content-Type": "application/json", "If-Match": '"1"' };
+  await hawser.agent("heir").claim((own) => vote("PUT", "heir", { credits: 70 }, { ...headers, ...own.fence() }), options);
+  let next: Promise<unknown> | undefined;
+  const step = async (turn: Turn<Wallet>) => {
+    if (turn.state.credits === 100) await vote("POST", "late", { yes: true }).then(() => decision);
+    else {
+      next = hawser.transact({ heir: 7 }, long);
+      await turn.wait();
+    }
+    return done;
+  };
+  assert.deepEqual(await hawser.run("heir", step, options), { credits: 77 });
+  await next;
+});
+
+test("run goes back to a version that the check accepts", async () => {
+  const agent = hawser.agent("notes");
+  for (const state of [{ notes: ["good"] }, null, { notes: 7 }]) await agent.save(state);
+  const start = { notes: [] as string[] };
+  assert.deepEqual(await hawser.run("notes", () => done, { start, check: (s) => Array.isArray(s.notes) }), { notes: ["good"] });
+  await assert.rejects(
+    hawser.run("notes", () => done, { start, check: () => false }),
+    { code: "corrupt" },
+  );
+});
