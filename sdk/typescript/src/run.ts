@@ -11,7 +11,7 @@ import type { Message } from "./message.js";
 import { answers, answerTo, Questions } from "./question.js";
 import type { Saving, Sending } from "./several.js";
 import { decode, type Encoded, encode } from "./state.js";
-import { isAbsent, isTransient } from "./transient.js";
+import { causes, isAbsent, isTransient } from "./transient.js";
 import { finished, type Version } from "./version.js";
 import { overtaken, type TransactOptions, type TxnRequest, Voter } from "./votes.js";
 
@@ -252,6 +252,8 @@ export class Runner<S> {
   #steps = 0;
   #trouble = "";
   #voter: Voter | undefined;
+  /** The AbortError of the last failed step. */
+  #aborted: unknown;
 
   constructor(agent: Agent, step: Step<S>, options: RunOptions<S>) {
     this.#agent = agent;
@@ -302,7 +304,7 @@ export class Runner<S> {
       } catch (error) {
         turn.voter = undefined;
         this.#check(own); // what fails after the loss of the claim may fail because of it
-        if (!this.#isTransient(error)) throw error;
+        if (!this.#isTransient(error) || this.#isCancelled(error)) throw error;
         await this.#betweenSteps(own, () => this.#rest(error));
         continue;
       } finally {
@@ -466,6 +468,13 @@ export class Runner<S> {
     } catch (lost) {
       throw new Moved((lost as HawserError).detail);
     }
+  }
+
+  /** Tells a program that has cancelled its work from a timeout: its signal gives the same error again. */
+  #isCancelled(error: unknown): boolean {
+    const before = this.#aborted;
+    this.#aborted = causes(error).findLast((cause) => cause.name === "AbortError");
+    return !this.#options.isTransient && before !== undefined && before === this.#aborted;
   }
 
   #isTransient(error: unknown): boolean {

@@ -8,7 +8,8 @@ import { isNetworkError } from "./http.js";
 
 export const notExecuted = [408, 425, 429];
 export const busy = [...notExecuted, 500, 502, 503, 504, 520, 521, 522, 523, 524, 529];
-const names = ["TimeoutError", "APIConnectionError", "APIConnectionTimeoutError"]; // the last two: OpenAI and Anthropic
+// An AbortError is the timeout of Google's SDK and of many calls of fetch. The last two are of OpenAI and Anthropic.
+const names = ["TimeoutError", "AbortError", "APIConnectionError", "APIConnectionTimeoutError"];
 const codes = ["ECONNABORTED", "ERR_NETWORK", "ConnectionRefused", "ConnectionClosed", "FailedToOpenSocket"]; // axios, Bun
 const grpc = [4, 8, 10, 14]; // DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED, UNAVAILABLE
 // Errors within a stream have no status, and AWS throttles with 400.
@@ -16,7 +17,7 @@ const kinds = new Map(
   Object.entries({ overloaded_error: 529, rate_limit_error: 429, api_error: 500, server_error: 500, ThrottlingException: 429 }),
 );
 const inText = /\b(?:HTTP(?: error)?|status(?: code)?)\W{1,3}([45]\d\d)\b/i; // fetch leaves the error to the program
-const deno = /^error (sending request|reading a body)/;
+const cutShort = /^(error sending request|error reading a body|stream has been aborted)/; // Deno, axios
 const mostCauses = 20;
 
 /** What the errors of libraries have. */
@@ -77,7 +78,7 @@ export function statusOf(error: Failure): number {
 function isBroken(error: Failure): boolean {
   if (isGrpc(error)) return grpc.includes(error.code as number) && !String(error.details).includes("larger than max");
   if (names.includes(error.name ?? "") || names.includes(error.constructor?.name)) return true;
-  return isNetworkError(error) || codes.includes(error.code as string) || deno.test(String(error.message));
+  return isNetworkError(error) || codes.includes(error.code as string) || cutShort.test(String(error.message));
 }
 
 function isGrpc(error: Failure): boolean {

@@ -79,6 +79,14 @@ test("the breaker opens, and an agent waits until it closes", async () => {
   assert.deepEqual(left, []);
 });
 
+test("an aborted call is a timeout, unless the program's signal stays aborted", async () => {
+  const stays = AbortSignal.abort();
+  const signals = [AbortSignal.abort(), AbortSignal.abort(), stays, stays, stays];
+  const step = () => fetch(hawser.url, { signal: signals.shift() ?? null }).then(() => done);
+  await assert.rejects(hawser.run("cancelled", step, { start: {} }), { name: "AbortError" });
+  assert.equal(signals.length, 1);
+});
+
 test("keeps to its limits, and ends what hangs", async () => {
   let [running, most] = [0, 0];
   const work = async () => {
