@@ -1,0 +1,34 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""A wallet with the argument "alice" or "bob". With "move" it moves money between the two. No money
+is lost, whichever process or node dies.
+"""
+
+import sys
+import time
+
+from hawserdb import Hawser, HawserError, TxnRequest, VoteNo
+
+
+def vote(balance: int, request: TxnRequest) -> int:
+    balance += request.json()
+    if balance < 0:
+        raise VoteNo("no funds")
+    return balance
+
+
+hawser, role = Hawser(), sys.argv[-1]
+if role != "move":
+    hawser.run(f"short/{role}", lambda turn: turn.receive(), start=100, prepare=vote)  # a wallet only waits
+else:
+    moved, amount = 0, 1
+    while True:
+        time.sleep(0.1)
+        try:
+            hawser.transact({"short/alice": -amount, "short/bob": amount})
+        except HawserError as error:
+            print(error, file=sys.stderr)  # both wallets have changed, or none
+            continue
+        moved, amount = moved + 1, -amount
+        print("moved", moved)
