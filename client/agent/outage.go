@@ -18,7 +18,8 @@ const maxRest = 3 * time.Second
 
 // IsTransient reports whether a step that failed with err may succeed later: errors of the
 // network, timeouts, answers of gRPC and of the store that say that somebody is away or
-// overloaded, what [client/call] marks as transient, and its open breakers. So are the errors of
+// overloaded, HTTP statuses such as 429 and 503 in the fields or the text of an error, and every
+// error of [client/call] that is not permanent. So are the errors of
 // a message or a transaction for an agent that has not started, and of a transaction that was
 // aborted because a participant was away or busy.
 //

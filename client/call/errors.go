@@ -43,6 +43,9 @@ type Error struct {
 	// Until is when an open breaker lets an attempt through; zero unless Reason is ErrOpen,
 	// and while such an attempt is under way.
 	Until time.Time
+
+	// class is what the policy makes of Err.
+	class Class
 }
 
 // Error implements error.
@@ -75,14 +78,35 @@ func (e *Error) Unwrap() []error {
 }
 
 // Transient reports whether the call may succeed later, whatever has happened: agent.Run
-// then does its step again.
+// then does its step again. Every error is trouble of the target, unless it is permanent or the
+// caller has cancelled the call.
 func (e *Error) Transient() bool {
 	for _, reason := range []error{ErrOpen, ErrFull, ErrRate, ErrBudget} {
 		if errors.Is(e.Reason, reason) {
 			return true
 		}
 	}
-	return e.Timeout() || transient.Outage(e.Err)
+	switch {
+	case e.Timeout():
+		return true
+	case e.Err == nil || e.class == ClassPermanent:
+		return false
+	case e.class == ClassTransient || transient.Outage(e.Err):
+		return true
+	}
+	return e.Reason == nil && !isRefusal(e.Err)
+}
+
+// isRefusal reports whether a repetition would get err again. A mark of this package does not
+// count: it says whether the call has happened.
+func isRefusal(err error) bool {
+	if c, ok := errors.AsType[*classed](err); ok {
+		err = c.error
+	}
+	if marked, ok := errors.AsType[transient.Marked](err); ok {
+		return !marked.Transient()
+	}
+	return transient.Refused(err)
 }
 
 // OpenUntil reports whether an open breaker refused the call, with Until.

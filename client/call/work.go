@@ -269,6 +269,9 @@ func (w *work) outcome() (any, error) {
 		return w.result, nil
 	}
 	e := &Error{Target: w.target.name, Attempts: w.attempts, Reason: w.reason, Err: w.last}
+	if w.last != nil {
+		e.class = w.policy.Class(w.last)
+	}
 	if end := w.ended(); end != nil {
 		e.Reason = end
 	}

@@ -27,12 +27,12 @@ type Marked interface {
 
 // Outage reports whether err says that somebody else is away, slow or overloaded, so that
 // the same may succeed later: what is marked so, errors of the network, timeouts, answers
-// of gRPC such as UNAVAILABLE, and those of the store that [Is] knows.
+// of gRPC such as UNAVAILABLE, of HTTP such as 503, and those of the store that [Is] knows.
 func Outage(err error) bool {
 	if marked, ok := errors.AsType[Marked](err); ok {
 		return marked.Transient()
 	}
-	return err != nil && (Is(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || network(err) || grpcOutage(err))
+	return err != nil && (Is(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || network(err) || grpcOutage(err) || busy(err))
 }
 
 // OpenUntil reports whether err is that of a call which an open breaker refused, and when the
