@@ -26,6 +26,8 @@ type Agent struct {
 	err    error // the name is invalid
 	// token is that of [Config.Fence] if it is this agent's, else 0.
 	token uint64
+	// isInherited says that the handle was made with the value of HAWSER_AGENT.
+	isInherited bool
 
 	// turn holds one token while a call that moves the position runs.
 	turn chan struct{}

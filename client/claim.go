@@ -29,9 +29,17 @@ type Claim struct {
 //
 // Writes to an agent that was ever claimed need a claim from then on, until
 // somebody calls [Agent.Unclaim].
+//
+// Under "hawser agent run", a handle made with the value of HAWSER_AGENT gets the claim of
+// that command at once. The options do not count then, and Release leaves the claim to the command.
 func (a *Agent) Claim(ctx context.Context, opts ...HoldOption) (*Claim, error) {
 	if a.err != nil {
 		return nil, a.err
+	}
+	if a.isInherited {
+		if claim, err := a.inherit(ctx); claim != nil || err != nil {
+			return claim, err
+		}
 	}
 	o := holdOptionsOf(opts)
 	o.capacity = 0

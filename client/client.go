@@ -44,6 +44,7 @@ func Dial(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
+	cfg.inherited = inheritedFence(cfg.Fence)
 	if cfg.trusted != cfg.TLS && cfg.trusted != nil {
 		cfg.Files.CA = ""
 	}
@@ -92,12 +93,16 @@ func (c *Client) Close() error {
 // Agent returns a new handle for an agent of the client's namespace. Nothing
 // is sent; an invalid name makes every call of the handle fail with
 // hawser.ErrInvalid. Handles are independent of each other: each has its own
-// idea of the head.
+// idea of the head. Under "hawser agent run" the value of HAWSER_AGENT names the
+// command's agent, although it begins with the namespace.
 func (c *Client) Agent(name string) *Agent {
-	id, err := hawser.NewAgentID(c.cfg.Namespace, name)
+	id, err := hawser.NewAgentID(c.cfg.Namespace, c.local(name))
 	a := &Agent{client: c, id: id, err: err, turn: make(chan struct{}, 1)}
 	if err == nil && c.cfg.Fence.Resource == claimOf(id).String() {
 		a.token = c.cfg.Fence.Token
+	}
+	if c.local(name) != name {
+		a.token, a.isInherited = c.cfg.inherited.Token, true
 	}
 	return a
 }

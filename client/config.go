@@ -87,6 +87,8 @@ type Config struct {
 	// trusted is what [ConfigFromEnv] has made of Files.CA. A program that has replaced TLS since
 	// wants that.
 	trusted *tls.Config
+	// inherited is the fence that "hawser agent run" has given to this process.
+	inherited hawser.Fence
 }
 
 // Files name what secures connections and proves who calls. Each is read again once it has

@@ -60,13 +60,32 @@ func configFrom(getenv func(string) string) (Config, error) {
 			return Config{}, variableError("HAWSER_TIMEOUT", fmt.Errorf("%q is no duration such as 10s", text))
 		}
 	}
-	if agent, token := getenv("HAWSER_AGENT"), getenv("HAWSER_FENCE"); agent != "" && token != "" {
-		cfg.Fence.Resource = hawser.ResourceClaim.String() + ":" + agent
-		if cfg.Fence.Token, err = strconv.ParseUint(token, 10, 64); err != nil {
-			return Config{}, variableError("HAWSER_FENCE", fmt.Errorf("%q is no fence", token))
-		}
+	if cfg.Fence, err = fenceFrom(getenv); err != nil {
+		return Config{}, err
 	}
 	return cfg, cfg.Validate()
+}
+
+// fenceFrom returns the fence that "hawser agent run" has given to its command, zero for none.
+func fenceFrom(getenv func(string) string) (hawser.Fence, error) {
+	agent, text := getenv("HAWSER_AGENT"), getenv("HAWSER_FENCE")
+	if agent == "" || text == "" {
+		return hawser.Fence{}, nil
+	}
+	token, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return hawser.Fence{}, variableError("HAWSER_FENCE", fmt.Errorf("%q is no fence", text))
+	}
+	return hawser.Fence{Resource: hawser.ResourceClaim.String() + ":" + agent, Token: token}, nil
+}
+
+// inheritedFence returns the given fence, or else the fence of the environment: a program may
+// use HAWSER_AGENT without ConfigFromEnv.
+func inheritedFence(given hawser.Fence) hawser.Fence {
+	if given.Resource == "" {
+		given, _ = fenceFrom(os.Getenv) //nolint:forbidigo // ConfigFromEnv reports a bad value
+	}
+	return given
 }
 
 func variableError(name string, err error) error {

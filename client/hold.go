@@ -44,7 +44,7 @@ func NoWait() HoldOption { return func(o *holdOptions) { o.noWait = true } }
 func Capacity(n uint32) HoldOption { return func(o *holdOptions) { o.capacity = n } }
 
 // hold is the common part of a claim and a lock. It has a lease of its own, or
-// is one of many under a shared lease: then lease.under is set.
+// is one of many under a shared lease: then lease.under is set. An inherited claim has no lease.
 type hold struct {
 	lease    *lease
 	resource hawser.Resource
@@ -215,7 +215,7 @@ func (h *hold) Err() error {
 }
 
 // live reports whether what is held can be counted on now.
-func (h *hold) live() bool { return h.lease.live() && h.ctx.Err() == nil }
+func (h *hold) live() bool { return (h.lease == nil || h.lease.live()) && h.ctx.Err() == nil }
 
 // lose ends the hold on this side. If functions run under it, the cluster learns
 // of that when the last of them returns.
@@ -276,10 +276,14 @@ func (h *hold) lost(cause error) error {
 // f is not run by two at a time holds as far as f ends with its context: what
 // changes something elsewhere should carry the fence.
 func (h *hold) Do(ctx context.Context, f func(context.Context) error) error {
-	if err := h.enter(); err != nil {
-		return h.lost(err)
+	if h.lease != nil {
+		if err := h.enter(); err != nil {
+			return h.lost(err)
+		}
+		defer h.leave()
+	} else if err := h.Err(); err != nil {
+		return err
 	}
-	defer h.leave()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(h.ctx, func() { cancel(h.Err()) })() //nolint:contextcheck // it is the lease that ends
@@ -291,6 +295,10 @@ func (h *hold) Do(ctx context.Context, f func(context.Context) error) error {
 // released when its lease ends; one of many under a lease is tried again until
 // then.
 func (h *hold) Release(ctx context.Context) error {
+	if h.lease == nil {
+		h.cancel(nil)
+		return nil
+	}
 	if h.lease.under == nil {
 		return h.lease.release(ctx)
 	}

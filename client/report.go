@@ -93,7 +93,7 @@ type reporting struct {
 // report has reports sent with the renewals of the lease until stop is called or the
 // hold ends.
 func (h *hold) report(r *Reporter) (stop func()) {
-	if r == nil {
+	if r == nil || h.lease == nil {
 		return func() {}
 	}
 	l, added := h.lease, &reporting{agent: h.resource.Name, reporter: r}

@@ -65,7 +65,7 @@ func (s *Sender) Send(ctx context.Context, agent string, payload []byte, opts ..
 	for _, opt := range opts {
 		opt.applyMessage(&o)
 	}
-	to, err := hawser.NewAgentID(s.client.cfg.Namespace, agent)
+	to, err := hawser.NewAgentID(s.client.cfg.Namespace, s.client.local(agent))
 	if err == nil {
 		err = checkMessage(to, o.labels, payload)
 	}

@@ -142,7 +142,7 @@ func (c *Client) newInitiator(ctx context.Context, t Txn) (*initiator, error) {
 	x.request = &hawserv1.TransactRequest{Id: wire.TxnIDToProto(x.id), Manual: t.Decide != nil}
 	size := 0
 	for _, task := range t.Participants {
-		agent, err := hawser.NewAgentID(c.cfg.Namespace, task.Agent)
+		agent, err := hawser.NewAgentID(c.cfg.Namespace, c.local(task.Agent))
 		if err != nil {
 			return nil, err
 		}
@@ -290,7 +290,7 @@ func (c *Client) ResolveTxn(ctx context.Context, id, agent, reason string) (info
 	if err := t.Check(); err != nil {
 		return info, err
 	}
-	name, err := hawser.NewAgentID(c.cfg.Namespace, agent)
+	name, err := hawser.NewAgentID(c.cfg.Namespace, c.local(agent))
 	if err != nil {
 		return info, err
 	}

@@ -62,6 +62,7 @@ func (c *Client) Watch(ctx context.Context, opts ...WatchOption) iter.Seq2[Batch
 	for _, opt := range opts {
 		opt(req)
 	}
+	req.Name = c.local(req.GetName())
 	return func(yield func(Batch, error) bool) {
 		cl := c.readAnywhere("watch", req.GetName()+req.GetPrefix())
 		for m, err := range resume(ctx, cl, hawserv1.NewWatchClient(cl).Watch, req, hawser.ErrOverloaded) {
