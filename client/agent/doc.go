@@ -7,7 +7,7 @@
 //
 //	type state struct{ Pages []string }
 //
-//	err := agent.Run(ctx, c, agent.Config[state]{Name: "crew/reader", Failover: true},
+//	err := agent.Run(ctx, c, agent.Config[state]{Name: "crew/reader"},
 //		func(ctx context.Context, t *agent.Turn[state]) error {
 //			if len(t.State.Pages) == 3 {
 //				return agent.Done

@@ -13,8 +13,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/health"
+	"github.com/hawserdb/hawser/client/internal/hang"
 	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
@@ -30,11 +32,11 @@ type Status struct {
 	// done, without the time in which it has waited for a message; 0 for none.
 	Steps uint64        `json:"steps"`
 	Step  time.Duration `json:"step,omitempty"`
-	// Problem is what is wrong, "" for nothing: a save that fails, a step that takes
-	// longer than Config.StepLimit, a check of Config.Health that fails.
+	// Problem is what is wrong, "" for nothing: a save that fails, a step that hangs or
+	// takes longer than Config.StepLimit, a check of Config.Health that fails.
 	Problem string `json:"problem,omitempty"`
-	// Ready: it waits for the ownership or is active, the store takes its saves, and all
-	// checks have passed.
+	// Ready: it waits for the ownership or is active, the store takes its saves, no
+	// step hangs, and all checks have passed.
 	Ready bool `json:"ready"`
 	// WaitsFor is the outage of others that has ended the last step or holds up its save, "" for
 	// none. The agent goes on when the outage is over, and that is no problem of this process.
@@ -42,6 +44,8 @@ type Status struct {
 	// refused: the problem is that the store takes no saves, which another process would
 	// not do better.
 	refused bool
+	// hangs: a step shows no progress.
+	hangs bool
 	// Checks are those of Config.Health.
 	Checks []health.CheckReport `json:"checks,omitempty"`
 }
@@ -65,6 +69,7 @@ type vitals struct {
 	// take until patience is over.
 	gotOn    time.Time
 	patience time.Duration
+	habit    *habit // nil if the program has set how it is judged
 }
 
 // running are the agents that this process runs.
@@ -74,8 +79,11 @@ var running struct {
 }
 
 // admit notes an agent that is run, until discharge is called.
-func admit(name string, limit time.Duration, byQuiet bool, monitor *health.Monitor) (v *vitals, discharge func()) {
-	v = &vitals{limit: limit, byQuiet: byQuiet, monitor: monitor, status: Status{Agent: name, Since: time.Now()}}
+func admit[S any](cfg *Config[S]) (v *vitals, discharge func()) {
+	v = &vitals{limit: cfg.StepLimit, byQuiet: cfg.Failover, monitor: cfg.Health, status: Status{Agent: cfg.Name, Since: time.Now()}}
+	if cfg.StepLimit == 0 && !cfg.Yield {
+		v.limit, v.byQuiet, v.habit = hang.Quiet, true, &habit{}
+	}
 	running.mu.Lock()
 	defer running.mu.Unlock()
 	if running.all == nil {
@@ -117,6 +125,14 @@ func (v *vitals) hold(claim *client.Claim) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.claim = claim
+	if v.habit != nil {
+		var saved uint64
+		if head := claim.Head(); head != nil {
+			saved = head.Epoch
+		}
+		_, epoch := hawser.SplitToken(claim.Fence().Token)
+		v.habit.begin(epoch, saved)
+	}
 }
 
 // endSave is called when a save is not tried again, whatever came of it.
@@ -152,6 +168,7 @@ func (v *vitals) beginStep() {
 func (v *vitals) progress(next time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.learnLocked()
 	v.gotOn, v.patience = time.Now(), max(next, v.limit)
 }
 
@@ -182,20 +199,23 @@ func (v *vitals) overdueLocked() string {
 	switch {
 	case !v.byQuiet && took > v.limit:
 		return fmt.Sprintf("a step takes %v, more than %v", took, v.limit)
-	case v.byQuiet && quiet > v.patience && !v.isStalledLocked():
-		return fmt.Sprintf("a step shows no progress for %v", quiet)
+	case !v.byQuiet || quiet <= v.allowedLocked() || v.isStalledLocked():
+		return ""
+	case v.habit != nil:
+		return fmt.Sprintf("a step shows no progress for %v and %s", quiet, hang.Seems)
 	}
-	return ""
+	return fmt.Sprintf("a step shows no progress for %v", quiet)
 }
 
 func (v *vitals) endStep(succeeded bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.began = time.Time{}
 	if succeeded {
+		v.learnLocked()
 		v.status.Steps++
 		v.status.WaitsFor = ""
 	}
+	v.began = time.Time{}
 }
 
 // stall notes why the last step is done again, and returns how many were done.
@@ -218,6 +238,7 @@ func (v *vitals) isStalledLocked() bool {
 func (v *vitals) pause(awaited string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.learnLocked()
 	v.waiting, v.awaited = time.Now(), awaited
 }
 
@@ -264,6 +285,7 @@ func (v *vitals) own() Status {
 		s.Problem, s.refused = v.problem, v.refused
 	default:
 		s.Problem = v.overdueLocked()
+		s.hangs = v.byQuiet && s.Problem != ""
 	}
 	return s
 }

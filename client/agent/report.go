@@ -30,7 +30,7 @@ func (r *runner[S]) report(ctx context.Context, to *client.Reporter) {
 	defer ticker.Stop()
 	for {
 		report, checks := r.vitals.report()
-		report.Yield = r.cfg.Yield
+		report.Yield = report.Yield || r.cfg.Yield
 		if r.cfg.Anomalies != nil {
 			addOdd(&report, r.cfg.Anomalies.Summary(time.Now().Add(-oddWithin), time.Time{}))
 		}
@@ -71,6 +71,7 @@ func (v *vitals) report() (hawser.HealthReport, []health.CheckReport) {
 	r := hawser.HealthReport{
 		Steps: v.status.Steps, Waiting: v.status.State != "active" || !v.waiting.IsZero() || v.refused || v.isStalledLocked(), Limit: v.limit, Problem: v.problem,
 		WaitsFor: v.waitsForLocked(),
+		Yield:    v.habit != nil && !v.refused, // the store would refuse the saves of another process too
 	}
 	if v.byQuiet { // the leader knows of whole steps only
 		r.Limit = 0
@@ -94,7 +95,7 @@ func (v *vitals) report() (hawser.HealthReport, []health.CheckReport) {
 
 // checked adds to a status what the checks of its process say.
 func (s *Status) checked(m *health.Monitor) {
-	s.Ready = (s.State == "waiting" || s.State == "active") && !s.refused
+	s.Ready = (s.State == "waiting" || s.State == "active") && !s.refused && !s.hangs
 	if m == nil {
 		return
 	}

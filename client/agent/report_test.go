@@ -4,12 +4,14 @@
 package agent_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -238,4 +240,73 @@ func TestReport_BadMetrics(t *testing.T) {
 	if n := len(events.of(agent.Lost)); n > 0 {
 		t.Errorf("the ownership was lost %d times", n)
 	}
+}
+
+// Claim: with defaults a step that follows quick steps and is silent for too long moves to the
+// instance that waits, and finishes there. A payment that takes as long stays where it is.
+func TestReport_LongSilentStepFinishes(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := hawsertest.StartCluster(t, 1)
+	c := cluster.Client()
+	var paid atomic.Int32
+	work := func(ctx context.Context, _ string) ([]byte, error) {
+		select {
+		case <-time.After(40 * time.Second):
+			return nil, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	step := func(ctx context.Context, turn *agent.Turn[tally]) (err error) {
+		if turn.State.N++; turn.State.N < 3 {
+			return nil
+		}
+		if turn.Claim().Agent().ID().Name == "pays" {
+			paid.Add(1)
+			_, err = turn.Effect(ctx, "pay", hawser.OnUnknownAsk, work)
+		} else {
+			_, err = work(ctx, "")
+		}
+		return cmp.Or(err, agent.Done)
+	}
+	for _, name := range []string{"works", "pays"} {
+		cfg, _ := config(name, func(cfg *agent.Config[tally]) { cfg.TTL = 20 * time.Second })
+		start(t, instance(t, cluster, "first"), cfg, step)
+		eventually(t, "the first owns it", func() bool { return ownerOf(t, c, name) == "first" })
+		start(t, instance(t, cluster, "second"), cfg, step)
+	}
+	for name, by := range map[string]string{"works": "second", "pays": "first"} {
+		eventually(t, name+" is done", func() bool {
+			v, err := c.Agent(name).ShowVersion(t.Context(), 0)
+			return err == nil && client.Finished(v)
+		})
+		if _, v := head(t, c, name); v.Instance != by || paid.Load() != 1 {
+			t.Errorf("%s was finished by %s, after %d payments", name, v.Instance, paid.Load())
+		}
+	}
+}
+
+// Claim: an agent whose step goes on after the claim was lost is listed as unhealthy, and another
+// process gets the agent all the same.
+func TestReport_HungAgentStaysListed(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cluster := hawsertest.StartCluster(t, 1)
+	c := cluster.Client()
+	cfg, _ := config("a", func(cfg *agent.Config[tally]) { cfg.TTL, cfg.Grace = hawser.DefaultTTL, time.Millisecond })
+	began, deaf := make(chan struct{}), make(chan struct{})
+	defer close(deaf)
+	hang := sync.OnceFunc(func() { close(began); <-deaf })
+	start(t, instance(t, cluster, "hung"), cfg, func(context.Context, *agent.Turn[tally]) error { hang(); return agent.Done })
+	<-began
+	if err := c.Agent("a").Unclaim(t.Context(), "as after an outage"); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "it is listed", func() bool {
+		h := stateOf(t, c, "a", "hung")
+		return h.State == hawser.HealthUnhealthy && strings.Contains(h.Report.Problem, "its claim was lost")
+	})
+	start(t, instance(t, cluster, "next"), cfg, idle)
+	eventually(t, "the next owns it", func() bool { return ownerOf(t, c, "a") == "next" })
 }

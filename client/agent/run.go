@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/anomaly"
 	"github.com/hawserdb/hawser/client/health"
+	"github.com/hawserdb/hawser/client/internal/hang"
 	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
@@ -85,7 +86,12 @@ type Config[S any] struct {
 	Grace time.Duration
 
 	// StepLimit is how long a step may take, without its waits for messages, until
-	// [HealthHandler] says that the agent has a problem; 0 is for ever.
+	// [HealthHandler] says that the agent has a problem; a negative limit is for ever.
+	//
+	// If StepLimit, Failover and Yield are all unset, an instance that waits takes over when this
+	// one fails checks or hangs. A step hangs if it shows no progress for 20 s, and for four times
+	// as long as any step before. The first steps of an owner have 10 minutes or more. See
+	// docs/agents.md.
 	StepLimit time.Duration
 
 	// Health are checks of this process, which the caller starts and closes: what they
@@ -101,8 +107,8 @@ type Config[S any] struct {
 	// Failover has an instance that waits for the agent take it over within half a minute of
 	// when this one has become unhealthy: it fails checks, or a step shows no progress for
 	// StepLimit, 20 s if that is 0. A step shows progress when it saves, gets a message, or
-	// begins or ends an effect; one that works for longer says so ([Turn.Progress]). Without
-	// it only the loss of this process moves the agent, as released.
+	// begins or ends an effect; one that works for longer says so ([Turn.Progress]). Unlike
+	// the default, this limit is the same for every step.
 	Failover bool
 	// Yield is Failover without a limit of its own, and with StepLimit for the whole step: it
 	// has the cluster give the agent to a healthy instance that waits for it while
@@ -127,7 +133,6 @@ type Config[S any] struct {
 const (
 	defaultInterval = 5 * time.Minute
 	defaultGrace    = 5 * time.Second
-	quietLimit      = 20 * time.Second
 	// releaseTime bounds the last save and the release of the ownership.
 	releaseTime = 10 * time.Second
 )
@@ -148,7 +153,7 @@ func (c *Config[S]) withDefaults() error {
 	if c.Failover {
 		c.Yield = true
 		if c.StepLimit == 0 {
-			c.StepLimit = quietLimit
+			c.StepLimit = hang.Quiet
 		}
 	}
 	if c.Every == 0 {
@@ -203,7 +208,7 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 	if err := cfg.withDefaults(); err != nil {
 		return err
 	}
-	vitals, discharge := admit(cfg.Name, cfg.StepLimit, cfg.Failover, cfg.Health)
+	vitals, discharge := admit(cfg)
 	defer discharge()
 	r.vitals = vitals
 	reporting, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -297,7 +302,10 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	r.vitals.hold(claim)
 	r.tell(Event{Kind: Owned})
 	// The ownership outlives ctx: the last save needs it.
-	err = claim.Do(context.WithoutCancel(ctx), func(owned context.Context) error { return r.persist(ctx, owned, claim) })
+	err = claim.Do(context.WithoutCancel(ctx), func(owned context.Context) error {
+		defer r.keepListed(ctx, claim)()
+		return r.persist(ctx, owned, claim)
+	})
 	if gone := claim.Err(); gone != nil && err != nil {
 		return errors.Join(gone, err)
 	}

@@ -392,6 +392,7 @@ func (t *tenure[S]) saved(f finished, v hawser.Version) {
 		now.state = nil
 	}
 	t.mu.Unlock()
+	t.vitals.adjust(func(h *habit) { h.untried -= min(f.steps, 1, h.untried) })
 	t.tell(Event{Kind: Saved, Version: v.Number})
 }
 

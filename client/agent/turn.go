@@ -89,8 +89,8 @@ func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
 }
 
 // Progress says that the step gets on, and that the next sign of that may take so long if that
-// is longer than Config.StepLimit: with Config.Failover an agent that is silent for longer is
-// given to another instance.
+// is longer than the limit (see Config.StepLimit). An agent that is silent for longer is given to
+// another instance.
 func (t *Turn[S]) Progress(next time.Duration) { t.tenure.vitals.progress(next) }
 
 // Effect runs a call to the world outside once for all repetitions of the step, as
@@ -99,6 +99,10 @@ func (t *Turn[S]) Progress(next time.Duration) { t.tenure.vitals.progress(next) 
 func (t *Turn[S]) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...client.EffectOption,
 ) ([]byte, error) {
+	if policy != hawser.OnUnknownRetry { // a takeover would leave it in doubt
+		t.tenure.vitals.adjust(func(h *habit) { h.risky++ })
+		defer t.tenure.vitals.adjust(func(h *habit) { h.risky-- })
+	}
 	t.Progress(0)
 	defer t.Progress(0)
 	return t.tenure.claim.Effect(ctx, id, policy, run, opts...)

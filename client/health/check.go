@@ -21,7 +21,8 @@ type Check struct {
 	// Run returns nil if all is well. It must return when its context ends. [Measured] adds
 	// metrics to the result. Required.
 	Run func(context.Context) error
-	// Interval is from one run to the next; 10 s. The first one is at once.
+	// Interval is from one run to the next; 10 s, and 5 s between a failed run and the verdict.
+	// The first one is at once.
 	Interval time.Duration
 	// Timeout is how long a run may take before it counts as failed and its context
 	// ends; 10 s.

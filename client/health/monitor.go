@@ -104,6 +104,7 @@ func (m *Monitor) Add(checks ...Check) error {
 	}
 	all := slices.Clone(m.watchers)
 	for _, check := range checks {
+		hurries := check.Interval == 0
 		check, err := check.withDefaults()
 		if err != nil {
 			return err
@@ -115,7 +116,7 @@ func (m *Monitor) Add(checks ...Check) error {
 		if err != nil {
 			return fmt.Errorf("check %q: %w", check.Name, err)
 		}
-		all = append(all, &watcher{Check: check, monitor: m, judge: judge, asks: make(chan chan<- struct{})})
+		all = append(all, &watcher{Check: check, hurries: hurries, monitor: m, judge: judge, asks: make(chan chan<- struct{})})
 	}
 	for _, w := range all[len(m.watchers):] {
 		m.launch(w)

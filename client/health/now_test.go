@@ -34,7 +34,7 @@ func TestMonitor_Add(t *testing.T) {
 		if r := m.Report(); r.Ready || !r.Healthy {
 			t.Errorf("before it has passed: %+v", r)
 		}
-		time.Sleep(25 * time.Second)
+		time.Sleep(11 * time.Second)
 		if r := m.Report(); runs.Load() != 3 || r.Healthy || len(r.Checks) != 2 || r.Checks[1].Name != "later" {
 			t.Errorf("run %d times: %+v", runs.Load(), r)
 		}

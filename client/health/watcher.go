@@ -17,6 +17,9 @@ const maxProblem = 512
 type watcher struct {
 	Check
 
+	// hurries halves the interval while runs fail and the check does not fail yet. With the
+	// defaults a takeover then comes within 30 s.
+	hurries bool
 	monitor *Monitor
 	judge   *Judge             // guarded by the monitor's mutex
 	metrics map[string]float64 // of the newest run, not changed once it is here; guarded too
@@ -56,7 +59,13 @@ func (w *watcher) loop(ctx context.Context) {
 			close(ran)
 		}
 		asked = nil
+		var sooner <-chan time.Time
+		if w.isSuspect() {
+			sooner = time.After(w.Interval / 2)
+		}
 		select {
+		case <-sooner:
+			ticker.Reset(w.Interval)
 		case <-ticker.C:
 		case ran := <-w.asks:
 			asked = append(asked, ran)
@@ -65,6 +74,13 @@ func (w *watcher) loop(ctx context.Context) {
 		}
 		asked = w.more(asked)
 	}
+}
+
+func (w *watcher) isSuspect() bool {
+	w.monitor.mu.Lock()
+	defer w.monitor.mu.Unlock()
+	v := w.judge.Verdict(time.Now())
+	return w.hurries && v.Failures > 0 && !v.Failing
 }
 
 // more adds those who ask for the same run.

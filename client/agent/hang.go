@@ -1,0 +1,125 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/hang"
+)
+
+const (
+	// firstPatience is the limit for a silence where a takeover may do harm or repeat itself.
+	firstPatience = 10 * time.Minute
+	// maxDoublings bounds that limit at about a week.
+	maxDoublings = 10
+	// repeatedSteps is how many steps of a later owner may lead up to the step that the owner
+	// before did not finish.
+	repeatedSteps = 3
+)
+
+// habit decides how long a step may be silent if the program has set no limit. A long silent
+// step and a hang look alike, so the repetition of a step gets much more time, and more with each
+// owner that saves nothing. Thus every step finishes. The mutex of vitals guards a habit.
+type habit struct {
+	// longest is the longest silence of this process that has ended well.
+	longest time.Duration
+	// patient is the limit until untried more steps are saved, and during risky effects.
+	patient time.Duration
+	untried int
+	risky   int
+}
+
+func (h *habit) limit() time.Duration {
+	if h.untried > 0 || h.risky > 0 {
+		return max(h.patient, hang.Limit(h.longest))
+	}
+	return hang.Limit(h.longest)
+}
+
+// begin notes a new ownership, and the epoch under which the newest version was saved.
+func (h *habit) begin(epoch, saved uint64) {
+	h.patient, h.untried = firstPatience, 1
+	if epoch > 1 {
+		h.untried = repeatedSteps
+	}
+	if epoch > saved {
+		h.patient <<= min(epoch-saved-1, maxDoublings)
+	}
+}
+
+// allowedLocked returns how long the present silence of the step may last.
+func (v *vitals) allowedLocked() time.Duration {
+	if v.habit == nil {
+		return v.patience
+	}
+	return max(v.patience, v.habit.limit())
+}
+
+// learnLocked notes that a silence has ended well. A silence that the step has announced, or that
+// the loss of the agent has ended, says nothing about the next one.
+func (v *vitals) learnLocked() {
+	if v.habit != nil && v.patience <= v.limit && v.waiting.IsZero() && !v.began.IsZero() && (v.claim == nil || v.claim.Err() == nil) {
+		v.habit.longest = max(v.habit.longest, time.Since(v.gotOn))
+	}
+}
+
+// adjust changes the habit, if the agent is judged by one.
+func (v *vitals) adjust(change func(*habit)) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.habit != nil {
+		change(v.habit)
+	}
+}
+
+// keepListed keeps the agent in the cluster's lists if its step goes on after the claim was lost.
+// Without that, an agent that hangs through an outage has no owner, and nobody reports on it.
+func (r *runner[S]) keepListed(ctx context.Context, lost *client.Claim) (stop func()) {
+	if r.claim != nil || r.cfg.StepLimit < 0 {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var task sync.WaitGroup
+	task.Go(func() {
+		wait(ctx, lost, nil)
+		for pause := r.cfg.Grace; sleep(ctx, pause) == nil; pause = reportEvery {
+			r.standIn(ctx)
+		}
+	})
+	return func() {
+		cancel()
+		task.Wait()
+	}
+}
+
+// standIn owns the agent while nobody else wants it, only to report what is wrong.
+func (r *runner[S]) standIn(ctx context.Context) {
+	a := r.client.Agent(r.cfg.Name)
+	if h, err := a.Owner(ctx); err != nil || len(h.Holders)+h.Waiting > 0 {
+		return
+	}
+	var reporter client.Reporter
+	claim, err := a.Claim(ctx, client.TTL(r.cfg.TTL), client.NoWait(), client.Reports(&reporter))
+	if err != nil {
+		return
+	}
+	defer giveBack(ctx, claim)
+	for {
+		s := r.vitals.own()
+		problem := strings.TrimSuffix("a step goes on although its claim was lost; "+s.Problem, "; ")
+		reporter.Set(hawser.HealthReport{Steps: s.Steps, Problem: problem})
+		if !wait(ctx, claim, time.After(reportEvery)) {
+			return
+		}
+		if h, err := a.Owner(ctx); err == nil && h.Waiting > 0 {
+			return
+		}
+	}
+}

@@ -1,0 +1,71 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Claim: by default a silence is a hang when it is far longer than the agent's habit, the first
+// steps of an owner get more time with each owner, and settings keep their meaning.
+func TestVitals_TellsAHangFromLongWork(t *testing.T) {
+	step := func(v *vitals, d time.Duration) {
+		v.beginStep()
+		time.Sleep(d)
+		v.endStep(true)
+	}
+	const never = 1000 * time.Hour
+	for name, c := range map[string]struct {
+		cfg    Config[int]
+		before func(v *vitals)
+		limit  time.Duration
+		yields bool
+	}{
+		"after quick steps":       {before: func(v *vitals) { step(v, time.Second) }, limit: 20 * time.Second, yields: true},
+		"after a long step":       {before: func(v *vitals) { step(v, time.Minute) }, limit: 4 * time.Minute, yields: true},
+		"after an announced step": {before: func(v *vitals) { v.beginStep(); v.progress(time.Hour); time.Sleep(time.Minute); v.endStep(true) }, limit: 20 * time.Second, yields: true},
+		"after a long wait": {before: func(v *vitals) {
+			v.beginStep()
+			v.pause("a message")
+			time.Sleep(time.Hour)
+			v.resume()
+			v.endStep(true)
+		}, limit: 20 * time.Second, yields: true},
+		"the first step":         {before: func(v *vitals) { v.habit.begin(1, 0) }, limit: 10 * time.Minute, yields: true},
+		"after fruitless owners": {before: func(v *vitals) { v.habit.begin(8, 5) }, limit: 40 * time.Minute, yields: true},
+		"in a payment":           {before: func(v *vitals) { v.habit.begin(1, 0); v.habit.untried, v.habit.risky = 0, 1 }, limit: 10 * time.Minute, yields: true},
+		"Failover":               {cfg: Config[int]{Failover: true}, before: func(v *vitals) { step(v, time.Minute) }, limit: 20 * time.Second, yields: true},
+		"StepLimit":              {cfg: Config[int]{StepLimit: time.Minute}, limit: time.Minute},
+		"Yield":                  {cfg: Config[int]{Yield: true}, limit: never, yields: true},
+		"switched off":           {cfg: Config[int]{StepLimit: -1}, limit: never},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			if err := c.cfg.withDefaults(); err != nil {
+				t.Fatal(err)
+			}
+			v, discharge := admit(&c.cfg)
+			discharge()
+			v.note(Event{Kind: Restored})
+			if c.before != nil {
+				c.before(v)
+			}
+			v.beginStep()
+			time.Sleep(c.limit)
+			if s := v.now(); s.Problem != "" || !s.Ready {
+				t.Errorf("%s: at the limit: %+v", name, s)
+			}
+			time.Sleep(time.Second)
+			s := v.now()
+			if (s.Problem == "") != (c.limit == never) || s.Ready == strings.Contains(s.Problem, "no progress") {
+				t.Errorf("%s: after the limit: %+v", name, s)
+			}
+			if r, _ := v.report(); (r.Yield || c.cfg.Yield) != c.yields || strings.Contains(r.Problem, "seems to hang") != (v.habit != nil) {
+				t.Errorf("%s: reports %+v", name, r)
+			}
+		})
+	}
+}

@@ -1,0 +1,17 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package hang has the rule that tells a hang from long work when a program has set no limit.
+package hang
+
+import "time"
+
+// Seems ends the problem that an instance reports when this rule finds a hang. Supervisors look
+// for it, and the libraries of other languages write it too.
+const Seems = "seems to hang"
+
+// Quiet is the shortest silence that counts as a hang.
+const Quiet = 20 * time.Second
+
+// Limit returns how long a program may be silent whose longest silence so far has ended well.
+func Limit(longest time.Duration) time.Duration { return max(Quiet, 4*longest) }
