@@ -64,6 +64,8 @@ type Directory struct {
 	// from here.
 	shunned map[string]shun
 	calls   map[string]int
+	// usual is how long the slowest of the recent good calls took, 0 before the first.
+	usual time.Duration
 }
 
 // shun is that an instance has failed calls from here.

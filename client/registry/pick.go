@@ -5,9 +5,12 @@ package registry
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -38,6 +41,9 @@ const (
 	firstShun, maxShun = time.Second, 30 * time.Second
 	// maxTries is how many instances a call of [Do] goes to within an attempt.
 	maxTries = 3
+	// leastPatience is how long an instance may always take to answer, and firstPatience how long
+	// before any call has succeeded.
+	leastPatience, firstPatience = time.Second, 5 * time.Second
 )
 
 // Pick returns an instance. Those that are unhealthy are left out, and those that have
@@ -149,6 +155,9 @@ func (d *Directory) end(name string) {
 // Within an attempt it goes to another instance at once when one has failed (up to 3),
 // if the error is transient; if it is unknown, only with idempotent set. When no instance
 // is left the attempt has failed, and is repeated as the policy says.
+//
+// With idempotent set, the first attempt also leaves an instance that takes four times as long
+// as usual, and at least a second, if there is another instance. The context of f ends then.
 func Do[T any](
 	ctx context.Context, d *Directory, p *call.Policy, choice Choice, idempotent bool, f func(ctx context.Context, i Instance) (T, error),
 ) (T, error) {
@@ -156,11 +165,14 @@ func Do[T any](
 	if idempotent {
 		opts = append(opts, call.Idempotent())
 	}
-	return call.Do(ctx, p, d.service, func(ctx context.Context) (T, error) { return attempt(ctx, d, p, choice, idempotent, f) }, opts...)
+	var repeated atomic.Bool // later attempts have all their time: the call may just be long
+	return call.Do(ctx, p, d.service, func(ctx context.Context) (T, error) {
+		return attempt(ctx, d, p, choice, idempotent, idempotent && !repeated.Swap(true), f)
+	}, opts...)
 }
 
 func attempt[T any](
-	ctx context.Context, d *Directory, p *call.Policy, choice Choice, idempotent bool, f func(ctx context.Context, i Instance) (T, error),
+	ctx context.Context, d *Directory, p *call.Policy, choice Choice, idempotent, hurries bool, f func(ctx context.Context, i Instance) (T, error),
 ) (result T, err error) {
 	var tried []string
 	for len(tried) < maxTries {
@@ -172,7 +184,11 @@ func attempt[T any](
 			return result, err
 		}
 		tried = append(tried, i.Name)
-		if result, err = try(ctx, d, i, f); err == nil {
+		var patience time.Duration
+		if hurries {
+			patience = d.patience(ctx, tried)
+		}
+		if result, err = try(ctx, d, i, patience, f); err == nil {
 			d.Answered(i.Name)
 			return result, nil
 		}
@@ -192,8 +208,47 @@ func attempt[T any](
 	return result, err
 }
 
-func try[T any](ctx context.Context, d *Directory, i Instance, f func(ctx context.Context, i Instance) (T, error)) (T, error) {
+// try calls an instance, and gives up after patience unless that is 0.
+func try[T any](ctx context.Context, d *Directory, i Instance, patience time.Duration, f func(ctx context.Context, i Instance) (T, error)) (T, error) {
 	d.begin(i.Name)
 	defer d.end(i.Name)
-	return f(ctx, i)
+	slow := fmt.Errorf("instance %q has not answered within %v", i.Name, patience)
+	if patience > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, patience, slow)
+		defer cancel()
+	}
+	began := time.Now()
+	result, err := f(ctx, i)
+	switch {
+	case err == nil:
+		d.took(time.Since(began))
+	case errors.Is(context.Cause(ctx), slow):
+		err = call.Unknown(slow) // whatever f makes of the end of its context
+	}
+	return result, err
+}
+
+// took notes the time of a good call.
+func (d *Directory) took(t time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.usual = max(t, d.usual-d.usual/10, 1)
+}
+
+// patience returns how long to wait for the last of the tried instances. It is 0, for no limit,
+// unless another instance is healthy and would have time to answer.
+func (d *Directory) patience(ctx context.Context, tried []string) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	patience := max(4*d.usual, leastPatience)
+	if d.usual == 0 {
+		patience = firstPatience
+	}
+	patience <<= len(tried) - 1
+	others := d.usableLocked(tried)
+	if end, ok := ctx.Deadline(); len(tried) == maxTries || len(others) == 0 || others[0].State == hawser.HealthUnhealthy || ok && time.Until(end) < 2*patience {
+		return 0
+	}
+	return patience
 }
