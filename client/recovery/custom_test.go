@@ -36,7 +36,7 @@ func TestHook(t *testing.T) {
 			t.Errorf("%+v, %v", in, err)
 		}
 		if told = append(told, in.Decision); len(told) == 1 {
-			http.Error(w, "not now", http.StatusServiceUnavailable)
+			http.Error(w, "not now", http.StatusConflict)
 			return
 		}
 		if len(told) == 2 { // and that is no refusal
@@ -72,7 +72,7 @@ func TestHook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if first, second := <-outcomes, <-outcomes; first != "failed: the hook says 503 Service Unavailable: not now" || second != "recovered" {
+	if first, second := <-outcomes, <-outcomes; first != "failed: the hook says 409 Conflict: not now" || second != "recovered" {
 		t.Errorf("outcomes %q, %q", first, second)
 	}
 	if len(told) != 3 || told[2].Attempt != 2 || told[1].Action != "restart" || told[1].Failure != "crash" || told[1].Attempt != 2 {

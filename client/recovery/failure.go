@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
 // Failure is a kind of failure.
@@ -67,6 +69,8 @@ type Evidence struct {
 	// Idle is for how long it has shown no progress while it was to show some; 0 when
 	// it need not, or when nobody knows.
 	Idle time.Duration
+	// Hang says why it seems to hang by its own habits, empty if it does not.
+	Hang string
 	// Unhealthy names the checks of its own that fail, with what they say.
 	Unhealthy []string
 	// ShortOfMemory is what says that it has too little memory, empty for nothing. If it gets
@@ -76,7 +80,8 @@ type Evidence struct {
 
 // Limits are what evidence is measured by.
 type Limits struct {
-	// IdleAfter is how long an agent may show no progress; 0 is for ever.
+	// IdleAfter is how long an agent may show no progress. With 0 it is stuck when it seems to
+	// hang by its own habits (Evidence.Hang). A negative time is for ever.
 	IdleAfter time.Duration
 	// Starts is how many failed starts in a row make a failed deployment; 0 is 2.
 	Starts int
@@ -85,12 +90,6 @@ type Limits struct {
 // outOfMemory is what processes write when they get no memory: Go, the C++ and
 // Python runtimes, Node.js and Java, and the kernel's words for ENOMEM.
 var outOfMemory = []string{"out of memory", "cannot allocate memory", "bad_alloc", "memoryerror", "heap out of memory", "outofmemoryerror"}
-
-// outage is what programs write last when they end because somebody else is away.
-var outage = []string{
-	"connection refused", "connection reset", "no such host", "name resolution", "i/o timeout", "timed out", "deadline exceeded",
-	"network is unreachable", "no route to host", "econnrefused", "econnreset", "etimedout",
-}
 
 // Classify derives the kind of failure from what is known, and says from what.
 func Classify(e Evidence, l Limits) (Failure, []string) {
@@ -102,6 +101,9 @@ func Classify(e Evidence, l Limits) (Failure, []string) {
 	if l.IdleAfter > 0 && e.Idle >= l.IdleAfter {
 		kind = Stuck
 		evidence = append(evidence, fmt.Sprintf("no progress for %v", e.Idle.Round(time.Millisecond)))
+	}
+	if l.IdleAfter == 0 && e.Hang != "" {
+		kind, evidence = Stuck, append(evidence, e.Hang)
 	}
 	for _, check := range e.Unhealthy {
 		evidence = append(evidence, "unhealthy: "+check)
@@ -144,7 +146,7 @@ func classifyExit(e Evidence, starts int) (Failure, []string) {
 		return FailedDeployment, evidence
 	case containsAny(x.Tail, outOfMemory):
 		return ExhaustedResources, evidence
-	case x.Code == ExitOutage, containsAny(lastLine(x.Tail), outage):
+	case x.Code == ExitOutage, transient.Says(lastLine(x.Tail)):
 		return Outage, evidence
 	case !e.Ready && e.FailedStarts >= starts:
 		return FailedDeployment, evidence

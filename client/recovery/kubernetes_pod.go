@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
 type pod struct {
@@ -226,7 +228,7 @@ func (c *containerStatus) evidence(r containerRuns, created, now time.Time) podE
 func (w *waiting) isMissing() bool {
 	switch w.Reason {
 	case "ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "CreateContainerConfigError", "CreateContainerError":
-		return containsAny(w.Message, missing) && !containsAny(w.Message, outage)
+		return containsAny(w.Message, missing) && !transient.Says(w.Message)
 	}
 	return false
 }

@@ -18,6 +18,8 @@ const (
 	// almostAll is the share of its limit that leaves a process no room to work, and stalled
 	// the share of its time that it may wait for memory: it thrashes then.
 	almostAll, stalled = 0.95, 0.2
+	// killedForMemory is added to the last words of a process that had no time for them.
+	killedForMemory = "\nout of memory: the kernel has ended it"
 )
 
 // appetite is what the kernel says of the memory of a process, as of the last look.

@@ -4,6 +4,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/hang"
 )
 
 const (
@@ -43,6 +45,8 @@ type pulse struct {
 	// how long that was when the store said so last.
 	still time.Time
 	idle  time.Duration
+	// hang is its report that it seems to hang, "" for none.
+	hang string
 	// up is the newest life of a replica that has come up.
 	up life
 }
@@ -56,6 +60,7 @@ type sign struct {
 	// agent, or says that no step is to be expected.
 	reports, waits, healthy bool
 	steps                   uint64
+	problem                 string
 }
 
 // start asks now and then until ctx ends or it is stopped.
@@ -98,7 +103,7 @@ func ask(ctx context.Context, a *client.Agent, instance string) sign {
 		if h := &list[i]; isOf(h.Instance, instance) {
 			return sign{
 				told: true, holds: true, reports: h.Age < silence, waits: h.Token == 0 || h.Report.Waiting,
-				healthy: h.State == hawser.HealthHealthy, steps: h.Report.Steps,
+				healthy: h.State == hawser.HealthHealthy, steps: h.Report.Steps, problem: h.Report.Problem,
 			}
 		}
 	}
@@ -145,6 +150,12 @@ func (p *pulse) note(of life, s sign, now time.Time) {
 	if !isLost && (!s.reports || s.waits || s.steps != p.steps) {
 		p.still = now
 	}
+	switch {
+	case s.reports && strings.Contains(s.problem, hang.Seems):
+		p.hang = s.problem
+	case !isLost: // else another instance has taken over, and this one still hangs
+		p.hang = ""
+	}
 	if s.reports {
 		p.steps, p.reported = s.steps, true
 	}
@@ -157,6 +168,7 @@ func (p *pulse) complete(e *Evidence) {
 	defer p.mu.Unlock()
 	if of := lifeOf(*e); of != p.life {
 		p.life, p.seen, p.reported, p.well, p.over, p.steps, p.still, p.idle = of, false, false, false, false, 0, time.Now(), 0
+		p.hang = ""
 	}
 	if p.isReplica && p.seen {
 		p.up, e.Ready, e.FailedStarts = p.life, true, 0
@@ -167,7 +179,7 @@ func (p *pulse) complete(e *Evidence) {
 		return
 	}
 	if e.Instance != "" && e.Exit == nil {
-		e.Idle, e.Well = max(e.Idle, p.idle), e.Well || p.well
+		e.Idle, e.Hang, e.Well = max(e.Idle, p.idle), cmp.Or(e.Hang, p.hang), e.Well || p.well
 	}
 }
 

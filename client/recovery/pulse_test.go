@@ -57,3 +57,33 @@ func TestPulse(t *testing.T) {
 		}
 	}
 }
+
+// Claim: without a limit an instance is stuck when it reports that it seems to hang, also after
+// it has lost the agent for that. A limit of the program or of the supervisor keeps its meaning.
+func TestPulse_Hang(t *testing.T) {
+	reports := func(problem string) sign { return sign{told: true, holds: true, reports: true, problem: problem} }
+	hangs := reports("a step shows no progress for 21s and seems to hang")
+	for name, c := range map[string]struct {
+		signs     []sign
+		idleAfter time.Duration
+		want      Failure
+	}{
+		"it hangs":                   {[]sign{hangs}, 0, Stuck},
+		"another has taken over":     {[]sign{hangs, {told: true}}, 0, Stuck},
+		"it goes on":                 {[]sign{hangs, reports("")}, 0, None},
+		"the store is away":          {[]sign{hangs, {}}, 0, None},
+		"the program has a limit":    {[]sign{reports("a step shows no progress for 21s")}, 0, None},
+		"the supervisor has a limit": {[]sign{hangs}, time.Hour, None},
+		"switched off":               {[]sign{hangs}, -1, None},
+	} {
+		p, e := &pulse{}, Evidence{Instance: "a"}
+		p.complete(&e)
+		for _, s := range c.signs {
+			p.note(life{instance: "a"}, s, time.Now())
+		}
+		p.complete(&e)
+		if got, _ := Classify(e, Limits{IdleAfter: c.idleAfter}); got != c.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}

@@ -44,7 +44,7 @@ func (s *supervisor) recover(ctx context.Context, kind Failure, evidence []strin
 	if kind == Forbidden || s.isForbidden(ctx) {
 		return s.quarantine(ctx, kind, d)
 	}
-	s.act(ctx, For(kind), d)
+	s.act(ctx, s.Choose(kind), d)
 	return nil
 }
 

@@ -98,7 +98,7 @@ func (c *Child) noteEnd(r *run, exit Exit) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if exit.Signal == "killed" && !r.told && r.memory.hasKilled() {
-		exit.Tail += "\nout of memory: the kernel has ended it"
+		exit.Tail += killedForMemory
 	}
 	if r.exit = &exit; exit.Uptime > c.ReadyAfter {
 		r.ready, c.failed = true, 0

@@ -21,6 +21,8 @@ type Config struct {
 	// Subject runs it. Required.
 	Subject Subject
 	Limits  Limits
+	// Choose returns the action for a kind of failure; nil is [For].
+	Choose func(Failure) Action
 	// Attempts in a row are followed by quarantine; 0 is 5. An agent that has been well
 	// for StableFor since the last one begins anew; 0 is 10 minutes.
 	Attempts  int
@@ -60,6 +62,9 @@ func (c *Config) withDefaults() error {
 	set(&c.Pause, time.Second)
 	set(&c.MaxPause, time.Minute)
 	set(&c.VerifyWithin, 30*time.Second)
+	if c.Choose == nil {
+		c.Choose = For
+	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}

@@ -6,8 +6,10 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
-	"math"
+	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"time"
@@ -36,7 +38,7 @@ const (
 
 // runAgain runs a command under the claim of its agent, and again when it ends as asked
 // for, until the claim is lost. What is done about failures recovery.Supervise decides.
-func (p *program) runAgain(c *cli.Context, conn *client.Client, claim *client.Claim, run func() error) error {
+func (p *program) runAgain(c *cli.Context, conn *client.Client, claim *client.Claim, run func(context.Context, *recovery.Witness, int) error) error {
 	ctx, cancel := context.WithCancel(c.Context)
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -48,12 +50,12 @@ func (p *program) runAgain(c *cli.Context, conn *client.Client, claim *client.Cl
 		case <-ctx.Done():
 		}
 	})
-	s := &rerun{client: conn, claim: claim, run: run}
-	s.start()
+	s := &rerun{client: conn, claim: claim, run: run, running: c.Context, witness: recovery.NewWitness(claim.Agent())}
+	s.start(ctx)
 	for {
 		err := recovery.Supervise(ctx, recovery.Config{
 			Agent: c.Args().First(), Client: conn, Subject: s, Attempts: c.Int(flagAttempts),
-			Limits:     recovery.Limits{Starts: math.MaxInt}, // there is no other build to go back to
+			Limits: recovery.Limits{IdleAfter: c.Duration(flagIdleAfter)}, Choose: remedy,
 			OnDecision: p.tellDecision, Logger: slog.New(slog.NewTextHandler(p.stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 		})
 		if err != nil {
@@ -83,31 +85,48 @@ func (p *program) tellDecision(d agent.Decision) {
 	say(p.stderr, "hawser: %s: %s; %s, attempt %d\n", d.Failure, escape(strings.Join(d.Evidence, "; ")), d.Action, d.Attempt)
 }
 
+// remedy is recovery.For of a command, which has no other build and keeps its claim.
+func remedy(f recovery.Failure) recovery.Action {
+	if f == recovery.FailedDeployment || f == recovery.Stuck {
+		return recovery.Restart
+	}
+	return recovery.For(f)
+}
+
 // rerun is a command that is run again and again: a recovery.Subject. It belongs to one
 // goroutine.
 type rerun struct {
 	client *client.Client
 	claim  *client.Claim
-	run    func() error // runs the command to its end
+	// run runs the command until it ends, or its context does. That is made of running.
+	run     func(ctx context.Context, w *recovery.Witness, shed int) error
+	running context.Context //nolint:containedctx // the command outlives the call that starts it
 
 	refused recovery.Refused
+	witness *recovery.Witness
+	shed    int // how often the command has lacked memory
 
 	began  time.Time
-	starts int           // in a row that have ended before readyAfter, and the present one
-	ended  chan struct{} // closed when the command has; what follows is set by then
+	starts int // in a row that have ended before they were ready, and the present one
+	stop   context.CancelFunc
+	end    *recovery.Evidence // nil until the end of the present run was observed
+	ended  chan struct{}      // closed when the command has; what follows is set by then
 	err    error
 	uptime time.Duration
 }
 
 // start starts the command, which is not running.
-func (r *rerun) start() {
-	if r.starts++; r.uptime >= readyAfter {
+func (r *rerun) start(ctx context.Context) {
+	if r.starts++; r.end == nil || r.end.Ready || r.err == nil {
 		r.starts = 1
 	}
-	r.began, r.ended = time.Now(), make(chan struct{})
-	go func() {
+	r.witness.Begin(ctx)
+	running, stop := context.WithCancel(r.running)
+	r.began, r.stop, r.end, r.ended = time.Now(), stop, nil, make(chan struct{})
+	go func() { //nolint:contextcheck // it outlives ctx
 		defer close(r.ended)
-		r.err = r.run()
+		defer stop()
+		r.err = r.run(running, r.witness, r.shed)
 		r.uptime = time.Since(r.began)
 	}()
 }
@@ -120,8 +139,10 @@ func (r *rerun) Observe(ctx context.Context) (recovery.Evidence, error) {
 	select {
 	case <-r.ended:
 	default:
-		ready := time.Since(r.began) >= readyAfter
-		return recovery.Evidence{Ready: ready, Well: ready}, nil // nothing more is known of it
+		e := r.witness.Running(ctx)
+		e.Ready = e.Ready || time.Since(r.began) >= readyAfter
+		e.Well = e.Ready // nothing more is known of it
+		return e, nil
 	}
 	select {
 	case <-r.claim.Done(): // it was ended for that, which is no failure
@@ -131,15 +152,24 @@ func (r *rerun) Observe(ctx context.Context) (recovery.Evidence, error) {
 		return recovery.Evidence{}, nil
 	default:
 	}
-	exit := &recovery.Exit{Code: exitCode(r.err), Uptime: r.uptime}
-	if _, said := errors.AsType[*exitError](r.err); r.err != nil && !said {
-		exit.Tail = r.err.Error()
+	if r.end == nil {
+		e := r.witness.Ended(ctx, exitCode(r.err), r.uptime)
+		if _, said := errors.AsType[*exitError](r.err); r.err != nil && !said {
+			e.Exit.Tail = r.err.Error()
+		}
+		e.Ready, e.FailedStarts = e.Ready || r.uptime >= readyAfter, r.starts
+		r.end = &e
 	}
-	return recovery.Evidence{Exit: exit, Ready: r.uptime >= readyAfter, FailedStarts: r.starts}, nil
+	return *r.end, nil
 }
 
-// Act implements recovery.Subject. It is called when the command has ended.
+// Act implements recovery.Subject.
 func (r *rerun) Act(ctx context.Context, action recovery.Action, _ agent.Decision) error {
+	if r.end == nil { // it is stuck
+		r.witness.Stopping()
+		r.stop()
+		<-r.ended
+	}
 	if action == recovery.Stop {
 		return nil
 	}
@@ -155,8 +185,46 @@ func (r *rerun) Act(ctx context.Context, action recovery.Action, _ agent.Decisio
 			return err
 		}
 	}
-	r.start()
+	if action == recovery.Shed {
+		r.shed++
+	}
+	r.start(ctx)
 	return nil
+}
+
+// lastWordsTime is how long the standard error of a command that has ended may take to arrive.
+// A process that has left the command's group may keep the pipe open for ever.
+const lastWordsTime = time.Second
+
+// witnessed is supervise with a witness. A terminal stays the command's standard error, so the
+// witness does not hear the command there.
+func (p *program) witnessed(ctx context.Context, child *exec.Cmd, h held, limit limits, w *recovery.Witness) error {
+	if !isTerminal(p.stderr) {
+		from, to, err := os.Pipe()
+		if err != nil {
+			return err
+		}
+		child.Stderr = to
+		copied := make(chan struct{})
+		go func() {
+			defer close(copied)
+			_, _ = io.Copy(io.MultiWriter(w, p.stderr), from)
+			_ = from.Close()
+		}()
+		defer func() {
+			_ = to.Close()
+			select {
+			case <-copied:
+			case <-time.After(lastWordsTime):
+			}
+		}()
+	}
+	ended, err := start(child)
+	if err != nil {
+		return err
+	}
+	w.Started(child.Process.Pid)
+	return p.await(ctx, child, ended, h, limit)
 }
 
 // pause waits, and reports whether ctx has not ended meanwhile.

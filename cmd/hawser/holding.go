@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/client/recovery"
 )
 
 const (
@@ -29,6 +30,8 @@ const (
 	flagGrace    = "grace"
 	flagRestart  = "restart"
 	flagAttempts = "attempts"
+
+	flagIdleAfter = "idle-after"
 )
 
 // What a command that runs under a claim or lock finds in its environment.
@@ -88,6 +91,11 @@ exit code 77, until "hawser agent unquarantine". One that was well for 10 minute
 COMMAND says by exit code 65 that it cannot use the agent's state, which is then rolled
 back to the newest one that it can, and by 77 that nobody is to run the agent.
 
+A decision names the failure: a crash, too little memory (HAWSER_SHED counts up), a build that
+does not come up, an outage of others (never quarantine), or a hang. COMMAND hangs if it has
+saved three times, and then does not save, write to standard error or compute for 20 s and four
+times as long as any silence before. It is then stopped and run again, with more time.
+
 Examples:
    hawser agent run researcher-7 -- env
    hawser agent run researcher-7 --ttl 10s --instance worker-a -- date
@@ -98,6 +106,9 @@ Examples:
 			Name: flagOnce, Usage: "with --restart on-failure, do not run COMMAND if it has ended well before, here or elsewhere",
 		}, &cli.IntFlag{
 			Name: flagAttempts, Value: 5, Usage: "with --restart, put the agent in quarantine when `N` attempts in a row have not helped",
+		}, &cli.DurationFlag{
+			Name: flagIdleAfter, DefaultText: "judged by its habits",
+			Usage: "with --restart, restart COMMAND if it has not saved or written to standard error for `TIME`; -1s is never",
 		}),
 		Action: func(c *cli.Context) error {
 			if n := c.Int(flagAttempts); n < 1 {
@@ -105,6 +116,9 @@ Examples:
 			}
 			if c.Bool(flagOnce) && restart(c) != restartOnFailure {
 				return usageErrorf("--%s: needs --%s %s", flagOnce, flagRestart, restartOnFailure)
+			}
+			if c.IsSet(flagIdleAfter) && restart(c) == restartNever {
+				return usageErrorf("--%s: needs --%s", flagIdleAfter, flagRestart)
 			}
 			var f *finish
 			return p.hold(c, func(ctx context.Context, conn *client.Client) (held, string, error) {
@@ -258,13 +272,17 @@ func (p *program) holdOnce(c *cli.Context, conn *client.Client, program string, 
 		child.Env = append(child.Env, proof.environment()...)
 		return child
 	}
-	run := func() error {
-		return p.supervise(c.Context, command(), h, limits{grace: c.Duration(flagGrace), lost: c.Duration(flagTTL) / 10})
-	}
+	limit := limits{grace: c.Duration(flagGrace), lost: c.Duration(flagTTL) / 10}
 	if claim, ok := h.(*client.Claim); ok && restart(c) != restartNever {
-		err = p.runAgain(c, conn, claim, run)
+		err = p.runAgain(c, conn, claim, func(ctx context.Context, w *recovery.Witness, shed int) error {
+			child := command()
+			if shed > 0 {
+				child.Env = append(child.Env, fmt.Sprintf("%s=%d", recovery.EnvShed, shed))
+			}
+			return p.witnessed(ctx, child, h, limit, w)
+		})
 	} else {
-		err = run()
+		err = p.supervise(c.Context, command(), h, limit)
 	}
 	lost = h.Err() != nil
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), releaseTime)
@@ -290,6 +308,11 @@ func (p *program) supervise(ctx context.Context, child *exec.Cmd, h held, limit 
 	if err != nil {
 		return err
 	}
+	return p.await(ctx, child, ended, h, limit)
+}
+
+// await is supervise for a command that has started.
+func (p *program) await(ctx context.Context, child *exec.Cmd, ended <-chan error, h held, limit limits) error {
 	select {
 	case err := <-ended:
 		_ = stop(child, nil, limit, h.Done()) // its own end is the answer

@@ -11,7 +11,11 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 )
+
+// tick is the unit of times in /proc on every architecture that Go supports.
+const tick = 10 * time.Millisecond
 
 // Process is one at the moment in which it was read.
 type Process struct {
@@ -21,6 +25,8 @@ type Process struct {
 	// Started is in ticks since the machine's start. With it a process is told from a later one
 	// that has its ID.
 	Started string
+	// Computed is the processor time of the process, and of the children that it has waited for.
+	Computed time.Duration
 }
 
 // Runs is false for one that has ended, and for which nobody has waited.
@@ -42,6 +48,21 @@ func All() iter.Seq[Process] {
 	}
 }
 
+// Computed returns the processor time of a process and its descendants.
+func Computed(id int) (sum time.Duration) {
+	root, _ := Find(id)
+	children := map[int][]Process{}
+	for p := range All() {
+		children[p.Parent] = append(children[p.Parent], p)
+	}
+	for left := []Process{root}; root.ID != 0 && len(left) > 0; left = left[1:] {
+		sum += left[0].Computed
+		left = append(left, children[left[0].ID]...)
+		delete(children, left[0].ID)
+	}
+	return sum
+}
+
 // Find returns a process.
 func Find(id int) (p Process, found bool) {
 	stat, err := os.ReadFile(file(id, "stat"))
@@ -58,6 +79,10 @@ func parse(id int, stat string) (p Process, ok bool) {
 		return p, false
 	}
 	p = Process{ID: id, State: fields[0], Started: fields[19]}
+	for _, field := range fields[11:15] {
+		ticks, _ := strconv.ParseInt(field, 10, 64) // 0 for nonsense
+		p.Computed += time.Duration(ticks) * tick
+	}
 	var err1, err2 error
 	p.Parent, err1 = strconv.Atoi(fields[1])
 	p.Group, err2 = strconv.Atoi(fields[2])

@@ -1,0 +1,185 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/hang"
+	"github.com/hawserdb/hawser/client/internal/kernel"
+	"github.com/hawserdb/hawser/internal/proctable"
+)
+
+const (
+	// habitSaves is how often a process must have been seen to save before its silence means anything.
+	habitSaves = 3
+	// computing is the share of a core above which a process works and does not only wait.
+	computing = 0.03
+	// exitKilled is the exit code by which shells tell of SIGKILL.
+	exitKilled = 128 + 9
+)
+
+// Witness gathers evidence about a program in any language, which reports nothing, for a [Subject]
+// that starts the program itself. It watches the agent's saves, the standard error that is written
+// to it, and on Linux processor time and memory. One Witness serves all runs of a program, one
+// after the other. It is safe for concurrent use.
+//
+// A run seems to hang if it has saved three times, and then does not save, write or compute for
+// 20 s and four times as long as any silence before. Each hang is such a silence, so a program
+// that only needed more time finishes in a later run.
+type Witness struct {
+	// head returns the number of the agent's newest version, computed the processor time of a process.
+	head     func(ctx context.Context) (uint64, error)
+	computed func(pid int) time.Duration
+	files    kernel.Files
+
+	mu      sync.Mutex
+	longest time.Duration
+	run     witnessed
+}
+
+// witnessed is what is known of one run.
+type witnessed struct {
+	pid    int
+	tail   *tail
+	memory appetite
+	// version is the newest one at the last look, if isKnown; saves counts the looks that found another.
+	version uint64
+	isKnown bool
+	saves   int
+	// active is when the run last saved or wrote, and quiet since when it has not computed either.
+	active, quiet time.Time
+	// used is its processor time at the time sampled.
+	used    time.Duration
+	sampled time.Time
+	looked  time.Time
+}
+
+// NewWitness returns a witness for the program of an agent.
+func NewWitness(a *client.Agent) *Witness {
+	head := func(ctx context.Context) (uint64, error) {
+		v, err := a.ShowVersion(ctx, 0)
+		if errors.Is(err, hawser.ErrNotFound) {
+			return 0, nil
+		}
+		return v.Number, err
+	}
+	return &Witness{head: head, computed: proctable.Computed, files: "/", run: witnessed{tail: &tail{}}}
+}
+
+// Begin is called before each run, and Started when its process exists.
+func (w *Witness) Begin(ctx context.Context) {
+	w.mu.Lock()
+	w.run = witnessed{tail: &tail{}}
+	w.mu.Unlock()
+	w.look(ctx)
+}
+
+// Started names the process of the run.
+func (w *Witness) Started(pid int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.run.pid = pid
+	w.run.memory.look(w.files, pid)
+}
+
+// Write takes the standard error of the run.
+func (w *Witness) Write(b []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.signLocked()
+	return w.run.tail.Write(b)
+}
+
+func (w *Witness) signLocked() {
+	r, now := &w.run, time.Now()
+	if !r.quiet.IsZero() {
+		w.longest = max(w.longest, now.Sub(r.quiet))
+	}
+	r.active, r.quiet = now, now
+}
+
+// look asks whether the agent was saved. While the store does not answer, no silence counts.
+func (w *Witness) look(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pulseTime)
+	defer cancel()
+	version, err := w.head(ctx)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	r := &w.run
+	r.looked = time.Now()
+	switch {
+	case err != nil || !r.isKnown:
+		r.active, r.quiet = r.looked, r.looked
+	case version != r.version:
+		r.saves += int(min(version-r.version, habitSaves))
+		w.signLocked()
+	}
+	if err == nil {
+		r.version, r.isKnown = version, true
+	}
+}
+
+// Running returns the evidence about a run that has not ended. It asks the store and the kernel
+// at most once a second.
+func (w *Witness) Running(ctx context.Context) Evidence {
+	w.mu.Lock()
+	isDue := time.Since(w.run.looked) >= pulseEvery
+	w.mu.Unlock()
+	if isDue {
+		w.look(ctx)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	r := &w.run
+	if isDue && r.pid != 0 {
+		r.memory.look(w.files, r.pid)
+		w.sampleLocked()
+	}
+	e := Evidence{Ready: r.saves > 0, Well: r.saves > 0, Idle: r.looked.Sub(r.active), ShortOfMemory: r.memory.shortage()}
+	if silence := r.looked.Sub(r.quiet); r.saves >= habitSaves && silence > hang.Limit(w.longest) {
+		e.Hang = fmt.Sprintf("it has not saved, written or computed for %v and %s", silence.Round(time.Second), hang.Seems)
+	}
+	return e
+}
+
+// sampleLocked looks now and then whether a silent run computes. That reads all processes.
+func (w *Witness) sampleLocked() {
+	const every = hang.Quiet / 4
+	r, now := &w.run, time.Now()
+	if r.saves < habitSaves || now.Sub(r.active) < every || now.Sub(r.sampled) < every {
+		return
+	}
+	used := w.computed(r.pid)
+	if r.sampled.After(r.active) && float64(used-r.used) > computing*float64(now.Sub(r.sampled)) {
+		r.quiet = now
+	}
+	r.used, r.sampled = used, now
+}
+
+// Stopping is called before a run is stopped because it is stuck.
+func (w *Witness) Stopping() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.signLocked()
+}
+
+// Ended returns the evidence about a run that has ended by itself, with an exit code as shells
+// tell it. The caller adds what it knows of failed starts.
+func (w *Witness) Ended(ctx context.Context, code int, uptime time.Duration) Evidence {
+	w.look(ctx)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	exit := &Exit{Code: code, Tail: w.run.tail.String(), Uptime: uptime}
+	if code == exitKilled && w.run.pid != 0 && w.run.memory.hasKilled() {
+		exit.Tail += killedForMemory
+	}
+	return Evidence{Exit: exit, Ready: w.run.saves > 0}
+}

@@ -1,0 +1,92 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package recovery
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client/internal/kernel"
+)
+
+// Claim: a program seems to hang only if it has a habit of saving and then shows no sign of work,
+// and its next run gets more time.
+func TestWitness_Hang(t *testing.T) {
+	const never = time.Hour
+	for name, c := range map[string]struct {
+		saves, runs             int
+		every                   time.Duration
+		writes, computes, isCut bool
+		want                    time.Duration
+	}{
+		"it saves and stops": {saves: 5, every: time.Second, want: 21 * time.Second},
+		"its second run":     {saves: 5, every: time.Second, runs: 1, want: 85 * time.Second},
+		"it saves seldom":    {saves: 3, every: time.Minute, want: 241 * time.Second},
+		"it never saves":     {want: never},
+		"it has saved once":  {saves: 1, every: time.Second, want: never},
+		"it writes":          {saves: 5, every: time.Second, writes: true, want: never},
+		"it computes":        {saves: 5, every: time.Second, computes: true, want: never},
+		"the store is away":  {saves: 5, every: time.Second, isCut: true, want: never},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var version uint64
+			var away error
+			var used, silent time.Duration
+			w := &Witness{
+				head:     func(context.Context) (uint64, error) { return version, away },
+				computed: func(int) time.Duration { return used }, files: kernel.Files(t.TempDir()),
+			}
+			for range c.runs + 1 {
+				w.Begin(t.Context())
+				w.Started(1)
+				for range c.saves {
+					time.Sleep(c.every)
+					version++
+					w.Running(t.Context())
+				}
+				for silent = 0; silent < never && w.Running(t.Context()).Hang == ""; silent += time.Second {
+					time.Sleep(time.Second)
+					switch {
+					case c.writes:
+						_, _ = io.WriteString(w, ".")
+					case c.computes:
+						used += time.Second / 10
+					case c.isCut:
+						away = hawser.ErrUnavailable
+					}
+				}
+				w.Stopping()
+			}
+			if silent != c.want {
+				t.Errorf("%s: hangs after %v, want %v", name, silent, c.want)
+			}
+		})
+	}
+}
+
+// Claim: a program that was killed lacks memory only if the kernel has killed one for that.
+func TestWitness_KilledForMemory(t *testing.T) {
+	root := t.TempDir()
+	w := &Witness{head: func(context.Context) (uint64, error) { return 0, nil }, files: kernel.Files(root)}
+	w.Begin(t.Context())
+	w.Started(1)
+	if kind, _ := Classify(w.Ended(t.Context(), exitKilled, time.Second), Limits{}); kind != Crash {
+		t.Errorf("killed by somebody: %v", kind)
+	}
+	if err := os.Mkdir(filepath.Join(root, "proc"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(root, "proc", "vmstat"), []byte("oom_kill 1\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if kind, _ := Classify(w.Ended(t.Context(), exitKilled, time.Second), Limits{}); kind != ExhaustedResources {
+		t.Errorf("killed by the kernel: %v", kind)
+	}
+}
