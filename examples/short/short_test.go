@@ -1,158 +1,216 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build unix
+//go:build linux
 
-package main
+package short
 
 import (
-	"bytes"
-	"context"
-	"flag"
-	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"io"
+	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/examples/internal/build"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/examples/internal/fleet"
+	"github.com/hawserdb/hawser/internal/freeport"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
-var write = flag.Bool("page.write", false, "write README.md anew")
-
-// The programs in the order of the page, with what each says at its end.
-var order = []struct{ name, function, title, says string }{
-	{"state", "state", "State and recovery", "version 3: 1 good ideas"},
-	{"active-passive", "activePassive", "Active and passive", "page 10 read by process"},
-	{"all-active", "allActive", "All active", "asked 10.0.0.7:8080"},
-	{"messages", "messages", "Messages", "a hawser is a heavy rope"},
-	{"two-phase", "twoPhase", "Two-phase commit", "the transfer is COMMITTED"},
-	{"calls", "calls", "Breaker and retries", "200 OK after 3 attempts; breaker closed"},
-	{"health", "healthy", "Health", "healthy: true"},
-	{"anomalies", "anomalies", "Anomalies", "odd: true because latency_ms is 4000"},
-	{"recovery", "recovered", "Recovery", "page 10 read by process"},
+// Claim: after a kill and a state of another shape, the agent goes on from its last good state.
+func TestState(t *testing.T) {
+	long.Test(t)
+	inEachLanguage(t, "state", func(w *world) {
+		w.goesOn("at first", w.start()).Kill()
+		notes := w.client.Agent("short/state")
+		good, err := client.RestoreJSON[struct{ Notes []string }](w.t.Context(), notes)
+		w.must(err)
+		for _, bad := range []string{`{"notes": 7}`, `{"notes": []}`, `{"not`} {
+			_, err = notes.Save(w.t.Context(), []byte(bad), client.Overwrite(), client.Force())
+			w.must(err)
+		}
+		// The last save of the killed process may have arrived after the restore above.
+		if first := numbers(w.goesOn("after the damage", w.start()))[0]; first <= len(good.Notes) || first > len(good.Notes)+2 {
+			w.t.Errorf("it had %d notes, and goes on with note %d", len(good.Notes), first)
+		}
+	})
 }
 
-// Claim: each program does what it says, and another process goes on with the next page
-// when the one that reads is killed.
-func TestPrograms(t *testing.T) {
-	if len(order) != len(programs) {
-		t.Errorf("%d programs are tested, there are %d", len(order), len(programs))
+// Claim: the agent outlasts a minute of 503.
+func TestCalls(t *testing.T) {
+	long.Test(t)
+	inEachLanguage(t, "calls", func(w *world) {
+		p := w.goesOn("at first", w.start())
+		w.busy.Store(true)
+		time.Sleep(time.Minute)
+		w.busy.Store(false)
+		w.goesOn("after a minute of 503", p)
+	})
+}
+
+// healthy is an instance of the program "health".
+type healthy struct {
+	*fleet.Process
+
+	work, probes string
+}
+
+func (w *world) startHealthy() healthy {
+	port, err := freeport.Take(1)
+	w.must(err)
+	h := healthy{work: w.t.TempDir(), probes: "127.0.0.1:" + strconv.Itoa(port[0])}
+	h.Process = w.run([]string{"WORK=" + h.work, "PROBES=" + h.probes}, w.program)
+	return h
+}
+
+func (w *world) probe(h healthy, path string) int {
+	req, err := http.NewRequestWithContext(w.t.Context(), http.MethodGet, "http://"+h.probes+path, http.NoBody)
+	w.must(err)
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return 0
 	}
-	program := build.Program(t, ".")
-	for _, p := range order {
-		t.Run(p.name, func(t *testing.T) {
-			t.Parallel()
-			cluster := hawsertest.StartCluster(t, 1) // of its own: two programs share an agent
-			out := &said{kills: p.name == "recovery"}
-			try(t, program, p.name, cluster.Endpoint(0), out)
-			if !strings.Contains(out.text.String(), p.says) {
-				t.Errorf("it says:\n%s", out.text.String())
-			}
-			if out.kills {
-				t.Error("no reading process was killed")
-			}
-			try(t, program, p.name, cluster.Endpoint(0), io.Discard) // they can be tried again
+	_ = resp.Body.Close()
+	return resp.StatusCode
+}
+
+// Claim: a hang shows in the probes and the list, and another process takes over. So it does
+// after a failing check.
+func TestHealth(t *testing.T) {
+	long.Test(t)
+	inEachLanguage(t, "health", func(w *world) {
+		first := w.startHealthy()
+		release := func() {}
+		for hangs := false; !hangs; { // on a starved machine a lost claim may end the request first
+			w.goesOn("at first", first.Process)
+			over, end := w.hang()
+			release = end
+			w.until("the probes fail", func() bool {
+				hangs = w.probe(first, "/health") == http.StatusServiceUnavailable && w.probe(first, "/ready") == http.StatusServiceUnavailable
+				return hangs || over.Err() != nil
+			})
+		}
+		second := w.startHealthy()
+		w.goesOn("after the hang", second.Process)
+		release()
+		w.must(os.Remove(second.work))
+		w.goesOn("after the loss of the disk", first.Process)
+	})
+}
+
+// Claim: the agent goes on when its owner freezes, and after half a minute without a majority.
+func TestHealth_Outages(t *testing.T) {
+	long.Test(t)
+	inEachLanguage(t, "health", func(w *world) {
+		both := []*fleet.Process{w.startHealthy().Process, w.startHealthy().Process}
+		owner := slices.Index(both, w.goesOn("at first", both...))
+		thaw := w.freeze(both[owner])
+		w.goesOn("while the owner is frozen", both[1-owner])
+		thaw()
+		w.loseMajority()
+		w.goesOn("after the outage", both...)
+	})
+}
+
+// Claim: an outlier right after a restart is found.
+func TestAnomalies(t *testing.T) {
+	long.Test(t)
+	inEachLanguage(t, "anomalies", func(w *world) {
+		p := w.start()
+		w.until("it has learned", func() bool { return len(numbers(p)) >= 250 })
+		p.Kill()
+		w.goesOn("after the kill", w.start())
+		slow := w.once(func(http.ResponseWriter, *http.Request) {
+			time.Sleep(4 * time.Second)
+			w.busy.Store(true) // a new detector must not get the time to learn
 		})
-	}
+		<-slow.Done()
+		outlier := regexp.MustCompile(`latency_ms is ([4-9]|\d\d),?\d{3}`)
+		w.until("the outlier is listed", func() bool { return outlier.MatchString(w.hawser("agent", "anomalies")) })
+	})
 }
 
-func try(t *testing.T, program, name, endpoint string, out io.Writer) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, program, name)
-	cmd.Env = append(os.Environ(), "HAWSER_ENDPOINTS="+endpoint)
-	var log bytes.Buffer
-	cmd.Stdout, cmd.Stderr = out, &log
-	if err := cmd.Run(); err != nil {
-		t.Errorf("%v\n%s", err, log.String())
-	}
-}
-
-// said is what a program says. If asked to, it kills the process that has read page 3.
-type said struct {
-	text  bytes.Buffer
-	kills bool
-}
-
-var thirdPage = regexp.MustCompile(`page 3 read by process (\d+)\n`)
-
-func (s *said) Write(b []byte) (int, error) {
-	_, _ = s.text.Write(b)
-	if m := thirdPage.FindSubmatch(s.text.Bytes()); m != nil && s.kills {
-		s.kills = false
-		pid, err := strconv.Atoi(string(m[1]))
-		if err != nil {
-			return 0, err
+// Claim: no call fails when one instance is killed and another one freezes.
+func TestRegistry(t *testing.T) {
+	long.Test(t)
+	inEachLanguage(t, "registry", func(w *world) {
+		servers := []*fleet.Process{w.start("serve"), w.start("serve"), w.start("serve")}
+		w.until("all have registered", func() bool { return strings.Count(w.hawser("agent", "list", "search"), "search/") == len(servers) })
+		caller := w.start("call")
+		w.until("all answer", func() bool {
+			return !slices.ContainsFunc(servers, func(p *fleet.Process) bool { return !slices.Contains(numbers(caller), p.Cmd.Process.Pid) })
+		})
+		servers[0].Kill()
+		w.goesOn("after the kill", caller)
+		defer w.freeze(servers[1])()
+		began := time.Now()
+		w.goesOn("while an instance is frozen", caller)
+		if took := time.Since(began); took >= 30*time.Second {
+			w.t.Errorf("a call has waited for its whole timeout: %v", took)
 		}
-		return len(b), syscall.Kill(pid, syscall.SIGKILL)
-	}
-	return len(b), nil
+	})
 }
 
-// Claim: README.md has the programs as they are, each of at most 30 lines.
-func TestPage(t *testing.T) {
-	const file = "README.md"
-	page, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	head, _, _ := strings.Cut(string(page), "\n## ")
-	want := head + "\n"
-	for _, p := range order {
-		want += fmt.Sprintf("## %s\n\n%s\n", p.title, section(t, p.function))
-	}
-	want = strings.TrimSuffix(want, "\n")
-	if *write {
-		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if string(page) != want {
-		t.Errorf("%s is not what the programs are: go test ./examples/short -run TestPage -args -page.write", file)
-	}
+// Claim: no money is lost when the coordinator, a wallet and the initiator are killed.
+func TestTransactions(t *testing.T) {
+	long.Test(t)
+	inEachLanguage(t, "transactions", func(w *world) {
+		alice, _, mover := w.start("alice"), w.start("bob"), w.start("move")
+		w.goesOn("at first", mover)
+		w.killLeader()
+		w.goesOn("without the coordinator", mover)
+		alice.Kill()
+		w.start("alice")
+		w.goesOn("after the kill of a wallet", mover).Kill()
+		w.goesOn("after the kill of the initiator", w.start("move")).Kill()
+		w.until("the wallets have 200", func() bool {
+			a, errA := client.RestoreJSON[int](w.t.Context(), w.client.Agent("short/alice"))
+			b, errB := client.RestoreJSON[int](w.t.Context(), w.client.Agent("short/bob"))
+			return errA == nil && errB == nil && a+b == 200
+		})
+	})
 }
 
-// section returns what a function is for, and its text.
-func section(t *testing.T, name string) string {
-	t.Helper()
-	paths, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range paths {
-		files := token.NewFileSet()
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		file, err := parser.ParseFile(files, path, text, parser.ParseComments)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, d := range file.Decls {
-			f, ok := d.(*ast.FuncDecl)
-			if !ok || f.Name.Name != name {
-				continue
+// Claim: the supervisor tells a kill from a hang and from lack of memory, and the work goes on.
+func TestRecovery(t *testing.T) {
+	long.Test(t)
+	inEachLanguage(t, "recovery", func(w *world) {
+		supervisor := w.run(nil, slices.Concat(
+			[]string{w.Hawser, "agent", "run", "short/recovery", "--restart", "on-failure", "--", "sh", "-c", `ulimit -d 400000; exec "$@"`, "sh"}, w.program))
+		// A starved machine may cost the claim, and the restart for that is no decision.
+		survives := func(failure string, cause func()) {
+			for isTold := false; !isTold; {
+				w.goesOn("before: "+failure, supervisor)
+				lost := strings.Count(supervisor.Output(), "the command is stopped")
+				cause()
+				w.until("it is told: "+failure, func() bool {
+					isTold = strings.Contains(w.hawser("agent", "decisions", "short/recovery"), failure)
+					return isTold || strings.Count(supervisor.Output(), "the command is stopped") > lost
+				})
 			}
-			begin, end := files.Position(f.Pos()), files.Position(f.End())
-			if lines := end.Line - begin.Line + 1; lines > 30 {
-				t.Errorf("%s has %d lines", name, lines)
-			}
-			about := strings.Join(strings.Fields(f.Doc.Text()), " ")
-			return fmt.Sprintf("%s\n\n```go\n%s\n```\n", about, text[begin.Offset:end.Offset])
 		}
-	}
-	t.Fatalf("there is no function %s", name)
-	return ""
+		survives("crash", func() {
+			readers := regexp.MustCompile(`(?m)^page \d+ by (\d+)\n`).FindAllStringSubmatch(supervisor.Output(), -1)
+			pid, err := strconv.Atoi(readers[len(readers)-1][1])
+			w.must(err)
+			w.must(syscall.Kill(pid, syscall.SIGKILL))
+		})
+		survives("stuck", func() { w.hang() })
+		survives("exhausted resources", func() {
+			w.once(func(to http.ResponseWriter, _ *http.Request) {
+				for piece, i := make([]byte, 1<<20), 0; i < 1000; i++ {
+					_, _ = to.Write(piece) // until the reader has died
+				}
+			})
+		})
+		w.goesOn("at last", supervisor)
+		if pages := numbers(supervisor); !slices.IsSorted(pages) {
+			w.t.Errorf("pages were lost: %v", pages)
+		}
+	})
 }

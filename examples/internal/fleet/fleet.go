@@ -38,13 +38,23 @@ type Fleet struct {
 	Hawser string
 	// Endpoints are the clients' addresses, separated by commas.
 	Endpoints string
+	// URLs are the nodes' HTTP addresses, separated by commas.
+	URLs string
+	// Nodes can be killed and started again.
+	Nodes *procs.Cluster
 }
 
 // Start builds ./cmd/hawser and starts so many nodes of it.
 func Start(t testing.TB, nodes int) *Fleet {
 	t.Helper()
+	return StartBuilt(t, build.Program(t, "github.com/hawserdb/hawser/cmd/hawser"), nodes)
+}
+
+// StartBuilt is Start with a program that is built.
+func StartBuilt(t testing.TB, hawser string, nodes int) *Fleet {
+	t.Helper()
 	dir := t.TempDir()
-	f := &Fleet{t: t, Hawser: build.Program(t, "github.com/hawserdb/hawser/cmd/hawser")}
+	f := &Fleet{t: t, Hawser: hawser}
 	secret := filepath.Join(dir, "secret")
 	if out, err := exec.CommandContext(t.Context(), f.Hawser, "secret", "generate", "-f", secret).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -73,6 +83,11 @@ func Start(t testing.TB, nodes int) *Fleet {
 		t.Fatal(err)
 	}
 	f.Endpoints = strings.Join(cluster.Endpoints(), ",")
+	urls := make([]string, len(plan))
+	for i, node := range plan {
+		urls[i] = "http://" + node.HTTP
+	}
+	f.URLs, f.Nodes = strings.Join(urls, ","), cluster
 	return f
 }
 
@@ -90,7 +105,7 @@ func (f *Fleet) Client() *client.Client {
 // Env is the environment of a program that uses the cluster: that of the test, and
 // further variables.
 func (f *Fleet) Env(more ...string) []string {
-	return append(append(os.Environ(), "HAWSER_ENDPOINTS="+f.Endpoints), more...)
+	return append(append(os.Environ(), "HAWSER_ENDPOINTS="+f.Endpoints, "HAWSER_URL="+f.URLs), more...)
 }
 
 // Process is a program that was started.

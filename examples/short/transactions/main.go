@@ -1,0 +1,50 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Transactions is a wallet with the argument "alice" or "bob". With "move" it moves money between
+// the two. No money is lost, whichever process or node dies.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/examples/short/internal/demo"
+)
+
+func main() {
+	ctx, c, role := context.Background(), demo.Dial(), os.Args[len(os.Args)-1]
+	if role != "move" {
+		cfg := agent.Config[int]{Name: "short/" + role, New: func() *int { return new(100) }, Participant: agent.Participant[int]{Prepare: vote}}
+		demo.Check(agent.Run(ctx, c, cfg, func(ctx context.Context, t *agent.Turn[int]) error {
+			_, err := t.Message(ctx) // a wallet only waits
+			return err
+		}))
+		return
+	}
+	for moved, amount := 0, 1; ; time.Sleep(100 * time.Millisecond) {
+		_, err := c.Transact(ctx, client.Txn{Participants: []client.TxnTask{
+			{Agent: "short/alice", Payload: fmt.Append(nil, -amount)}, {Agent: "short/bob", Payload: fmt.Append(nil, amount)},
+		}})
+		if err != nil {
+			log.Print(err) // both wallets have changed, or none
+			continue
+		}
+		moved, amount = moved+1, -amount
+		fmt.Println("moved", moved)
+	}
+}
+
+func vote(_ context.Context, balance *int, req client.TxnRequest) (*int, error) {
+	change, err := strconv.Atoi(string(req.Payload))
+	if *balance += change; err != nil || *balance < 0 {
+		return nil, client.VoteNo("no funds")
+	}
+	return balance, nil
+}
