@@ -190,7 +190,7 @@ func TestReport_FailsOver(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1)
 	c := cluster.Client()
 	failover := func(cfg *agent.Config[tally]) {
-		cfg.Failover, cfg.StepLimit, cfg.Grace = true, time.Second, time.Millisecond
+		cfg.Failover, cfg.StepLimit, cfg.Grace, cfg.TTL = true, time.Second, time.Millisecond, 20*time.Second
 	}
 	var hangs atomic.Bool
 	cfg, _ := config("works-long", failover)
