@@ -154,7 +154,23 @@ const (
 	DetectorGrowth  = "growth"
 	DetectorLoop    = "loop"
 	DetectorErrors  = "errors"
+	DetectorMetrics = "metrics"
 )
+
+// Limits of the sets of metrics that the cluster judges. A name has [MaxMetricName] bytes at most.
+const (
+	// MaxSetMetrics is the most metrics of a set, MaxMetricSets the most sets of a call.
+	MaxSetMetrics = 64
+	MaxMetricSets = 50
+)
+
+// MetricVerdict is what the cluster has found of a set of metrics.
+type MetricVerdict struct {
+	// Judged is false while the agent has too few earlier sets.
+	Judged bool `json:"judged"`
+	// Odd says what is odd, such as "latency is 4000, its median 210"; "" for nothing.
+	Odd string `json:"odd"`
+}
 
 // Finding is something odd about an agent that the store has noticed by itself. It is a
 // hint for people: nothing is done about it.

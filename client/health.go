@@ -42,7 +42,7 @@ func (c *Client) listHealth(ctx context.Context, req *hawserv1.ListHealthRequest
 
 // Findings lists what the store has noticed about agents below a prefix ("" for all of
 // the namespace) by itself: from the cadence of their saves, the growth and repetition
-// of their states, and their effects. Agents about which there is nothing to tell are
+// of their states, their effects, and their metrics. Agents about which there is nothing to tell are
 // left out.
 func (c *Client) Findings(ctx context.Context, prefix string) iter.Seq2[hawser.AgentFindings, error] {
 	return list(readOptions{}, func(limit uint32, token string) ([]hawser.AgentFindings, string, error) {
@@ -66,6 +66,39 @@ func (a *Agent) Findings(ctx context.Context) ([]hawser.Finding, error) {
 
 func (c *Client) listFindings(ctx context.Context, req *hawserv1.ListFindingsRequest, key string) (*hawserv1.ListFindingsResponse, error) {
 	return hawserv1.NewHealthClient(c.readAnywhere("findings", key)).ListFindings(ctx, req)
+}
+
+// ObserveMetrics has the cluster judge sets of metrics by the earlier sets of the agent, and keep
+// them. It takes up to hawser.MaxMetricSets sets, the oldest first, and returns a verdict for each.
+// The agent need not exist, and needs no claim. [Client.Findings] lists an odd set for an hour. When
+// an answer is lost the sets may be kept twice. The error matches hawser.ErrUnimplemented while a
+// node is too old.
+func (a *Agent) ObserveMetrics(ctx context.Context, sets ...map[string]float64) ([]hawser.MetricVerdict, error) {
+	if a.err != nil {
+		return nil, a.err
+	}
+	req := &hawserv1.ObserveMetricsRequest{Agent: wire.AgentToProto(a.id)}
+	for _, set := range sets {
+		if err := wire.CheckMetricSet(a.id, set); err != nil {
+			return nil, err
+		}
+		req.Sets = append(req.Sets, &hawserv1.MetricSet{Values: set})
+	}
+	resp, err := hawserv1.NewHealthClient(a.client.change("observe", a.id.String())).ObserveMetrics(ctx, req)
+	return convert(resp.GetVerdicts(), func(v *hawserv1.MetricVerdict) hawser.MetricVerdict {
+		return hawser.MetricVerdict{Judged: v.GetJudged(), Odd: v.GetOdd()}
+	}), err
+}
+
+// UsualMetrics returns the sets of metrics by which the cluster judges the agent's next set, the
+// oldest first.
+func (a *Agent) UsualMetrics(ctx context.Context) ([]map[string]float64, error) {
+	if a.err != nil {
+		return nil, a.err
+	}
+	req := &hawserv1.UsualMetricsRequest{Agent: wire.AgentToProto(a.id)}
+	resp, err := hawserv1.NewHealthClient(a.client.read("usual metrics", a.id.String(), readOptions{})).UsualMetrics(ctx, req)
+	return convert(resp.GetSets(), (*hawserv1.MetricSet).GetValues), err
 }
 
 // Note records an event of the agent that happened outside of the cluster: kind is

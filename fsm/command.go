@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
+	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/trail"
@@ -98,6 +99,7 @@ const (
 	kindUndelete
 	kindBury
 	kindImportWork
+	kindObserve
 )
 
 // commandTypes holds, by kind, the level that introduced a command and its maker. A
@@ -176,6 +178,8 @@ var commandTypes = [...]struct {
 	kindBury:      {table.Level2, newCommand[history.Bury]},
 
 	kindImportWork: {table.Level2, newCommand[archive.ImportWork]},
+
+	kindObserve: {table.Level3, newCommand[metric.Observe]},
 }
 
 func newCommand[T any, P interface {

@@ -47,6 +47,7 @@ var calls = map[string]string{
 	"POST /v1/answers/{name...}": "Save", "DELETE /v1/sessions": "EndSessions",
 	"GET /v1/access": "ShowAccess", "PUT /v1/access/rules": "SetRule", "DELETE /v1/access/rules": "SetRule", "POST /v1/access/tokens": "CreateToken",
 	"DELETE /v1/access/tokens": "RevokeTokens", "GET /v1/access/explain": "Explain", "PUT /v1/access/enforced": "Enforce", "GET /v1/access/strangers": "ListStrangers",
+	"POST /v1/metrics/{name...}": "ObserveMetrics", "GET /v1/anomalies": "ListFindings",
 	"GET /v1/cluster/history": "History", "GET /v1/waiting": "ListWaiting",
 	"GET /v1/audit": "Audit", "GET /v1/limits": "Limits", "PUT /v1/limits": "SetLimits", "DELETE /v1/limits": "SetLimits", "GET /v1/openapi.json": "",
 }

@@ -130,6 +130,9 @@ var routes = []route{
 	on("DELETE", "/v1/votes/{name...}", http.StatusNoContent, "Acknowledge a decision", (*Server).acknowledge,
 		hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeFenced, hawser.CodeOutcomeUnknown),
 	on("GET", "/v1/health", http.StatusOK, "Show how the instances of agents do", (*Server).health),
+	on("POST", "/v1/metrics/{name...}", http.StatusOK, "Have a set of an agent's metrics judged by its earlier sets, and kept", (*Server).observeMetrics,
+		hawser.CodeOutcomeUnknown, hawser.CodeStorageFull, hawser.CodeUnimplemented),
+	on("GET", "/v1/anomalies", http.StatusOK, "List what is odd about agents", (*Server).anomalies, hawser.CodeWrongGeneration),
 
 	on("POST", "/v1/messages/{name...}", http.StatusCreated, "Send an agent a message", (*Server).send,
 		hawser.CodeNotFound, hawser.CodeRequestExpired, hawser.CodeRequestMismatch, hawser.CodeOutcomeUnknown, hawser.CodeTooLarge, hawser.CodeStorageFull),

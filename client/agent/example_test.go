@@ -96,7 +96,7 @@ func ExampleConfig_health() {
 	// Output: 200
 }
 
-// An agent whose model gets slow. It keeps in its state what is usual, so that the next
+// An agent whose model gets slow. The cluster keeps what is usual, so that the next
 // process knows. The runtime reports what is odd, for "hawser agent anomalies".
 func ExampleConfig_anomalies() {
 	endpoint, stop := hawsertest.StartExample()
@@ -112,15 +112,9 @@ func ExampleConfig_anomalies() {
 	}
 	defer detector.Close()
 
-	type state struct {
-		Asked int
-		Usual []byte
-	}
+	type state struct{ Asked int }
 	cfg := agent.Config[state]{Name: "crew/reader", Anomalies: detector, Every: 100, Logger: slog.New(slog.DiscardHandler)}
 	err = agent.Run(context.Background(), c, cfg, func(ctx context.Context, t *agent.Turn[state]) error {
-		if err := detector.Keep(&t.State.Usual); err != nil {
-			return err
-		}
 		latency := float64(180 + t.State.Asked*37%41)
 		if t.State.Asked++; t.State.Asked == 300 {
 			latency = 4000

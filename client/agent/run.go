@@ -102,6 +102,7 @@ type Config[S any] struct {
 	Report func(*hawser.HealthReport)
 	// Anomalies judges the metrics that the steps give it (Observe); what it has found in
 	// the last ten minutes is reported too, and shown by "hawser agent anomalies". The
+	// cluster keeps the newest metrics, and the detector of the next owner starts with them. The
 	// caller closes it. Nil is none.
 	Anomalies *anomaly.Detector
 	// Failover has an instance that waits for the agent take it over within half a minute of
@@ -301,11 +302,13 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	}
 	r.vitals.hold(claim)
 	r.tell(Event{Kind: Owned})
+	stopLearning := r.learn(ctx)
 	// The ownership outlives ctx: the last save needs it.
 	err = claim.Do(context.WithoutCancel(ctx), func(owned context.Context) error {
 		defer r.keepListed(ctx, claim)()
 		return r.persist(ctx, owned, claim)
 	})
+	stopLearning()
 	if gone := claim.Err(); gone != nil && err != nil {
 		return errors.Join(gone, err)
 	}

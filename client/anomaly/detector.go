@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/forest"
 )
 
 // Bounds of a [Config], and of what is kept.
@@ -22,9 +23,7 @@ const (
 	MaxMetrics = 64
 	// maxTrees and maxSubsample bound a forest; the paper finds no gain beyond 100 and
 	// 256.
-	maxTrees, maxSubsample = 1000, 1024
-	// maxCauses is how many metrics are named for one anomaly.
-	maxCauses = 5
+	maxTrees, maxSubsample = 1000, forest.MaxSubsample
 )
 
 // Config says what is watched. Zero values are the defaults that are named.
@@ -106,7 +105,7 @@ type Detector struct {
 	seen    uint64            // vectors that were taken
 	vectors window[[]float64] // NaN is a value that is missing, as are those after the last
 	history history
-	forest  *forest // nil until there are enough vectors
+	forest  *forest.Forest // nil until there are enough vectors
 	// training is the forest that is being made, nil for none; it judges from a vector
 	// on that is fixed when it is begun, however long it takes, so that verdicts do not
 	// depend on the machine. next is the vector after which the next one is begun.
@@ -117,13 +116,15 @@ type Detector struct {
 	// last kept what the forest keptAt was made of.
 	begun, keptAt uint64
 	kept          bool
+	// unsent counts the newest vectors that Unsent has not returned yet.
+	unsent int
 }
 
 // training is a forest that is being made.
 type training struct {
 	from   uint64 // the first vector that it judges
 	done   chan struct{}
-	forest *forest // once done is closed
+	forest *forest.Forest // once done is closed
 }
 
 // New returns a detector that has seen nothing. Errors match hawser.ErrInvalid.
@@ -206,6 +207,7 @@ func (d *Detector) takeLocked(at time.Time, vector []float64) (Verdict, error) {
 	v := d.judgeLocked(at, vector)
 	d.history.note(v)
 	d.vectors.put(vector)
+	d.unsent = min(d.unsent+1, len(d.vectors.items))
 	if d.seen == d.next {
 		d.beginLocked()
 	}
@@ -240,17 +242,10 @@ func (d *Detector) judgeLocked(at time.Time, vector []float64) Verdict {
 	if d.forest == nil {
 		return v
 	}
-	if slices.ContainsFunc(vector, math.IsNaN) {
-		vector = slices.Clone(vector)
-		for i, median := range d.forest.medians {
-			if math.IsNaN(vector[i]) {
-				vector[i] = median
-			}
-		}
-	}
-	v.Judged, v.Score, v.Threshold = true, d.forest.score(vector), d.forest.threshold
-	if v.Anomaly = v.Score > v.Threshold; v.Anomaly {
-		v.Causes = d.forest.causes(d.cfg.Metrics, vector, v.Score)
+	found := d.forest.Judge(vector)
+	v.Judged, v.Score, v.Threshold, v.Anomaly = true, found.Score, found.Threshold, found.Anomaly
+	for _, c := range found.Causes {
+		v.Causes = append(v.Causes, Cause(c))
 	}
 	return v
 }
@@ -268,7 +263,10 @@ func (d *Detector) beginLocked() {
 	}
 	d.begun++
 	d.training, d.next = t, d.seen+uint64(every)
-	cfg, number := d.cfg, d.seen
+	number := d.seen
+	cfg := forest.Config{
+		Metrics: d.cfg.Metrics, MinTrain: d.cfg.MinTrain, Trees: d.cfg.Trees, Subsample: d.cfg.Subsample, Contamination: d.cfg.Contamination, Seed: d.cfg.Seed,
+	}
 	vectors := make([]float64, 0, len(d.vectors.items)*len(cfg.Metrics))
 	for v := range d.vectors.all {
 		vectors = append(vectors, *v...)
@@ -278,7 +276,7 @@ func (d *Detector) beginLocked() {
 	}
 	go func() {
 		defer close(t.done)
-		t.forest = train(cfg, vectors, number)
+		t.forest = forest.Train(cfg, vectors, number)
 	}()
 }
 

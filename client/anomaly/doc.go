@@ -26,7 +26,8 @@
 // not anything is wrong: one anomaly means little, a rate well above that does. What
 // lasts becomes usual.
 //
-// A detector forgets all when its process ends, unless [Detector.Keep] carries it over.
+// A detector forgets all when its process ends, unless it is in the configuration of a running agent
+// (agent.Config.Anomalies), or [Detector.Keep] carries it over.
 //
 // # Goroutines
 //

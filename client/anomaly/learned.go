@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/forest"
 )
 
 // maxLearned is how many vectors outlast a restart, if not more are needed to judge by. With 8
@@ -46,13 +47,52 @@ func (d *Detector) Keep(learned *[]byte) error {
 	return nil
 }
 
-// resumeLocked goes on from what was learned before a restart. Metrics that are not watched
-// any more are left out, unless none is watched yet.
+// resumeLocked goes on from what was learned before a restart.
 func (d *Detector) resumeLocked(learned []byte) error {
 	metrics, vectors, err := decode(learned)
 	if err != nil {
 		return &hawser.Error{Code: hawser.CodeCorrupt, Op: "anomaly detector", Msg: "what it has learned before cannot be read: " + err.Error()}
 	}
+	isFirst := d.begun == 0
+	if d.learnLocked(metrics, vectors); isFirst {
+		d.keptAt = d.begun // it is what learned holds
+	}
+	return nil
+}
+
+// Learn takes up sets of metrics that an earlier process has observed, the oldest first, without
+// judging them. It does nothing if the detector can judge already. agent.Run calls Learn
+// with the sets that the cluster keeps.
+func (d *Detector) Learn(sets []map[string]float64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if metrics, vectors := forest.Table(sets, MaxMetrics); len(metrics) > 0 && d.begun == 0 && !d.closed {
+		d.learnLocked(metrics, vectors)
+	}
+}
+
+// Unsent returns the sets of metrics that were observed since the last call, the oldest first: the
+// newest limit at most. agent.Run sends them to the cluster.
+func (d *Detector) Unsent(limit int) (sets []map[string]float64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	items := d.vectors.items
+	for back := min(d.unsent, limit); back > 0; back-- {
+		set := map[string]float64{}
+		for i, value := range items[(d.vectors.first+len(items)-back)%len(items)] {
+			if !math.IsNaN(value) {
+				set[d.cfg.Metrics[i]] = value
+			}
+		}
+		sets = append(sets, set)
+	}
+	d.unsent = 0
+	return sets
+}
+
+// learnLocked puts vectors before those that were observed. Metrics that are not watched any more
+// are left out, unless none is watched yet.
+func (d *Detector) learnLocked(metrics []string, vectors []float64) {
 	if len(d.cfg.Metrics) == 0 {
 		d.cfg.Metrics = metrics
 	}
@@ -73,11 +113,13 @@ func (d *Detector) resumeLocked(learned []byte) error {
 	for v := range before.all {
 		d.vectors.put(*v)
 	}
-	if d.training == nil && d.forest == nil && len(d.vectors.items) >= d.cfg.MinTrain {
+	switch missing := d.cfg.MinTrain - len(d.vectors.items); {
+	case d.begun > 0:
+	case missing > 0:
+		d.next = d.seen + uint64(missing)
+	default:
 		d.beginLocked()
-		d.keptAt = d.begun // it is what learned holds
 	}
-	return nil
 }
 
 // learnedLocked returns vectors that are spread evenly over those that are kept.

@@ -4,9 +4,10 @@
 package anomaly
 
 import (
-	"fmt"
 	"slices"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/forest"
 )
 
 // Verdict is what was found of one vector.
@@ -42,14 +43,11 @@ type Cause struct {
 // Why says in words what makes a vector odd: "latency_ms is 4000, its median 210". It
 // is "" for one that is not odd.
 func (v Verdict) Why() string {
-	switch {
-	case !v.Anomaly:
-		return ""
-	case len(v.Causes) == 0:
-		return "no metric alone"
+	found := forest.Verdict{Anomaly: v.Anomaly}
+	if len(v.Causes) > 0 {
+		found.Causes = []forest.Cause{forest.Cause(v.Causes[0])}
 	}
-	c := v.Causes[0]
-	return fmt.Sprintf("%s is %.6g, its median %.6g", c.Metric, c.Value, c.Median)
+	return found.Why()
 }
 
 // lastKept is how many anomalies a summary shows.

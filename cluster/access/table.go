@@ -246,6 +246,8 @@ var Table = []Row{
 	listRow[*hawserv1.ListFindingsRequest](hawserv1.Health_ListFindings_FullMethodName),
 	listRow[*hawserv1.ListWaitingRequest](hawserv1.Health_ListWaiting_FullMethodName),
 	agentRow[*hawserv1.NoteRequest](hawserv1.Health_Note_FullMethodName, words.Write),
+	agentRow[*hawserv1.ObserveMetricsRequest](hawserv1.Health_ObserveMetrics_FullMethodName, words.Write),
+	agentRow[*hawserv1.UsualMetricsRequest](hawserv1.Health_UsualMetrics_FullMethodName, words.Read),
 	listRow[*hawserv1.WatchRequest](hawserv1.Watch_Watch_FullMethodName),
 
 	on(hawserv1.Archive_Export_FullMethodName, words.Operate, "all agents of the archive", func(q *question, r *hawserv1.ExportRequest) {

@@ -22,6 +22,9 @@
 //     than 100, of very many the newest metrics are left out, and beyond that new ones
 //     are not taken.
 //
+// [Forests] judges sets of metrics. What it learns from is replicated (package fsm/metric), and
+// what it holds in memory takes 32 MiB at most.
+//
 // No lock is held while another package is called. Package lead runs [Manager.Run], the
 // only goroutine.
 package health

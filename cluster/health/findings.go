@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/metric"
 )
 
 // History is an agent's record in the store.
@@ -21,6 +22,8 @@ type History struct {
 	// Versions are the newest, newest first; Effects are some or all, in any order.
 	Versions []hawser.Version
 	Effects  []hawser.Effect
+	// Metrics says what the leader has found odd about its metrics.
+	Metrics metric.Series
 }
 
 // What the detectors look at.
@@ -54,10 +57,10 @@ const (
 
 // Findings returns what is odd about an agent, by what the store knows without its help:
 // the cadence of its saves, the growth of its state, the same states or calls over and
-// over, and errors. They are hints for people, not verdicts: nothing is done about them.
+// over, errors, and odd metrics. They are hints for people, not verdicts: nothing is done about them.
 func Findings(h History) []hawser.Finding {
 	var found []hawser.Finding
-	for _, detect := range []func(History) (hawser.Finding, bool){silent, hasty, growing, turning, calling, failing, damaged} {
+	for _, detect := range []func(History) (hawser.Finding, bool){silent, hasty, growing, turning, calling, failing, damaged, odd} {
 		if f, ok := detect(h); ok {
 			found = append(found, f)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
+	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/trail"
 )
@@ -211,7 +212,7 @@ func growth(c fsm.Command) (size int, grows bool) {
 			return len(c.State.Content.Data), true
 		}
 		return 0, false
-	case *inbox.OpenSession, *cut.MakeCut: // a cut keeps what would go
+	case *inbox.OpenSession, *metric.Observe, *cut.MakeCut: // a cut keeps what would go
 		return 0, true
 	case *history.Part:
 		return len(c.Data), true

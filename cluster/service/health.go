@@ -5,13 +5,16 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/health"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -103,7 +106,7 @@ func (s *Service) ListFindings(ctx context.Context, r *hawserv1.ListFindingsRequ
 		if err != nil {
 			return nil, err
 		}
-		return resp, addFindings(resp, view, agent, b.Now())
+		return resp, addFindings(resp, view, agent, b.Now(), r.GetOnlyMetrics())
 	}
 	list := page{kind: pageFindings, generation: info.Generation, scope: namespace + "\x00" + prefix}
 	after, err := list.parse(r.GetPageToken())
@@ -111,33 +114,70 @@ func (s *Service) ListFindings(ctx context.Context, r *hawserv1.ListFindingsRequ
 		return nil, err
 	}
 	limit := min(pageLimit(r.GetLimit()), maxFindingsPage)
-	found, err := visibleAgents(view, namespace, b.Access.Parts(ctx, namespace, prefix), after, limit)
+	found, err := suspects(view, namespace, b.Access.Parts(ctx, namespace, prefix), after, limit, r.GetOnlyMetrics())
 	if err != nil {
 		return nil, err
 	}
 	if len(found) == limit {
-		resp.NextPageToken = list.token(found[limit-1].ID.Name)
+		resp.NextPageToken = list.token(found[limit-1])
 	}
 	begun := time.Now()
-	for i, a := range found {
+	for i, name := range found {
 		if i > 0 && time.Since(begun) > findingsTime {
-			resp.NextPageToken = list.token(found[i-1].ID.Name)
+			resp.NextPageToken = list.token(found[i-1])
 			break
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, wire.FromStatus(err)
 		}
-		if err := addFindings(resp, view, a.ID, b.Now()); err != nil {
+		if err := addFindings(resp, view, hawser.AgentID{Namespace: namespace, Name: name}, b.Now(), r.GetOnlyMetrics()); err != nil {
 			return nil, err
 		}
 	}
 	return resp, nil
 }
 
+// suspects returns the next names to look at: those of the agents with odd metrics, which need
+// no version, and unless onlyMetrics is set those of all agents.
+func suspects(view *fsm.View, namespace string, parts []string, after string, limit int, onlyMetrics bool) (names []string, err error) {
+	last := ""
+	if !onlyMetrics {
+		all, err := visibleAgents(view, namespace, parts, after, limit)
+		if err != nil {
+			return nil, err
+		}
+		for _, a := range all {
+			names = append(names, a.ID.Name)
+		}
+		if len(names) == limit {
+			last = names[limit-1]
+		}
+	}
+	odd, err := merged(parts, limit, func(part string) ([]string, error) {
+		return metric.OddAgents(view.Tx(), namespace, part, after, last, limit, view.State.Time)
+	}, func(name string) string { return name })
+	names = slices.Compact(slices.Sorted(slices.Values(append(names, odd...))))
+	return names[:min(len(names), limit)], err
+}
+
 // addFindings looks at an agent, and tells if there is something.
-func addFindings(resp *hawserv1.ListFindingsResponse, view *fsm.View, agent hawser.AgentID, now time.Time) error {
+func addFindings(resp *hawserv1.ListFindingsResponse, view *fsm.View, agent hawser.AgentID, now time.Time, onlyMetrics bool) error {
 	h := health.History{Now: now}
 	var err error
+	if h.Metrics, err = metric.Of(view.Tx(), agent); err == nil && !onlyMetrics {
+		err = readHistory(&h, view, agent)
+	}
+	if err != nil && (h.Metrics.Count == 0 || !errors.Is(err, hawser.ErrNotFound)) { // metrics need no version
+		return err
+	}
+	if found := health.Findings(h); len(found) > 0 {
+		resp.Agents = append(resp.Agents, wire.FindingsToProto(hawser.AgentFindings{Agent: agent, Findings: found}))
+	}
+	return nil
+}
+
+// readHistory reads the newest versions and effects of an agent, and whether it has an owner.
+func readHistory(h *health.History, view *fsm.View, agent hawser.AgentID) (err error) {
 	if h.Versions, err = view.Versions(agent, 0, findingsVersions); err != nil {
 		return err
 	}
@@ -154,9 +194,6 @@ func addFindings(resp *hawserv1.ListFindingsResponse, view *fsm.View, agent haws
 		if h.Effects = append(h.Effects, effects...); len(effects) < hawser.MaxPage {
 			break
 		}
-	}
-	if found := health.Findings(h); len(found) > 0 {
-		resp.Agents = append(resp.Agents, wire.FindingsToProto(hawser.AgentFindings{Agent: agent, Findings: found}))
 	}
 	return nil
 }

@@ -59,6 +59,8 @@ type Backend struct {
 	Leases *lease.Manager
 	Health *health.Manager
 	Hub    *watch.Hub
+	// forests judge metrics.
+	forests health.Forests
 	// Leader returns the leader and its client address as far as known.
 	Leader func() wire.Leader
 	// Now returns the cluster's clock as far as the node knows it: one that does

@@ -181,7 +181,7 @@ func (p *program) agentAnomalies() *cli.Command {
 	return &cli.Command{
 		Name: "anomalies", Usage: "show what is odd about agents", ArgsUsage: "[PREFIX]",
 		Description: `What the store notices by itself (the cadence of saves, the growth of states, the same
-states or calls over and over, errors), and what instances report of their own metrics.
+states or calls over and over, errors), odd metrics, and what instances report.
 They are hints: nothing is done about them. An agent without a line has nothing odd.
 
 Examples:
@@ -243,7 +243,7 @@ func listAnomalies(ctx context.Context, conn *client.Client, prefix string) ([]a
 			if r.LastOdd != "" {
 				what += ", the last one: " + r.LastOdd
 			}
-			list = append(list, anomalyView{Agent: h.Agent.Name, Detector: "metrics", Instance: h.Instance, What: what})
+			list = append(list, anomalyView{Agent: h.Agent.Name, Detector: hawser.DetectorMetrics, Instance: h.Instance, What: what})
 		}
 	}
 	return list, nil

@@ -6,6 +6,7 @@ package history
 import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -145,6 +146,9 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 	a.Live, a.Versions, a.Stored, a.Pins, a.Floor = 0, 0, 0, 0, rec.Number
 	a.Oldest, a.Stubs, a.Deleted = rec.Number+1, 0, c.State.Time
 	if err := c.Journals.Leave(a); err != nil {
+		return table.Result{}, err
+	}
+	if err := metric.Forget(c.Tx, a.ID); err != nil {
 		return table.Result{}, err
 	}
 	c.MarkGarbage(a.ID, true)

@@ -64,6 +64,10 @@ import (
 //	C ns 0 name              cut
 //	G ns 0 name              agent that was deleted and can come back: as it was
 //	E segment position       content of a version that somebody removed, to be erased
+//	M ns                     bytes that the metrics of a namespace take
+//	M ns 0 name              metrics of an agent: their counters, and what was odd
+//	M ns 1 time name         agents with metrics, by when they last had some
+//	M ns 2 name 0 place      set of metrics
 //	U ns                     what a namespace has of what is limited there
 //	P ns 0 txn               committed transaction that is over
 //	P ns 0 0 place           which of them has a place among those that are remembered
@@ -102,6 +106,7 @@ const (
 	PrefixCut      = 'C'
 	PrefixErasure  = 'E'
 	PrefixGrave    = 'G'
+	PrefixMetric   = 'M'
 	PrefixPast     = 'P'
 	PrefixUsage    = 'U'
 	PrefixPurge    = 'V'

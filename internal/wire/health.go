@@ -6,6 +6,8 @@ package wire
 import (
 	"fmt"
 	"math"
+	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -88,6 +90,26 @@ func badReport(r *hawser.HealthReport) string {
 		}
 	}
 	return ""
+}
+
+// CheckMetricSet returns an error that matches hawser.ErrInvalid if the cluster refuses a set of metrics.
+func CheckMetricSet(agent hawser.AgentID, set map[string]float64) error {
+	why := ""
+	for name, value := range set {
+		switch {
+		case len(name) > hawser.MaxMetricName || name == "" || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):
+			why = fmt.Sprintf("%.80q is no name of a metric; use 1 to %d bytes without control characters", name, hawser.MaxMetricName)
+		case math.IsNaN(value) || math.IsInf(value, 0):
+			why = fmt.Sprintf("metric %q is %v; leave out what is not a finite number", name, value)
+		}
+	}
+	if len(set) == 0 || len(set) > hawser.MaxSetMetrics {
+		why = fmt.Sprintf("a set has %d metrics; give it 1 to %d", len(set), hawser.MaxSetMetrics)
+	}
+	if why == "" {
+		return nil
+	}
+	return &hawser.Error{Code: hawser.CodeInvalid, Op: "observe", Key: agent.String(), Msg: why}
 }
 
 // InstanceHealthToProto returns h as a message.

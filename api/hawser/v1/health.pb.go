@@ -620,7 +620,9 @@ type ListFindingsRequest struct {
 	Limit     uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Set: of this agent alone.
-	Name          string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
+	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
+	// Lists only the findings of the detector "metrics", and looks at no other agent.
+	OnlyMetrics   bool `protobuf:"varint,6,opt,name=only_metrics,json=onlyMetrics,proto3" json:"only_metrics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -688,6 +690,13 @@ func (x *ListFindingsRequest) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *ListFindingsRequest) GetOnlyMetrics() bool {
+	if x != nil {
+		return x.OnlyMetrics
+	}
+	return false
 }
 
 type ListFindingsResponse struct {
@@ -804,7 +813,7 @@ func (x *AgentFindings) GetFindings() []*Finding {
 
 type Finding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "cadence", "growth", "loop" or "errors".
+	// "cadence", "growth", "loop", "errors" or "metrics".
 	Detector      string                 `protobuf:"bytes,1,opt,name=detector,proto3" json:"detector,omitempty"`
 	What          string                 `protobuf:"bytes,2,opt,name=what,proto3" json:"what,omitempty"`
 	Since         *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=since,proto3" json:"since,omitempty"`
@@ -1236,6 +1245,309 @@ func (x *NoteResponse) GetHeader() *Header {
 	return nil
 }
 
+// MetricSet is what an agent has measured at one time: 1 to 64 finite numbers, under names of
+// at most 64 bytes.
+type MetricSet struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Values        map[string]float64     `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MetricSet) Reset() {
+	*x = MetricSet{}
+	mi := &file_hawser_v1_health_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MetricSet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MetricSet) ProtoMessage() {}
+
+func (x *MetricSet) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_health_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MetricSet.ProtoReflect.Descriptor instead.
+func (*MetricSet) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *MetricSet) GetValues() map[string]float64 {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+type ObserveMetricsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Agent *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	// 1 to 50, the oldest first.
+	Sets          []*MetricSet `protobuf:"bytes,2,rep,name=sets,proto3" json:"sets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ObserveMetricsRequest) Reset() {
+	*x = ObserveMetricsRequest{}
+	mi := &file_hawser_v1_health_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObserveMetricsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObserveMetricsRequest) ProtoMessage() {}
+
+func (x *ObserveMetricsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_health_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObserveMetricsRequest.ProtoReflect.Descriptor instead.
+func (*ObserveMetricsRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ObserveMetricsRequest) GetAgent() *Agent {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+func (x *ObserveMetricsRequest) GetSets() []*MetricSet {
+	if x != nil {
+		return x.Sets
+	}
+	return nil
+}
+
+type ObserveMetricsResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// One for each set.
+	Verdicts      []*MetricVerdict `protobuf:"bytes,2,rep,name=verdicts,proto3" json:"verdicts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ObserveMetricsResponse) Reset() {
+	*x = ObserveMetricsResponse{}
+	mi := &file_hawser_v1_health_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObserveMetricsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObserveMetricsResponse) ProtoMessage() {}
+
+func (x *ObserveMetricsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_health_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObserveMetricsResponse.ProtoReflect.Descriptor instead.
+func (*ObserveMetricsResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ObserveMetricsResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ObserveMetricsResponse) GetVerdicts() []*MetricVerdict {
+	if x != nil {
+		return x.Verdicts
+	}
+	return nil
+}
+
+type MetricVerdict struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// False while the agent has too few earlier sets.
+	Judged bool `protobuf:"varint,1,opt,name=judged,proto3" json:"judged,omitempty"`
+	// What is odd about the set, empty for nothing.
+	Odd           string `protobuf:"bytes,2,opt,name=odd,proto3" json:"odd,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MetricVerdict) Reset() {
+	*x = MetricVerdict{}
+	mi := &file_hawser_v1_health_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MetricVerdict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MetricVerdict) ProtoMessage() {}
+
+func (x *MetricVerdict) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_health_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MetricVerdict.ProtoReflect.Descriptor instead.
+func (*MetricVerdict) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *MetricVerdict) GetJudged() bool {
+	if x != nil {
+		return x.Judged
+	}
+	return false
+}
+
+func (x *MetricVerdict) GetOdd() string {
+	if x != nil {
+		return x.Odd
+	}
+	return ""
+}
+
+type UsualMetricsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Agent         *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsualMetricsRequest) Reset() {
+	*x = UsualMetricsRequest{}
+	mi := &file_hawser_v1_health_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsualMetricsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsualMetricsRequest) ProtoMessage() {}
+
+func (x *UsualMetricsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_health_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsualMetricsRequest.ProtoReflect.Descriptor instead.
+func (*UsualMetricsRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *UsualMetricsRequest) GetAgent() *Agent {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+type UsualMetricsResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// At most 500, the oldest first.
+	Sets          []*MetricSet `protobuf:"bytes,2,rep,name=sets,proto3" json:"sets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsualMetricsResponse) Reset() {
+	*x = UsualMetricsResponse{}
+	mi := &file_hawser_v1_health_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsualMetricsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsualMetricsResponse) ProtoMessage() {}
+
+func (x *UsualMetricsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_health_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsualMetricsResponse.ProtoReflect.Descriptor instead.
+func (*UsualMetricsResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_health_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *UsualMetricsResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *UsualMetricsResponse) GetSets() []*MetricSet {
+	if x != nil {
+		return x.Sets
+	}
+	return nil
+}
+
 var File_hawser_v1_health_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_health_proto_rawDesc = "" +
@@ -1287,14 +1599,15 @@ const file_hawser_v1_health_proto_rawDesc = "" +
 	"\fHealthResult\x12+\n" +
 	"\x03age\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12\x18\n" +
 	"\aproblem\x18\x02 \x01(\tR\aproblem\x12-\n" +
-	"\x04took\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04took\"\x94\x01\n" +
+	"\x04took\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04took\"\xb7\x01\n" +
 	"\x13ListFindingsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x04 \x01(\tR\tpageToken\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\tR\x04name\"\x9b\x01\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\x12!\n" +
+	"\fonly_metrics\x18\x06 \x01(\bR\vonlyMetrics\"\x9b\x01\n" +
 	"\x14ListFindingsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x120\n" +
 	"\x06agents\x18\x02 \x03(\v2\x18.hawser.v1.AgentFindingsR\x06agents\x12&\n" +
@@ -1336,18 +1649,39 @@ const file_hawser_v1_health_proto_rawDesc = "" +
 	"generation\x18\x06 \x01(\x04R\n" +
 	"generation\"9\n" +
 	"\fNoteResponse\x12)\n" +
-	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header*y\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x80\x01\n" +
+	"\tMetricSet\x128\n" +
+	"\x06values\x18\x01 \x03(\v2 .hawser.v1.MetricSet.ValuesEntryR\x06values\x1a9\n" +
+	"\vValuesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01\"i\n" +
+	"\x15ObserveMetricsRequest\x12&\n" +
+	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12(\n" +
+	"\x04sets\x18\x02 \x03(\v2\x14.hawser.v1.MetricSetR\x04sets\"y\n" +
+	"\x16ObserveMetricsResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x124\n" +
+	"\bverdicts\x18\x02 \x03(\v2\x18.hawser.v1.MetricVerdictR\bverdicts\"9\n" +
+	"\rMetricVerdict\x12\x16\n" +
+	"\x06judged\x18\x01 \x01(\bR\x06judged\x12\x10\n" +
+	"\x03odd\x18\x02 \x01(\tR\x03odd\"=\n" +
+	"\x13UsualMetricsRequest\x12&\n" +
+	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\"k\n" +
+	"\x14UsualMetricsResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12(\n" +
+	"\x04sets\x18\x02 \x03(\v2\x14.hawser.v1.MetricSetR\x04sets*y\n" +
 	"\vHealthState\x12\x18\n" +
 	"\x14HEALTH_STATE_UNKNOWN\x10\x00\x12\x1a\n" +
 	"\x16HEALTH_STATE_UNHEALTHY\x10\x01\x12\x1a\n" +
 	"\x16HEALTH_STATE_DEGRADING\x10\x02\x12\x18\n" +
-	"\x14HEALTH_STATE_HEALTHY\x10\x032\xab\x02\n" +
+	"\x14HEALTH_STATE_HEALTHY\x10\x032\xd3\x03\n" +
 	"\x06Health\x12I\n" +
 	"\n" +
 	"ListHealth\x12\x1c.hawser.v1.ListHealthRequest\x1a\x1d.hawser.v1.ListHealthResponse\x12O\n" +
 	"\fListFindings\x12\x1e.hawser.v1.ListFindingsRequest\x1a\x1f.hawser.v1.ListFindingsResponse\x12L\n" +
 	"\vListWaiting\x12\x1d.hawser.v1.ListWaitingRequest\x1a\x1e.hawser.v1.ListWaitingResponse\x127\n" +
-	"\x04Note\x12\x16.hawser.v1.NoteRequest\x1a\x17.hawser.v1.NoteResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
+	"\x04Note\x12\x16.hawser.v1.NoteRequest\x1a\x17.hawser.v1.NoteResponse\x12U\n" +
+	"\x0eObserveMetrics\x12 .hawser.v1.ObserveMetricsRequest\x1a!.hawser.v1.ObserveMetricsResponse\x12O\n" +
+	"\fUsualMetrics\x12\x1e.hawser.v1.UsualMetricsRequest\x1a\x1f.hawser.v1.UsualMetricsResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
 
 var (
 	file_hawser_v1_health_proto_rawDescOnce sync.Once
@@ -1362,70 +1696,89 @@ func file_hawser_v1_health_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_health_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_hawser_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_hawser_v1_health_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_hawser_v1_health_proto_goTypes = []any{
-	(HealthState)(0),              // 0: hawser.v1.HealthState
-	(*HealthReport)(nil),          // 1: hawser.v1.HealthReport
-	(*Metric)(nil),                // 2: hawser.v1.Metric
-	(*ListHealthRequest)(nil),     // 3: hawser.v1.ListHealthRequest
-	(*ListHealthResponse)(nil),    // 4: hawser.v1.ListHealthResponse
-	(*InstanceHealth)(nil),        // 5: hawser.v1.InstanceHealth
-	(*HealthResult)(nil),          // 6: hawser.v1.HealthResult
-	(*ListFindingsRequest)(nil),   // 7: hawser.v1.ListFindingsRequest
-	(*ListFindingsResponse)(nil),  // 8: hawser.v1.ListFindingsResponse
-	(*AgentFindings)(nil),         // 9: hawser.v1.AgentFindings
-	(*Finding)(nil),               // 10: hawser.v1.Finding
-	(*ListWaitingRequest)(nil),    // 11: hawser.v1.ListWaitingRequest
-	(*ListWaitingResponse)(nil),   // 12: hawser.v1.ListWaitingResponse
-	(*Waiting)(nil),               // 13: hawser.v1.Waiting
-	(*NoteRequest)(nil),           // 14: hawser.v1.NoteRequest
-	(*NoteResponse)(nil),          // 15: hawser.v1.NoteResponse
-	(*Agent)(nil),                 // 16: hawser.v1.Agent
-	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
-	(*Header)(nil),                // 18: hawser.v1.Header
-	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
-	(*ReadOptions)(nil),           // 20: hawser.v1.ReadOptions
+	(HealthState)(0),               // 0: hawser.v1.HealthState
+	(*HealthReport)(nil),           // 1: hawser.v1.HealthReport
+	(*Metric)(nil),                 // 2: hawser.v1.Metric
+	(*ListHealthRequest)(nil),      // 3: hawser.v1.ListHealthRequest
+	(*ListHealthResponse)(nil),     // 4: hawser.v1.ListHealthResponse
+	(*InstanceHealth)(nil),         // 5: hawser.v1.InstanceHealth
+	(*HealthResult)(nil),           // 6: hawser.v1.HealthResult
+	(*ListFindingsRequest)(nil),    // 7: hawser.v1.ListFindingsRequest
+	(*ListFindingsResponse)(nil),   // 8: hawser.v1.ListFindingsResponse
+	(*AgentFindings)(nil),          // 9: hawser.v1.AgentFindings
+	(*Finding)(nil),                // 10: hawser.v1.Finding
+	(*ListWaitingRequest)(nil),     // 11: hawser.v1.ListWaitingRequest
+	(*ListWaitingResponse)(nil),    // 12: hawser.v1.ListWaitingResponse
+	(*Waiting)(nil),                // 13: hawser.v1.Waiting
+	(*NoteRequest)(nil),            // 14: hawser.v1.NoteRequest
+	(*NoteResponse)(nil),           // 15: hawser.v1.NoteResponse
+	(*MetricSet)(nil),              // 16: hawser.v1.MetricSet
+	(*ObserveMetricsRequest)(nil),  // 17: hawser.v1.ObserveMetricsRequest
+	(*ObserveMetricsResponse)(nil), // 18: hawser.v1.ObserveMetricsResponse
+	(*MetricVerdict)(nil),          // 19: hawser.v1.MetricVerdict
+	(*UsualMetricsRequest)(nil),    // 20: hawser.v1.UsualMetricsRequest
+	(*UsualMetricsResponse)(nil),   // 21: hawser.v1.UsualMetricsResponse
+	nil,                            // 22: hawser.v1.MetricSet.ValuesEntry
+	(*Agent)(nil),                  // 23: hawser.v1.Agent
+	(*durationpb.Duration)(nil),    // 24: google.protobuf.Duration
+	(*Header)(nil),                 // 25: hawser.v1.Header
+	(*timestamppb.Timestamp)(nil),  // 26: google.protobuf.Timestamp
+	(*ReadOptions)(nil),            // 27: hawser.v1.ReadOptions
 }
 var file_hawser_v1_health_proto_depIdxs = []int32{
-	16, // 0: hawser.v1.HealthReport.agent:type_name -> hawser.v1.Agent
-	17, // 1: hawser.v1.HealthReport.limit:type_name -> google.protobuf.Duration
-	17, // 2: hawser.v1.HealthReport.took:type_name -> google.protobuf.Duration
+	23, // 0: hawser.v1.HealthReport.agent:type_name -> hawser.v1.Agent
+	24, // 1: hawser.v1.HealthReport.limit:type_name -> google.protobuf.Duration
+	24, // 2: hawser.v1.HealthReport.took:type_name -> google.protobuf.Duration
 	2,  // 3: hawser.v1.HealthReport.metrics:type_name -> hawser.v1.Metric
-	18, // 4: hawser.v1.ListHealthResponse.header:type_name -> hawser.v1.Header
+	25, // 4: hawser.v1.ListHealthResponse.header:type_name -> hawser.v1.Header
 	5,  // 5: hawser.v1.ListHealthResponse.instances:type_name -> hawser.v1.InstanceHealth
 	1,  // 6: hawser.v1.InstanceHealth.report:type_name -> hawser.v1.HealthReport
 	0,  // 7: hawser.v1.InstanceHealth.state:type_name -> hawser.v1.HealthState
 	0,  // 8: hawser.v1.InstanceHealth.trend:type_name -> hawser.v1.HealthState
-	17, // 9: hawser.v1.InstanceHealth.age:type_name -> google.protobuf.Duration
-	17, // 10: hawser.v1.InstanceHealth.idle:type_name -> google.protobuf.Duration
+	24, // 9: hawser.v1.InstanceHealth.age:type_name -> google.protobuf.Duration
+	24, // 10: hawser.v1.InstanceHealth.idle:type_name -> google.protobuf.Duration
 	6,  // 11: hawser.v1.InstanceHealth.results:type_name -> hawser.v1.HealthResult
-	17, // 12: hawser.v1.HealthResult.age:type_name -> google.protobuf.Duration
-	17, // 13: hawser.v1.HealthResult.took:type_name -> google.protobuf.Duration
-	18, // 14: hawser.v1.ListFindingsResponse.header:type_name -> hawser.v1.Header
+	24, // 12: hawser.v1.HealthResult.age:type_name -> google.protobuf.Duration
+	24, // 13: hawser.v1.HealthResult.took:type_name -> google.protobuf.Duration
+	25, // 14: hawser.v1.ListFindingsResponse.header:type_name -> hawser.v1.Header
 	9,  // 15: hawser.v1.ListFindingsResponse.agents:type_name -> hawser.v1.AgentFindings
-	16, // 16: hawser.v1.AgentFindings.agent:type_name -> hawser.v1.Agent
+	23, // 16: hawser.v1.AgentFindings.agent:type_name -> hawser.v1.Agent
 	10, // 17: hawser.v1.AgentFindings.findings:type_name -> hawser.v1.Finding
-	19, // 18: hawser.v1.Finding.since:type_name -> google.protobuf.Timestamp
-	20, // 19: hawser.v1.ListWaitingRequest.read:type_name -> hawser.v1.ReadOptions
-	18, // 20: hawser.v1.ListWaitingResponse.header:type_name -> hawser.v1.Header
+	26, // 18: hawser.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	27, // 19: hawser.v1.ListWaitingRequest.read:type_name -> hawser.v1.ReadOptions
+	25, // 20: hawser.v1.ListWaitingResponse.header:type_name -> hawser.v1.Header
 	13, // 21: hawser.v1.ListWaitingResponse.waiting:type_name -> hawser.v1.Waiting
-	16, // 22: hawser.v1.Waiting.agent:type_name -> hawser.v1.Agent
-	19, // 23: hawser.v1.Waiting.since:type_name -> google.protobuf.Timestamp
-	16, // 24: hawser.v1.NoteRequest.agent:type_name -> hawser.v1.Agent
-	18, // 25: hawser.v1.NoteResponse.header:type_name -> hawser.v1.Header
-	3,  // 26: hawser.v1.Health.ListHealth:input_type -> hawser.v1.ListHealthRequest
-	7,  // 27: hawser.v1.Health.ListFindings:input_type -> hawser.v1.ListFindingsRequest
-	11, // 28: hawser.v1.Health.ListWaiting:input_type -> hawser.v1.ListWaitingRequest
-	14, // 29: hawser.v1.Health.Note:input_type -> hawser.v1.NoteRequest
-	4,  // 30: hawser.v1.Health.ListHealth:output_type -> hawser.v1.ListHealthResponse
-	8,  // 31: hawser.v1.Health.ListFindings:output_type -> hawser.v1.ListFindingsResponse
-	12, // 32: hawser.v1.Health.ListWaiting:output_type -> hawser.v1.ListWaitingResponse
-	15, // 33: hawser.v1.Health.Note:output_type -> hawser.v1.NoteResponse
-	30, // [30:34] is the sub-list for method output_type
-	26, // [26:30] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	23, // 22: hawser.v1.Waiting.agent:type_name -> hawser.v1.Agent
+	26, // 23: hawser.v1.Waiting.since:type_name -> google.protobuf.Timestamp
+	23, // 24: hawser.v1.NoteRequest.agent:type_name -> hawser.v1.Agent
+	25, // 25: hawser.v1.NoteResponse.header:type_name -> hawser.v1.Header
+	22, // 26: hawser.v1.MetricSet.values:type_name -> hawser.v1.MetricSet.ValuesEntry
+	23, // 27: hawser.v1.ObserveMetricsRequest.agent:type_name -> hawser.v1.Agent
+	16, // 28: hawser.v1.ObserveMetricsRequest.sets:type_name -> hawser.v1.MetricSet
+	25, // 29: hawser.v1.ObserveMetricsResponse.header:type_name -> hawser.v1.Header
+	19, // 30: hawser.v1.ObserveMetricsResponse.verdicts:type_name -> hawser.v1.MetricVerdict
+	23, // 31: hawser.v1.UsualMetricsRequest.agent:type_name -> hawser.v1.Agent
+	25, // 32: hawser.v1.UsualMetricsResponse.header:type_name -> hawser.v1.Header
+	16, // 33: hawser.v1.UsualMetricsResponse.sets:type_name -> hawser.v1.MetricSet
+	3,  // 34: hawser.v1.Health.ListHealth:input_type -> hawser.v1.ListHealthRequest
+	7,  // 35: hawser.v1.Health.ListFindings:input_type -> hawser.v1.ListFindingsRequest
+	11, // 36: hawser.v1.Health.ListWaiting:input_type -> hawser.v1.ListWaitingRequest
+	14, // 37: hawser.v1.Health.Note:input_type -> hawser.v1.NoteRequest
+	17, // 38: hawser.v1.Health.ObserveMetrics:input_type -> hawser.v1.ObserveMetricsRequest
+	20, // 39: hawser.v1.Health.UsualMetrics:input_type -> hawser.v1.UsualMetricsRequest
+	4,  // 40: hawser.v1.Health.ListHealth:output_type -> hawser.v1.ListHealthResponse
+	8,  // 41: hawser.v1.Health.ListFindings:output_type -> hawser.v1.ListFindingsResponse
+	12, // 42: hawser.v1.Health.ListWaiting:output_type -> hawser.v1.ListWaitingResponse
+	15, // 43: hawser.v1.Health.Note:output_type -> hawser.v1.NoteResponse
+	18, // 44: hawser.v1.Health.ObserveMetrics:output_type -> hawser.v1.ObserveMetricsResponse
+	21, // 45: hawser.v1.Health.UsualMetrics:output_type -> hawser.v1.UsualMetricsResponse
+	40, // [40:46] is the sub-list for method output_type
+	34, // [34:40] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_health_proto_init() }
@@ -1441,7 +1794,7 @@ func file_hawser_v1_health_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_health_proto_rawDesc), len(file_hawser_v1_health_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

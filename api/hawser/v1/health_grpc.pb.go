@@ -22,10 +22,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Health_ListHealth_FullMethodName   = "/hawser.v1.Health/ListHealth"
-	Health_ListFindings_FullMethodName = "/hawser.v1.Health/ListFindings"
-	Health_ListWaiting_FullMethodName  = "/hawser.v1.Health/ListWaiting"
-	Health_Note_FullMethodName         = "/hawser.v1.Health/Note"
+	Health_ListHealth_FullMethodName     = "/hawser.v1.Health/ListHealth"
+	Health_ListFindings_FullMethodName   = "/hawser.v1.Health/ListFindings"
+	Health_ListWaiting_FullMethodName    = "/hawser.v1.Health/ListWaiting"
+	Health_Note_FullMethodName           = "/hawser.v1.Health/Note"
+	Health_ObserveMetrics_FullMethodName = "/hawser.v1.Health/ObserveMetrics"
+	Health_UsualMetrics_FullMethodName   = "/hawser.v1.Health/UsualMetrics"
 )
 
 // HealthClient is the client API for Health service.
@@ -49,6 +51,12 @@ type HealthClient interface {
 	// Note records an event of an agent. It is not safe to repeat: an event is recorded
 	// once more.
 	Note(ctx context.Context, in *NoteRequest, opts ...grpc.CallOption) (*NoteResponse, error)
+	// ObserveMetrics has the leader judge sets of metrics by the earlier sets of an agent, and
+	// keeps them. The agent need not exist. A repetition keeps the sets twice. Below feature
+	// level 3 the answer is UNIMPLEMENTED.
+	ObserveMetrics(ctx context.Context, in *ObserveMetricsRequest, opts ...grpc.CallOption) (*ObserveMetricsResponse, error)
+	// UsualMetrics returns the sets by which the next set of an agent is judged.
+	UsualMetrics(ctx context.Context, in *UsualMetricsRequest, opts ...grpc.CallOption) (*UsualMetricsResponse, error)
 }
 
 type healthClient struct {
@@ -99,6 +107,26 @@ func (c *healthClient) Note(ctx context.Context, in *NoteRequest, opts ...grpc.C
 	return out, nil
 }
 
+func (c *healthClient) ObserveMetrics(ctx context.Context, in *ObserveMetricsRequest, opts ...grpc.CallOption) (*ObserveMetricsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ObserveMetricsResponse)
+	err := c.cc.Invoke(ctx, Health_ObserveMetrics_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *healthClient) UsualMetrics(ctx context.Context, in *UsualMetricsRequest, opts ...grpc.CallOption) (*UsualMetricsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UsualMetricsResponse)
+	err := c.cc.Invoke(ctx, Health_UsualMetrics_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // HealthServer is the server API for Health service.
 // All implementations must embed UnimplementedHealthServer
 // for forward compatibility.
@@ -120,6 +148,12 @@ type HealthServer interface {
 	// Note records an event of an agent. It is not safe to repeat: an event is recorded
 	// once more.
 	Note(context.Context, *NoteRequest) (*NoteResponse, error)
+	// ObserveMetrics has the leader judge sets of metrics by the earlier sets of an agent, and
+	// keeps them. The agent need not exist. A repetition keeps the sets twice. Below feature
+	// level 3 the answer is UNIMPLEMENTED.
+	ObserveMetrics(context.Context, *ObserveMetricsRequest) (*ObserveMetricsResponse, error)
+	// UsualMetrics returns the sets by which the next set of an agent is judged.
+	UsualMetrics(context.Context, *UsualMetricsRequest) (*UsualMetricsResponse, error)
 	mustEmbedUnimplementedHealthServer()
 }
 
@@ -141,6 +175,12 @@ func (UnimplementedHealthServer) ListWaiting(context.Context, *ListWaitingReques
 }
 func (UnimplementedHealthServer) Note(context.Context, *NoteRequest) (*NoteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Note not implemented")
+}
+func (UnimplementedHealthServer) ObserveMetrics(context.Context, *ObserveMetricsRequest) (*ObserveMetricsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ObserveMetrics not implemented")
+}
+func (UnimplementedHealthServer) UsualMetrics(context.Context, *UsualMetricsRequest) (*UsualMetricsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UsualMetrics not implemented")
 }
 func (UnimplementedHealthServer) mustEmbedUnimplementedHealthServer() {}
 func (UnimplementedHealthServer) testEmbeddedByValue()                {}
@@ -235,6 +275,42 @@ func _Health_Note_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Health_ObserveMetrics_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ObserveMetricsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(HealthServer).ObserveMetrics(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Health_ObserveMetrics_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(HealthServer).ObserveMetrics(ctx, req.(*ObserveMetricsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Health_UsualMetrics_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UsualMetricsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(HealthServer).UsualMetrics(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Health_UsualMetrics_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(HealthServer).UsualMetrics(ctx, req.(*UsualMetricsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Health_ServiceDesc is the grpc.ServiceDesc for Health service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -257,6 +333,14 @@ var Health_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Note",
 			Handler:    _Health_Note_Handler,
+		},
+		{
+			MethodName: "ObserveMetrics",
+			Handler:    _Health_ObserveMetrics_Handler,
+		},
+		{
+			MethodName: "UsualMetrics",
+			Handler:    _Health_UsualMetrics_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package anomaly
+package forest
 
 import (
 	"cmp"
@@ -35,8 +35,8 @@ func TestAveragePaths(t *testing.T) {
 //
 //	a < 10: one vector                 b < 0: two vectors
 //	else b < 2: three, else one        else: three vectors
-func known() *forest {
-	return &forest{
+func known() *Forest {
+	return &Forest{
 		trees: []tree{
 			{
 				{metric: 0, at: 10, left: 1},
@@ -135,7 +135,7 @@ func TestBetween(t *testing.T) {
 		if random.IntN(4) == 0 {
 			high = math.Nextafter(low, math.Inf(1))
 		}
-		if notFinite(low) || notFinite(high) || low >= high {
+		if math.IsInf(low, 0) || math.IsInf(high, 0) || !(low < high) {
 			continue
 		}
 		for _, part := range []float64{0, random.Float64(), 1 - 0x1p-53} {
@@ -147,13 +147,9 @@ func TestBetween(t *testing.T) {
 }
 
 func testConfig(metrics int) Config {
-	var cfg Config
+	cfg := Config{MinTrain: 100, Trees: 100, Subsample: 256, Contamination: 0.1}
 	for i := range metrics {
 		cfg.Metrics = append(cfg.Metrics, fmt.Sprintf("m%d", i))
-	}
-	cfg, err := cfg.withDefaults()
-	if err != nil {
-		panic(err)
 	}
 	return cfg
 }
@@ -176,7 +172,7 @@ func gaussians(random *rand.Rand, count, width int, centers ...float64) []float6
 func TestTrain_Properties(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 3))
 	cfg := testConfig(2)
-	alike := train(cfg, make([]float64, 2*1000), 1)
+	alike := Train(cfg, make([]float64, 2*1000), 1)
 	if s := alike.score([]float64{0, 0}); math.Abs(s-0.5) > 1e-12 || s > alike.threshold {
 		t.Errorf("all are alike: score %v, threshold %v", s, alike.threshold)
 	}
@@ -184,7 +180,7 @@ func TestTrain_Properties(t *testing.T) {
 	for i := range even {
 		even[i] = random.Float64()
 	}
-	f := train(cfg, even, 1)
+	f := Train(cfg, even, 1)
 	sum, above := 0.0, 0
 	for i := range 1000 {
 		s := f.score(even[2*i : 2*i+2])
@@ -199,7 +195,7 @@ func TestTrain_Properties(t *testing.T) {
 	last := 0.0
 	for _, distance := range []float64{0, 3, 6, 12, 1000} {
 		all := append(slices.Clone(crowd), distance, distance)
-		f := train(cfg, all, 1)
+		f := Train(cfg, all, 1)
 		s := f.score([]float64{distance, distance})
 		t.Logf("at a distance of %v: score %.3f", distance, s)
 		if s <= last || s >= 1 || distance == 0 && s > 0.45 || distance == 1000 && s < 0.85 {
@@ -308,7 +304,7 @@ func TestTrain_FindsOutliers(t *testing.T) {
 			}
 			cfg := testConfig(c.width)
 			cfg.Seed = seed
-			f := train(cfg, vectors, 1)
+			f := Train(cfg, vectors, 1)
 			var scores []float64
 			for i := range 2000 {
 				scores = append(scores, f.score(vectors[i*c.width:(i+1)*c.width]))
@@ -343,7 +339,7 @@ func TestCauses_NameTheMetric(t *testing.T) {
 		vectors = append(vectors, vector()...)
 	}
 	cfg := testConfig(width)
-	f := train(cfg, vectors, 1)
+	f := Train(cfg, vectors, 1)
 	one, two := 0, 0
 	for i := range rounds {
 		v := vector()
@@ -364,30 +360,32 @@ func TestCauses_NameTheMetric(t *testing.T) {
 	}
 }
 
+const benchVectors = 10_000
+
 // What one score and one attribution cost, and one forest with its threshold.
 func BenchmarkScore(b *testing.B) {
-	vectors := gaussians(rand.New(rand.NewPCG(6, 6)), MaxWindow, 8, -5, 0, 5)
+	vectors := gaussians(rand.New(rand.NewPCG(6, 6)), benchVectors, 8, -5, 0, 5)
 	cfg := testConfig(8)
-	f := train(cfg, vectors, 1)
+	f := Train(cfg, vectors, 1)
 	b.Run("score", func(b *testing.B) {
 		for i := 0; b.Loop(); i++ {
-			row := i * 7919 % MaxWindow
+			row := i * 7919 % benchVectors
 			f.score(vectors[row*8 : row*8+8])
 		}
 	})
 	b.Run("causes", func(b *testing.B) {
 		for i := 0; b.Loop(); i++ {
-			row := i * 7919 % MaxWindow
+			row := i * 7919 % benchVectors
 			f.causes(cfg.Metrics, vectors[row*8:row*8+8], 1)
 		}
 	})
 }
 
 func BenchmarkTrain(b *testing.B) {
-	vectors := gaussians(rand.New(rand.NewPCG(6, 6)), MaxWindow, 8, -5, 0, 5)
+	vectors := gaussians(rand.New(rand.NewPCG(6, 6)), benchVectors, 8, -5, 0, 5)
 	cfg := testConfig(8)
 	b.ReportAllocs()
 	for number := uint64(0); b.Loop(); number++ {
-		train(cfg, vectors, number)
+		Train(cfg, vectors, number)
 	}
 }

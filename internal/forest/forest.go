@@ -1,17 +1,59 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package anomaly
+package forest
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
 )
 
-// forest is what was learned from some vectors. It does not change.
-type forest struct {
+const (
+	// MaxSubsample is the most vectors of a tree.
+	MaxSubsample = 1024
+	// maxCauses is how many metrics are named for one anomaly.
+	maxCauses = 5
+)
+
+// Config says how a forest is made. All fields except Seed are required; anomaly.Config explains them.
+type Config struct {
+	Metrics                    []string
+	MinTrain, Trees, Subsample int
+	Contamination              float64
+	Seed                       uint64
+}
+
+// Verdict is what a forest finds of one vector; anomaly.Verdict explains the fields.
+type Verdict struct {
+	Score, Threshold float64
+	Anomaly          bool
+	Causes           []Cause
+}
+
+// Cause is a metric that makes a vector odd; anomaly.Cause explains the fields.
+type Cause struct {
+	Metric              string
+	Value, Median, Drop float64
+}
+
+// Why says in words what makes a vector odd, "" if it is not odd.
+func (v Verdict) Why() string {
+	switch {
+	case !v.Anomaly:
+		return ""
+	case len(v.Causes) == 0:
+		return "no metric alone"
+	}
+	c := v.Causes[0]
+	return fmt.Sprintf("%s is %.6g, its median %.6g", c.Metric, c.Value, c.Median)
+}
+
+// Forest is what was learned from some vectors. It does not change.
+type Forest struct {
+	names []string // of the metrics
 	trees []tree
 	// scale is the sum of the paths of a vector whose score is one half.
 	scale float64
@@ -28,16 +70,16 @@ type span struct{ low, high float64 }
 // anything is the span of a metric that had too few values.
 var anything = span{math.Inf(-1), math.Inf(1)}
 
-// train makes a forest of vectors that follow each other, len(cfg.Metrics) values
+// Train makes a forest of vectors that follow each other, len(cfg.Metrics) values
 // each; a value that is missing is NaN. The number tells it from other forests of the same
 // seed.
-func train(cfg Config, vectors []float64, number uint64) *forest {
+func Train(cfg Config, vectors []float64, number uint64) *Forest {
 	width := len(cfg.Metrics)
 	count := len(vectors) / width
 	known := complete(vectors, width, min(cfg.MinTrain, count), rand.New(rand.NewPCG(cfg.Seed, ^number)))
 	sample := min(cfg.Subsample, max(2, count*4/5)) // every tree leaves some out, who judge it
 	g := newGrower(vectors, width, sample, rand.New(rand.NewPCG(cfg.Seed, number)))
-	f := &forest{trees: make([]tree, cfg.Trees), scale: float64(cfg.Trees) * averagePaths[sample], medians: medians(vectors, width)}
+	f := &Forest{names: cfg.Metrics, trees: make([]tree, cfg.Trees), scale: float64(cfg.Trees) * averagePaths[sample], medians: medians(vectors, width)}
 	paths, judges := make([]float64, count), make([]float64, count)
 	for i := range f.trees {
 		f.trees[i] = g.grow()
@@ -51,9 +93,40 @@ func train(cfg Config, vectors []float64, number uint64) *forest {
 	return f
 }
 
+// Metrics returns the names of the values of a vector. Do not change them.
+func (f *Forest) Metrics() []string { return f.names }
+
+// Judge judges a vector, which has a value for each metric at least. NaN is a value that is missing,
+// and counts as usual. A vector with a value that is new is always an anomaly.
+func (f *Forest) Judge(vector []float64) Verdict {
+	if slices.ContainsFunc(vector, math.IsNaN) {
+		vector = slices.Clone(vector)
+		for i, median := range f.medians {
+			if math.IsNaN(vector[i]) {
+				vector[i] = median
+			}
+		}
+	}
+	v := Verdict{Score: f.score(vector), Threshold: f.threshold}
+	if v.Anomaly = v.Score > v.Threshold || f.news(vector) > 0; v.Anomaly {
+		v.Causes = f.causes(f.names, vector, v.Score)
+	}
+	return v
+}
+
+// news counts the values of a vector that are new.
+func (f *Forest) news(vector []float64) (news int) {
+	for i, r := range f.ranges {
+		if vector[i] < r.low || vector[i] > r.high {
+			news++
+		}
+	}
+	return news
+}
+
 // scores returns the score of each vector by the trees that do not know it, as of one that is
 // yet to come: by those that do it would be lower.
-func (f *forest) scores(vectors, paths, judges []float64, average float64) []float64 {
+func (f *Forest) scores(vectors, paths, judges []float64, average float64) []float64 {
 	width := len(f.medians)
 	scores := make([]float64, len(paths))
 	for i := range scores {
@@ -132,14 +205,8 @@ func ranges(vectors []float64, width int, known []bool) []span {
 // -E(h(x)) / c(n). It is above 0 and below 1: near 1 for what is soon alone, one half
 // where paths are as long as the average, and below it where vectors lie close. Trees know
 // nothing of values that are new: by such a metric one split would do, by more of them less.
-func (f *forest) score(vector []float64) float64 {
-	news := 0
-	for i, r := range f.ranges {
-		if vector[i] < r.low || vector[i] > r.high {
-			news++
-		}
-	}
-	if news > 0 {
+func (f *Forest) score(vector []float64) float64 {
+	if news := f.news(vector); news > 0 {
 		return math.Exp2(-float64(len(f.trees)) / (float64(news) * f.scale))
 	}
 	sum := 0.0
@@ -150,7 +217,7 @@ func (f *forest) score(vector []float64) float64 {
 }
 
 // causes returns the metrics that make a vector odd, those that do most first.
-func (f *forest) causes(names []string, vector []float64, score float64) []Cause {
+func (f *Forest) causes(names []string, vector []float64, score float64) []Cause {
 	var causes []Cause
 	changed := slices.Clone(vector)
 	for i, median := range f.medians {

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package anomaly
+package forest
 
 import (
 	"math/bits"
@@ -16,7 +16,7 @@ import (
 // with the harmonic numbers themselves. The paper estimates them by ln(i) + 0.5772,
 // which is poor where it is used most, in leaves of few vectors: it gives 0.15 for
 // c(2), which is 1.
-var averagePaths = func() (c [maxSubsample + 1]float64) {
+var averagePaths = func() (c [MaxSubsample + 1]float64) {
 	harmonic := 0.0
 	for n := 2; n < len(c); n++ {
 		harmonic += 1 / float64(n-1)

@@ -1,0 +1,51 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/client/anomaly"
+	"github.com/hawserdb/hawser/hawsertest"
+)
+
+// Claim: the detector of a new process goes on from what earlier processes have seen, also if none
+// of them has seen enough to judge. Method: each run has a new detector and 40 sets.
+func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
+	cluster := hawsertest.StartCluster(t, 1)
+	cluster.Eventually("the feature level", func() error {
+		_, err := cluster.Client().Agent("other").ObserveMetrics(t.Context(), map[string]float64{"n": 1})
+		return err
+	})
+	process := func(count int, latency float64) (last anomaly.Verdict) {
+		d, err := anomaly.New(anomaly.Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer d.Close()
+		err = agent.Run(t.Context(), cluster.Client(), agent.Config[int]{Name: "reader", Anomalies: d}, func(context.Context, *agent.Turn[int]) (err error) {
+			for i := range count {
+				if last, err = d.ObserveMap(time.Now(), map[string]float64{"latency_ms": latency + float64(i)}); err != nil {
+					return err
+				}
+			}
+			return agent.Done
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return last
+	}
+	for run, isJudged := range []bool{false, false, true} {
+		if v := process(40, 180); v.Judged != isJudged {
+			t.Errorf("run %d: %+v", run, v)
+		}
+	}
+	if v := process(1, 4000); v.Why() != "latency_ms is 4000, its median 200" {
+		t.Errorf("the outlier: %+v", v)
+	}
+}

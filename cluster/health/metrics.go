@@ -1,0 +1,132 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/metric"
+	stored "github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/forest"
+)
+
+const (
+	// leastSets are needed for a verdict, and after relearning more sets the forest is made anew.
+	leastSets, relearning = 50, 25
+	// trees of subsample sets each take 64 KiB, and maxForests are kept.
+	trees, subsample, maxForests = 32, 64, 512
+	// contamination is low: an agent that does well is to stand in no list.
+	contamination = 0.001
+	// lasting: odd sets are learned from when one set in so many is odd.
+	lasting = 10
+)
+
+// Forests judges sets of metrics by the sets that the machine keeps. It holds only what can be made
+// of those again, so a new leader judges as well as the old one. The zero value is ready. Safe for
+// concurrent use.
+type Forests struct {
+	mu   sync.Mutex
+	made map[hawser.AgentID]made
+}
+
+// made is a forest, with the beginning and the count of the series of which it was made.
+type made struct {
+	forest *forest.Forest
+	begun  int64
+	count  uint64
+}
+
+// Judge returns a verdict for each set, and the command that keeps the sets.
+func (f *Forests) Judge(view *stored.Tx, agent hawser.AgentID, sets []map[string]float64) ([]hawser.MetricVerdict, *metric.Observe, error) {
+	judge, err := f.of(view, agent)
+	if err != nil {
+		return nil, nil, err
+	}
+	verdicts, c := make([]hawser.MetricVerdict, len(sets)), &metric.Observe{Agent: agent}
+	for i, set := range sets {
+		if judge != nil {
+			verdicts[i] = hawser.MetricVerdict{Judged: true, Odd: judge.Judge(forest.AppendVector(nil, judge.Metrics(), set)).Why()}
+		}
+		if verdicts[i].Odd != "" {
+			c.Why = verdicts[i].Odd
+		}
+		c.Sets = append(c.Sets, metric.Set{Odd: verdicts[i].Odd != "", Values: set})
+	}
+	return verdicts, c, nil
+}
+
+// of returns the forest of an agent, nil if the agent has too few sets.
+func (f *Forests) of(view *stored.Tx, agent hawser.AgentID) (*forest.Forest, error) {
+	series, err := metric.Of(view, agent)
+	if err != nil || series.Count < leastSets {
+		return nil, err
+	}
+	f.mu.Lock()
+	m, ok := f.made[agent]
+	f.mu.Unlock()
+	if ok && m.begun == series.Begun && series.Count < m.count+relearning {
+		return m.forest, nil
+	}
+	usual, err := Usual(view, agent)
+	if err != nil {
+		return nil, err
+	}
+	names, vectors := forest.Table(usual, hawser.MaxSetMetrics)
+	if len(names) == 0 {
+		return nil, nil //nolint:nilnil // no forest is no error
+	}
+	cfg := forest.Config{Metrics: names, MinTrain: leastSets, Trees: trees, Subsample: subsample, Contamination: contamination}
+	m = made{forest.Train(cfg, vectors, series.Count), series.Begun, series.Count}
+	f.keep(agent, m)
+	return m.forest, nil
+}
+
+// keep keeps a forest, in place of any other one if there are enough.
+func (f *Forests) keep(agent hawser.AgentID, m made) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.made == nil {
+		f.made = map[hawser.AgentID]made{}
+	}
+	delete(f.made, agent)
+	for other := range f.made {
+		if len(f.made) < maxForests {
+			break
+		}
+		delete(f.made, other)
+	}
+	f.made[agent] = m
+}
+
+// Usual returns the sets of an agent that are learned from, the oldest first. Rare odd sets are
+// left out, or one outlier would hide the next. A change that lasts becomes usual.
+func Usual(view *stored.Tx, agent hawser.AgentID) ([]map[string]float64, error) {
+	sets, err := metric.Sets(view, agent)
+	var all, usual []map[string]float64
+	for _, set := range sets {
+		if all = append(all, set.Values); !set.Odd {
+			usual = append(usual, set.Values)
+		}
+	}
+	if lasting*(len(all)-len(usual)) >= len(all) {
+		return all, err
+	}
+	return usual, err
+}
+
+// odd is an agent that has had an odd set of metrics within the last hour.
+func odd(h History) (hawser.Finding, bool) {
+	s := &h.Metrics
+	if !s.IsOdd(h.Now.UnixNano()) {
+		return hawser.Finding{}, false
+	}
+	what := s.Why
+	if s.Odd > 1 {
+		what = fmt.Sprintf("%d sets of metrics were odd, the last one: %s", s.Odd, s.Why)
+	}
+	return hawser.Finding{Detector: hawser.DetectorMetrics, Since: time.Unix(0, s.OddSince), What: what}, true
+}

@@ -1,0 +1,109 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/cluster/health"
+	"github.com/hawserdb/hawser/fsm/metric"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/wire"
+)
+
+// foundingTime is how long a new cluster may need to reach its feature level.
+const foundingTime = 2 * time.Second
+
+// ObserveMetrics implements hawserv1.HealthServer.
+func (s *Service) ObserveMetrics(ctx context.Context, r *hawserv1.ObserveMetricsRequest) (*hawserv1.ObserveMetricsResponse, error) {
+	agent, err := wire.AgentFromProto(r.GetAgent())
+	if err != nil {
+		return nil, err
+	}
+	if n := len(r.GetSets()); n == 0 || n > hawser.MaxMetricSets {
+		return nil, invalid("observe", agent, fmt.Sprintf("%d sets of metrics; send 1 to %d", n, hawser.MaxMetricSets))
+	}
+	var sets []map[string]float64
+	for _, set := range r.GetSets() {
+		if err := wire.CheckMetricSet(agent, set.GetValues()); err != nil {
+			return nil, err
+		}
+		sets = append(sets, set.GetValues())
+	}
+	b, err := s.open()
+	if err != nil {
+		return nil, err
+	}
+	return route(ctx, b, call[*hawserv1.ObserveMetricsResponse]{
+		request: r,
+		local: func(ctx context.Context, _ uint32) (*hawserv1.ObserveMetricsResponse, error) {
+			return b.observeMetrics(ctx, agent, sets)
+		},
+		unknown: func(cause error) error {
+			return &hawser.Error{
+				Code: hawser.CodeOutcomeUnknown, Op: "observe", Key: agent.String(), Msg: "it may have been executed; repeating it is harmless", Err: cause,
+			}
+		},
+	})
+}
+
+// observeMetrics judges and keeps sets at this node, which believes that it leads.
+func (b *Backend) observeMetrics(ctx context.Context, agent hawser.AgentID, sets []map[string]float64) (*hawserv1.ObserveMetricsResponse, error) {
+	if err := b.Reads.Wait(ctx); err != nil { // a new leader may not have applied the earlier sets yet
+		return nil, err
+	}
+	if b.Machine.Info().Level < table.Level2 { // a new cluster is about to raise its level
+		founding, cancel := context.WithTimeout(ctx, foundingTime)
+		defer cancel()
+		_ = b.awaitLevel(founding, &metric.Observe{}) // the next line looks
+	}
+	if b.Machine.Info().Level < table.Level3 { // no step is to wait for an upgrade
+		return nil, &hawser.Error{Code: hawser.CodeUnimplemented, Op: "observe", Key: agent.String(), Msg: "the cluster judges metrics once all nodes run the new version"}
+	}
+	view, err := b.Machine.View()
+	if err != nil {
+		return nil, err
+	}
+	verdicts, c, err := b.forests.Judge(view.Tx(), agent, sets)
+	closeView(view)
+	if err != nil {
+		return nil, err
+	}
+	result, err := b.submit(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	resp := &hawserv1.ObserveMetricsResponse{Header: b.header(b.Machine.Info(), result.Revision)}
+	for _, v := range verdicts {
+		resp.Verdicts = append(resp.Verdicts, &hawserv1.MetricVerdict{Judged: v.Judged, Odd: v.Odd})
+	}
+	return resp, nil
+}
+
+// UsualMetrics implements hawserv1.HealthServer.
+func (s *Service) UsualMetrics(ctx context.Context, r *hawserv1.UsualMetricsRequest) (*hawserv1.UsualMetricsResponse, error) {
+	agent, err := wire.AgentFromProto(r.GetAgent())
+	if err != nil {
+		return nil, err
+	}
+	b, view, err := s.view(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer closeView(view)
+	sets, err := health.Usual(view.Tx(), agent)
+	if err != nil {
+		return nil, err
+	}
+	info := view.Info()
+	resp := &hawserv1.UsualMetricsResponse{Header: b.header(info, info.Revision)}
+	for _, set := range sets {
+		resp.Sets = append(resp.Sets, &hawserv1.MetricSet{Values: set})
+	}
+	return resp, nil
+}

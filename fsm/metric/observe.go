@@ -1,0 +1,165 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package metric
+
+import (
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// Rules frozen at [table.Level3].
+const (
+	// kept is how many sets an agent has at most, budget how many bytes a namespace has.
+	kept   = 500
+	budget = 64 << 20
+	// seriesBytes is what an agent counts beside its sets and its name.
+	seriesBytes = 512
+	// maxSets, maxSetBytes and maxWhy bound a command.
+	maxSets, maxSetBytes, maxWhy = 50, 5 << 10, 256
+	hour                         = int64(time.Hour)
+)
+
+// Observe adds sets to those of an agent.
+type Observe struct {
+	Agent hawser.AgentID
+	Sets  []Set
+	// Why says what makes the last odd set odd.
+	Why string
+}
+
+// minSet is the fewest bytes that a set takes.
+const minSet = 3
+
+// Fields implements [table.Record].
+func (o *Observe) Fields(f *table.Fields) {
+	f.Agent(&o.Agent)
+	for i := range table.Items(f, minSet, &o.Sets) {
+		o.Sets[i].Fields(f)
+	}
+	f.String(&o.Why)
+}
+
+// Apply adds the sets, and makes room for them.
+func (o *Observe) Apply(tx *table.Tx) (table.Result, error) {
+	values := make([][]byte, len(o.Sets))
+	for i := range o.Sets {
+		values[i] = table.Encode(nil, &o.Sets[i])
+	}
+	isLong := func(value []byte) bool { return len(value) > maxSetBytes }
+	if !table.ValidAgent(o.Agent) || len(values) == 0 || len(values) > maxSets || slices.ContainsFunc(values, isLong) || len(o.Why) > maxWhy {
+		return tx.Refuse(table.Invalid("observe", "the agent's name or the sets of metrics are not valid"))
+	}
+	s, err := Of(tx, o.Agent)
+	if err != nil {
+		return table.Result{}, err
+	}
+	before := s.bytes
+	s.use(tx, o.Agent)
+	for i, value := range values {
+		if err := s.add(tx, o.Agent, value); err != nil {
+			return table.Result{}, err
+		}
+		if o.Sets[i].Odd {
+			s.noteOdd(tx.State.Time, o.Why)
+		}
+	}
+	tx.Put(seriesKey(o.Agent), table.Encode(nil, &s))
+	used, err := count(tx, o.Agent.Namespace, before, s.bytes)
+	if err == nil && used > budget {
+		err = makeRoom(tx, o.Agent, used-budget)
+	}
+	return tx.Result(), err
+}
+
+// use lists the agent under the present time. It moves an agent once an hour at most.
+func (s *Series) use(tx *table.Tx, id hawser.AgentID) {
+	now := tx.State.Time
+	switch {
+	case s.Count == 0:
+		s.Begun, s.bytes = now, uint64(seriesBytes+len(id.Name))
+	case now-s.used < hour:
+		return
+	default:
+		tx.Drop(usedKey(id, s.used))
+	}
+	s.used = now
+	tx.PutListed(usedKey(id, now), []byte{table.StoredFormat})
+}
+
+// add stores a set, in the place of the oldest one if the agent has enough.
+func (s *Series) add(tx *table.Tx, id hawser.AgentID, value []byte) error {
+	key := setKey(id, s.Count)
+	s.bytes += uint64(len(key) + len(value))
+	if s.Count >= kept {
+		old, err := tx.Get(key)
+		if err != nil {
+			return err
+		}
+		s.bytes -= uint64(len(key) + len(old))
+	}
+	tx.Put(key, value)
+	s.Count++
+	return nil
+}
+
+func (s *Series) noteOdd(now int64, why string) {
+	if !s.IsOdd(now) {
+		s.Odd, s.OddSince = 0, now
+	}
+	s.Odd, s.OddAt, s.Why = s.Odd+1, now, why
+}
+
+// count notes that a part of a namespace has another size, and returns what the namespace takes.
+func count(tx *table.Tx, namespace string, before, after uint64) (uint64, error) {
+	var t total
+	if err := read(tx, totalKey(namespace), &t); err != nil || before == after {
+		return t.bytes, err
+	}
+	if t.bytes += after - before; t.bytes == 0 {
+		tx.Drop(totalKey(namespace))
+	} else {
+		tx.Put(totalKey(namespace), table.Encode(nil, &t))
+	}
+	return t.bytes, nil
+}
+
+// makeRoom frees bytes in the namespace of an agent, by removing the sets of other agents.
+func makeRoom(tx *table.Tx, id hawser.AgentID, bytes uint64) error {
+	var idle []hawser.AgentID
+	prefix, freed := usedPrefix(id.Namespace), uint64(0)
+	err := tx.Scan(prefix, table.KeyAfter(prefix), func(key, _ []byte) (bool, error) {
+		other := hawser.AgentID{Namespace: id.Namespace, Name: string(key[len(prefix)+8:])}
+		if other == id {
+			return true, nil
+		}
+		s, err := Of(tx, other)
+		idle, freed = append(idle, other), freed+s.bytes
+		return freed < bytes, err
+	})
+	for i := 0; i < len(idle) && err == nil; i++ {
+		err = Forget(tx, idle[i])
+	}
+	return err
+}
+
+// Forget removes the sets of an agent.
+func Forget(tx *table.Tx, id hawser.AgentID) error {
+	if tx.State.Level < table.Level3 {
+		return nil
+	}
+	s, err := Of(tx, id)
+	if err != nil || s.Count == 0 {
+		return err
+	}
+	for number := range min(s.Count, kept) {
+		tx.Drop(setKey(id, number))
+	}
+	tx.Drop(usedKey(id, s.used))
+	tx.Drop(seriesKey(id))
+	_, err = count(tx, id.Namespace, s.bytes, 0)
+	return err
+}

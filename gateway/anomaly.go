@@ -1,0 +1,79 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package gateway
+
+import (
+	"context"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/wire"
+)
+
+type observeRequest struct {
+	named
+	Body struct {
+		Metrics map[string]float64 `json:"metrics" required:"true" doc:"what the agent has measured: 1 to 64 numbers, under names of at most 64 bytes"`
+	} `body:"json"`
+}
+
+type metricVerdict struct {
+	Judged bool   `json:"judged" doc:"false for the first 50 sets of an agent"`
+	Odd    string `json:"odd" doc:"what is odd about the set, empty for nothing"`
+}
+
+func (s *Server) observeMetrics(ctx context.Context, in *observeRequest) (*metricVerdict, error) {
+	agent, err := in.handle(s, "")
+	if err != nil {
+		return nil, err
+	}
+	verdicts, err := agent.ObserveMetrics(ctx, in.Body.Metrics)
+	if err != nil {
+		return nil, err
+	}
+	return (*metricVerdict)(&verdicts[0]), nil
+}
+
+type anomaliesRequest struct {
+	space
+	Prefix      string `query:"prefix" doc:"the first segments of the agents' names"`
+	Agent       string `query:"agent" doc:"only this agent"`
+	OnlyMetrics bool   `query:"only_metrics" doc:"only odd metrics, which is quick also with many agents"`
+	Page        string `query:"page" doc:"the next of the page before"`
+}
+
+// anomaly is something odd about an agent.
+type anomaly struct {
+	Agent    string    `json:"agent"`
+	Detector string    `json:"detector" doc:"cadence, growth, loop, errors or metrics"`
+	Since    time.Time `json:"since"`
+	What     string    `json:"what"`
+}
+
+type anomaliesAnswer struct {
+	Anomalies []anomaly `json:"anomalies" doc:"of up to 100 agents, by their names; a page may be empty although another one follows"`
+	Next      string    `json:"next" doc:"the page to ask for next, empty after the last"`
+}
+
+// anomalies asks the node for one page: package client would go on through all agents.
+func (s *Server) anomalies(ctx context.Context, in *anomaliesRequest) (*anomaliesAnswer, error) {
+	prefix, err := hawser.NewPrefix(in.Prefix)
+	if err != nil {
+		return nil, err
+	}
+	req := &hawserv1.ListFindingsRequest{Namespace: in.Namespace, Prefix: prefix, Name: in.Agent, OnlyMetrics: in.OnlyMetrics, PageToken: in.Page}
+	resp, err := ask(ctx, hawserv1.NewHealthClient(s.node).ListFindings, req)
+	if err != nil {
+		return nil, err
+	}
+	out := &anomaliesAnswer{Anomalies: []anomaly{}, Next: resp.GetNextPageToken()}
+	for _, m := range resp.GetAgents() {
+		found := wire.FindingsFromProto(m)
+		for _, f := range found.Findings {
+			out.Anomalies = append(out.Anomalies, anomaly{found.Agent.Name, f.Detector, f.Since.UTC(), f.What})
+		}
+	}
+	return out, nil
+}
