@@ -25,6 +25,7 @@ EXPORTED = (
     "message",
     "several",
     "votes",
+    "health",
     "calls",
     "registry",
     "watch",
@@ -51,6 +52,8 @@ def page() -> str:
         for node in parse(module).body:
             if isinstance(node, ast.ClassDef) and node.name in names:
                 parts += of_class(node, "##", "")
+            elif isinstance(node, ast.FunctionDef) and node.name in names:
+                parts.append(f"## {node.name}\n\n{of_function(node)}")
     for module, files in APART.items():
         parts.append(f"## hawserdb.{module}\n\n{about(parse(files[0]))}")
         names = exported(files[0]) if len(files) > 1 else set()

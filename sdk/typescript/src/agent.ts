@@ -5,7 +5,7 @@ import { base64, hex, random, sha256 } from "./bytes.js";
 import type { Hawser } from "./client.js";
 import { deltaType, difference } from "./delta.js";
 import { type EffectOptions, runOnce } from "./effect.js";
-import { corrupt, hasCode, invalid } from "./errors.js";
+import { corrupt, HawserError, hasCode, invalid } from "./errors.js";
 import { type ClaimOptions, type Hold, hold, longPoll } from "./hold.js";
 import type { Answer, Call } from "./http.js";
 import { Message } from "./message.js";
@@ -371,7 +371,27 @@ export class Agent {
    * minutes to be recorded.
    */
   async effect<T>(id: string, call: (key: string) => Promise<T> | T, options: EffectOptions = {}): Promise<T> {
-    return runOnce(this, id, call, options);
+    const run = () => runOnce(this, id, call, options);
+    return this instanceof Owned && options.onUnknown !== "retry" ? this.hold.pulse.during("doubt", run) : run();
+  }
+
+  /**
+   * Has the cluster judge metrics by the agent's earlier ones. Returns what is odd, or "" for nothing.
+   * The cluster keeps the newest 500 sets of metrics, and judges from the 51st on. `hawser agent
+   * anomalies` and the console show an odd set for an hour. If the cluster is away, full or too old,
+   * the set is dropped.
+   */
+  async observe(metrics: Record<string, number>): Promise<string> {
+    for (const [name, value] of Object.entries(metrics)) {
+      if (!Number.isFinite(value)) throw invalid(`metric ${name} is ${value}; leave out what is not a finite number`);
+    }
+    try {
+      const call = { body: JSON.stringify({ metrics }), headers: { "Content-Type": json } };
+      return ((await this.db.call("POST", `metrics/${this.name}`, call)).json() as { odd: string }).odd;
+    } catch (error) {
+      if (hasCode(error, "unimplemented", "storage_full") || (error instanceof HawserError && error.retry !== "never")) return "";
+      throw error;
+    }
   }
 }
 
@@ -414,13 +434,15 @@ export class Owned extends Agent {
   /** @internal */
   override fence(): Record<string, string> {
     this.check();
+    this.hold.pulse.touch();
     return { "Hawser-Fence": this.hold.fence };
   }
 
   /** @internal */
   override async inbox(after: number, ms: number, signal?: AbortSignal): Promise<Message[]> {
     this.check();
-    return super.inbox(after, ms, signal ? AbortSignal.any([signal, this.stop]) : this.stop);
+    const stop = signal ? AbortSignal.any([signal, this.stop]) : this.stop;
+    return this.hold.pulse.during("wait", () => super.inbox(after, ms, stop));
   }
 }
 

@@ -7,6 +7,7 @@ import { random } from "./bytes.js";
 import type { Hawser } from "./client.js";
 import { HawserError, hasCode } from "./errors.js";
 import type { Call, Transport } from "./http.js";
+import { judged, Pulse } from "./pulse.js";
 import { absent, tell } from "./renewer.js";
 import { json } from "./state.js";
 import { type End, type Moment, now, since, Times } from "./times.js";
@@ -20,6 +21,8 @@ export interface HoldOptions {
   timeout?: number;
   /** Ends the wait. */
   signal?: AbortSignal;
+  /** @internal Gets each hold before it waits. */
+  attend?: (held: Hold) => void;
 }
 
 /** How to own an agent. */
@@ -68,6 +71,8 @@ export class Hold {
   waitsFor = "";
   /** Returns how an agent does, for `hawser agent health`. */
   report: (() => object) | undefined;
+  /** The progress of the steps that run under it. */
+  pulse = new Pulse(Number.POSITIVE_INFINITY);
   /** When a renewal was last sent. */
   asked = now();
   /** Tells the renewer the report, if it says that the work waits. */
@@ -157,6 +162,7 @@ async function borrow(db: Hawser, name: string, options: HoldOptions): Promise<H
   const holder = holders.find(({ fence, ending }) => fence === db.given(name) && !ending);
   if (!holder) return undefined;
   const held = new Hold(name, options.ttl ?? 3000);
+  options.attend?.(held);
   held.fence = holder.fence;
   held.renewed([Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]); // the command ends this process with its claim
   try {
@@ -179,6 +185,7 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
       if (held.left <= 0) {
         await release(db, held);
         held = await open(db, name, held.ttl);
+        options.attend?.(held);
       }
       held.progress(queued);
       try {
@@ -250,7 +257,7 @@ export class Keeper {
 
   add(held: Hold): void {
     this.#holds.set(held, undefined);
-    this.#report(held);
+    this.report(held);
     this.#wake(); // it may have less time than the others
     if (!this.#running) void this.#run();
   }
@@ -261,12 +268,12 @@ export class Keeper {
   }
 
   /** Returns the report on an agent's health, and tells the renewer what has changed. */
-  #report(held: Hold): object | undefined {
+  report(held: Hold): object | undefined {
     const report = held.report?.();
     const text = JSON.stringify(report ?? null);
     if (!this.#late && this.#holds.has(held) && this.#holds.get(held) !== text) {
       this.#holds.set(held, text);
-      held.retell = report && "waiting" in report && report.waiting ? () => void this.#report(held) : undefined;
+      held.retell = report && "waiting" in report && report.waiting ? () => void this.report(held) : undefined;
       const { lease, ttl, times } = held;
       tell({ lease, ttl, memory: times.memory, report, client: this.#client, settings: this.#transport.settings() });
     }
@@ -312,8 +319,8 @@ export class Keeper {
     const sent = now();
     for (const held of holds) held.asked = sent;
     const reports = holds.flatMap((held) => {
-      const report = this.#report(held);
-      return report ? [{ lease: held.lease, ...report }] : [];
+      const report = this.report(held);
+      return report ? [{ lease: held.lease, ...judged(report) }] : [];
     });
     const body = JSON.stringify({ leases: holds.map((held) => held.lease), reports: reports.slice(0, mostReports) });
     const signal = AbortSignal.timeout(Math.ceil(1.5 * limit)); // unlike other calls, it gets no more time after a block

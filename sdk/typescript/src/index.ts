@@ -12,6 +12,7 @@ export { CallPolicy, type CallPolicyOptions } from "./calls.js";
 export { Hawser, type HawserOptions } from "./client.js";
 export { type EffectOptions, NotDone } from "./effect.js";
 export { HawserError, hasCode, type Retry } from "./errors.js";
+export { type Check, type CheckFunction, type HealthOptions, type Probes, probe, serveProbes } from "./health.js";
 export type { ClaimOptions, HoldOptions, Lock, LockOptions } from "./hold.js";
 export type { Answer, Call } from "./http.js";
 export type { Message } from "./message.js";

@@ -6,6 +6,8 @@
 import type { Agent, Owned, ReceiveOptions } from "./agent.js";
 import type { EffectOptions } from "./effect.js";
 import { HawserError, hasCode, invalid } from "./errors.js";
+import { type HealthOptions, Vitals } from "./health.js";
+import type { Hold } from "./hold.js";
 import { sleep } from "./http.js";
 import type { Message } from "./message.js";
 import { answers, answerTo, Questions } from "./question.js";
@@ -31,7 +33,7 @@ export const done: Done = { done: true }; // a unique symbol would lose its type
 export type Step<S> = (turn: Turn<S>) => Promise<Done | void> | Done | void;
 
 /** How to run an agent. */
-export interface RunOptions<S> {
+export interface RunOptions<S> extends HealthOptions {
   /** The state of an agent that has none. */
   start: S;
   /** Checks a state that was loaded, such as the `parse` of a schema. What it refuses cannot be used. */
@@ -53,8 +55,8 @@ export interface RunOptions<S> {
   /** Has an agent that is done stay done: later calls return its state without a step. */
   once?: boolean;
   /**
-   * ms for which a step may show no progress until another process takes over; without end by
-   * default. Saves, messages, effects and `turn.progress()` are progress.
+   * ms for which a step may show no progress until another process takes over. By default the
+   * limit follows the agent's habit. Saves, messages, effects and `turn.progress()` are progress.
    */
   stepLimit?: number;
   /**
@@ -111,6 +113,7 @@ export class Turn<S> {
 
   /** Says that the step gets on, and may take `ms` until it does so again; by default `stepLimit`. */
   progress(ms?: number): void {
+    this.agent.hold.pulse.progress(ms);
     this.agent.hold.progress(ms ?? this.#limit);
   }
 
@@ -205,7 +208,7 @@ export class Turn<S> {
     hold.progress();
     hold.waitsFor = what;
     try {
-      return await work();
+      return await hold.pulse.during("wait", work);
     } finally {
       hold.waitsFor = "";
       this.progress();
@@ -246,6 +249,7 @@ export class Runner<S> {
   readonly #agent: Agent;
   readonly #step: Step<S>;
   readonly #options: RunOptions<S>;
+  readonly #vitals: Vitals;
   /** What the agent was when it was saved last. */
   #saved: Encoded;
   #pause = firstPause;
@@ -259,17 +263,32 @@ export class Runner<S> {
     this.#agent = agent;
     this.#step = step;
     this.#options = options;
+    this.#vitals = new Vitals(agent, options);
     this.#saved = encode(options.start);
   }
 
   /** Does steps, or waits while another process does them, until the agent is done. */
-  async run(): Promise<S> {
+  run(): Promise<S> {
+    return this.#vitals.running(() => this.#run());
+  }
+
+  /** Has a claim report how the agent does, also while it waits. */
+  readonly #attend = (held: Hold): void => {
+    this.#vitals.attend(held);
+    held.report = () => {
+      const waitsFor = held.waitsFor || this.#trouble;
+      const steps = { steps: this.#steps, waiting: waitsFor !== "", waits_for: waitsFor };
+      return { namespace: this.#agent.db.namespace, agent: this.#agent.name, ...steps, ...this.#vitals.report() };
+    };
+  };
+
+  async #run(): Promise<S> {
     const { signal } = this.#options;
     const before = (await this.#agent.newest())?.version ?? 0;
     for (;;) {
       signal?.throwIfAborted();
       try {
-        return await this.#agent.claim((own) => this.#work(own, before), this.#options);
+        return await this.#agent.claim((own) => this.#work(own, before), { ...this.#options, attend: this.#attend });
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof Moved) this.#log(`this process waits for the agent again: ${error.message}`);
@@ -282,13 +301,11 @@ export class Runner<S> {
   /** Does steps for as long as this process owns the agent. `before` was the newest version when it came. */
   async #work(own: Owned, before: number): Promise<S> {
     if (this.#options.signal) own.stop = AbortSignal.any([own.signal, this.#options.signal]);
-    own.hold.report = () => {
-      const waitsFor = own.hold.waitsFor || this.#trouble;
-      return { namespace: own.db.namespace, agent: own.name, steps: this.#steps, waiting: waitsFor !== "", waits_for: waitsFor };
-    };
     const newest = own.hold.version;
     this.#saved = newest ? await this.#restore(own, newest) : encode(this.#options.start);
     if (newest && this.#isFinished(newest, before)) return this.#state();
+    const { pulse } = this.#vitals;
+    pulse.own(Number(BigInt.asUintN(32, BigInt(own.hold.fence))), (newest as { epoch?: number } | undefined)?.epoch ?? 0);
     this.#voter = await this.#vote(own);
     for (;;) {
       await this.#betweenSteps(own, async () => {});
@@ -299,7 +316,7 @@ export class Runner<S> {
       turn.voter = this.#voter;
       let isLast: boolean;
       try {
-        isLast = (await this.#step(turn)) === done;
+        isLast = (await pulse.stepping(this.#trouble !== "", () => this.#step(turn))) === done;
         await turn.resume(); // after a wait that the step has left behind
       } catch (error) {
         turn.voter = undefined;
@@ -313,6 +330,7 @@ export class Runner<S> {
         own.again(); // what no save has consumed comes again
       }
       await this.#save(own, turn, isLast);
+      pulse.saved();
       if (isLast) return this.#state();
     }
   }

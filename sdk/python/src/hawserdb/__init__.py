@@ -29,6 +29,7 @@ from .errors import (
     VersionGone,
     VoteNo,
 )
+from .health import Check, probe, serve_probes
 from .hold import Hold
 from .message import Message
 from .registry import AsyncService, Instance, Service
@@ -50,6 +51,7 @@ __all__ = [
     "CallFailed",
     "CallPolicy",
     "Change",
+    "Check",
     "Conflict",
     "Corrupt",
     "Diff",
@@ -81,4 +83,6 @@ __all__ = [
     "VersionGone",
     "VoteNo",
     "Watch",
+    "probe",
+    "serve_probes",
 ]

@@ -30,9 +30,22 @@ def now() -> float:
     return time.monotonic() if sys.platform == "win32" else time.clock_gettime(CLOCK)
 
 
+def hang(silence: Sequence[float] | None) -> str:
+    """Return the problem of a step that is silent from one time to beyond another, or nothing."""
+    return f"a step shows no progress for {now() - silence[0]:.0f}s" if silence and now() > silence[1] else ""
+
+
+def _judged(report: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a report as a node takes it. So the renewer notices a hang of a blocked interpreter."""
+    sent = dict(report)
+    if problem := hang(sent.pop("silence", None)):
+        sent["problem"] = problem
+    return sent
+
+
 def renew(transport: Transport, leases: Sequence[str], reports: Sequence[Mapping[str, Any]], limit: float) -> dict[str, str] | None:
     """Renew leases in one request. Return the lost leases with their reasons, or None if no node confirms in time."""
-    body = json.dumps({"leases": leases, "reports": reports[:MOST_REPORTS]}).encode()
+    body = json.dumps({"leases": leases, "reports": [_judged(report) for report in reports[:MOST_REPORTS]]}).encode()
     limit = max(limit, 0.01)
     try:
         answer = transport.call("POST", "renew", body=body, timeout=limit, attempt=limit / 2)

@@ -9,10 +9,12 @@ import base64
 import contextlib
 import hashlib
 import json
+import logging
+import math
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import TYPE_CHECKING, Any, SupportsFloat, TypeVar, overload
 
 from . import _delta, _state
 from .effect import Policy, run_once
@@ -28,6 +30,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 D = TypeVar("D")
+log = logging.getLogger("hawserdb")
 
 # A handle keeps the last state if its bytes are in this range, and sends other machines what differs.
 # Both sides together work 1 ms longer for 64 KiB and 4 ms for 1 MiB, of which some hundred bytes are sent.
@@ -418,7 +421,37 @@ class Agent:
         >>> agent.effect("pay order 7", pay, "order 7")
         'receipt'
         """
-        return run_once(self, id, call, args, on_unknown, key_as)
+        may_repeat = on_unknown == "retry" or (on_unknown is None and key_as is not None)
+        with contextlib.nullcontext() if may_repeat else self._in_doubt():
+            return run_once(self, id, call, args, on_unknown, key_as)
+
+    def _in_doubt(self) -> contextlib.AbstractContextManager[None]:
+        """Return a block for a call whose outcome nobody would know after a takeover."""
+        return contextlib.nullcontext()
+
+    def observe(self, **metrics: float) -> str:
+        """Have the cluster judge metrics by the agent's earlier ones. Return what is odd, or "" for nothing.
+
+        The cluster keeps the newest 500 sets of metrics, and judges from the 51st on.
+        ``hawser agent anomalies`` and the console show an odd set for an hour. If the cluster is
+        away, full or too old, the set is dropped.
+
+        >>> for n in range(50):
+        ...     odd = agent.observe(latency=200 + n % 9, tokens=900 + n)
+        >>> agent.observe(latency=4000, tokens=925)
+        'latency is 4000, its median 204'
+        """
+        for name, value in metrics.items():
+            if not isinstance(value, SupportsFloat) or not math.isfinite(value):
+                raise Invalid(f"metric {name!r} is {value!r}; leave out what is not a finite number")
+        body = json.dumps({"metrics": {name: float(value) for name, value in metrics.items()}}).encode()
+        try:
+            return str(self._db.call("POST", "metrics/" + self.name, body=body).json()["odd"])
+        except HawserError as error:
+            if error.retry == "never" and error.code not in ("unimplemented", "storage_full"):
+                raise
+            log.info("metrics of agent %r are dropped: %s", self.name, error)
+            return ""
 
     @contextlib.contextmanager
     def claim(self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0) -> Iterator[Owned]:
@@ -461,8 +494,13 @@ class Owned(Agent):
 
     def _fence(self) -> dict[str, str]:
         self.check()
+        self.hold._pulse.touch()
         return {"Hawser-Fence": self.hold.fence}
+
+    def _in_doubt(self) -> contextlib.AbstractContextManager[None]:
+        return self.hold._pulse.in_doubt()
 
     def _inbox(self, after: int, wait: float) -> list[Message]:
         self.check()
-        return super()._inbox(after, wait)
+        with self.hold._pulse.waiting():
+            return super()._inbox(after, wait)

@@ -23,6 +23,7 @@ from .agent import Agent, Owned
 from .client import ASKER_TTL, Hawser
 from .effect import Policy, check_function
 from .errors import OwnershipLost
+from .health import Checks, Vitals
 from .hold import TTL, Hold
 from .message import Message
 from .question import Questions
@@ -84,7 +85,7 @@ class _Back:
     """Calls users' functions from a thread of this package: coroutines run on their loop."""
 
     def __init__(self) -> None:
-        self._loop = asyncio.get_running_loop()
+        self.loop = asyncio.get_running_loop()
         self._running: concurrent.futures.Future[Any] | None = None
         self._closed = False
 
@@ -94,7 +95,7 @@ class _Back:
         result = function(*args, **more)
         if not inspect.iscoroutine(result):
             return result
-        self._running = asyncio.run_coroutine_threadsafe(result, self._loop)
+        self._running = asyncio.run_coroutine_threadsafe(result, self.loop)
         if self._closed:
             self._running.cancel()
         return self._running.result()
@@ -186,6 +187,7 @@ class AsyncAgent:
     remove = _awaited(Agent.remove)
     diff = _awaited(Agent.diff)
     send = _awaited(Agent.send)
+    observe = _awaited(Agent.observe)
 
     async def fork(self, name: str, *, version: int | None = None) -> AsyncAgent:
         """Make another agent of this one, or of an earlier version, and return a handle to it."""
@@ -507,10 +509,12 @@ class AsyncHawser:
         migrations: Mapping[str, Callable[[Any], Any]] | None = None,
         check: Callable[[S], object] | None = None,
         prepare: Callable[[S, TxnRequest], Awaitable[S | None] | S | None] | None = None,
+        checks: Checks | None = None,
+        failover: bool = True,
     ) -> S:
         """Run an agent in steps, which are coroutines. See :meth:`Hawser.run`.
 
-        When the claim is lost, the step is cancelled.
+        When the claim is lost, the step is cancelled. Checks may be coroutine functions.
         """
         back, beside = _Back(), _Back()
 
@@ -518,9 +522,13 @@ class AsyncHawser:
             turn.agent.hold.on_lost = back.cancel
             return back.call(step, AsyncTurn(turn))
 
+        def finish(check: Coroutine[Any, Any, object], timeout: float) -> object:
+            return asyncio.run_coroutine_threadsafe(asyncio.wait_for(check, timeout), back.loop).result()
+
         more: dict[str, Any] = {
             "check": check and (lambda state: beside.call(check, state)),
             "prepare": prepare and (lambda state, request: beside.call(prepare, state, request)),
+            "vitals": Vitals(self.sync.agent(name), checks, failover, step_limit, finish),
         }
         runner = Runner(self.sync, name, on_thread, start, ttl, once, step_limit, transient, schema, migrations or {}, **more)
 

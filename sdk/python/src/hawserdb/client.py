@@ -17,6 +17,7 @@ from ._http import DEFAULT_URL, Answer, Transport
 from ._proof import Proof, environment
 from .agent import Agent
 from .calls import CallPolicy
+from .health import Checks, Vitals
 from .hold import TTL, Hold, Keeper, held
 from .message import Message, Sender
 from .question import Questions
@@ -179,6 +180,8 @@ class Hawser:
         migrations: Mapping[str, Callable[[Any], Any]] | None = None,
         check: Callable[[S], object] | None = None,
         prepare: Callable[[S, TxnRequest], S | None] | None = None,
+        checks: Checks | None = None,
+        failover: bool = True,
     ) -> S:
         """Run an agent in steps until one raises :class:`Done`, and return its state.
 
@@ -208,8 +211,12 @@ class Hawser:
         ``prepare`` votes in transactions (:meth:`Hawser.transact`), between steps and while a step
         waits. It changes a copy of the state or returns the next state, or raises :class:`VoteNo`.
         It may be called more than once for a transaction, and must change nothing else.
+
+        ``checks`` names functions that check this process; see :class:`Check`. If a check fails or a
+        step hangs, the agent moves to a healthy process that waits, unless ``failover`` is off.
         """
-        more: dict[str, Any] = {"check": check, "prepare": prepare}
+        vitals = Vitals(self.agent(name), checks, failover, step_limit)
+        more: dict[str, Any] = {"check": check, "prepare": prepare, "vitals": vitals}
         return Runner(self, name, step, start, ttl, once, step_limit, transient, schema, migrations or {}, **more).run()
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 from ._lease import COVERED, DUE, ENDED, EVERY, MOST_RENEWED, OWN, SURE, Slot, renew
 from ._lease import now as now
+from ._pulse import Pulse
 from ._renewer import renewer
 from .errors import Busy, HawserError, NotFound, OwnershipLost
 
@@ -48,6 +49,7 @@ class Hold:
         self.waits_for = ""
         """What the work waits for, for those who look at its health."""
         self._report: Callable[[], dict[str, Any]] | None = None
+        self._pulse = Pulse(math.inf)  # of the steps that run under it
         self._due = math.inf
         self._pid = os.getpid()
         self._confirmed = -math.inf  # when this process sent its last confirmed renewal
@@ -113,9 +115,11 @@ class Hold:
 
     def _tell(self) -> dict[str, Any] | None:
         """Return the report on the agent's health, and tell the renewer what has changed."""
-        report = self._report and {"lease": self.lease, "namespace": self._db.namespace, "agent": self.name, **self._report()}
-        told = {"lease": self.lease, "ttl": self.ttl, "report": report, "cluster": self._db._transport.settings()}
-        with self._sharing:
+        if self._pid != os.getpid():
+            return None
+        with self._sharing:  # or an older report might be told last
+            report = self._report and {"lease": self.lease, "namespace": self._db.namespace, "agent": self.name, **self._report()}
+            told = {"lease": self.lease, "ttl": self.ttl, "report": report, "cluster": self._db._transport.settings()}
             if self._slot and told != self._told:
                 self._told = told
                 renewer.tell(self._slot, told)

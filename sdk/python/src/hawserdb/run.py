@@ -19,6 +19,7 @@ from ._form import Form
 from .agent import Owned
 from .effect import Policy
 from .errors import Conflict, Corrupt, Fenced, HawserError, Invalid, NotFound, OwnershipLost, VersionGone
+from .health import Vitals
 from .hold import Hold, held
 from .message import ANSWER_TO, ANSWERS, Message, Messages
 from .question import Questions
@@ -66,6 +67,7 @@ class Turn(Generic[S]):
 
     def progress(self, limit: float | None = None) -> None:
         """Say that the step gets on, and may take ``limit`` seconds until it does so again."""
+        self.agent.hold._pulse.progress(limit)
         self.agent.hold.progress(limit or self._limit)
 
     def receive(self, *, timeout: float | None = None) -> Message | None:
@@ -85,7 +87,8 @@ class Turn(Generic[S]):
         self.agent.hold.progress(None)
         self.agent.hold.waits_for = what
         try:
-            yield
+            with self.agent.hold._pulse.waiting():
+                yield
         finally:
             self.agent.hold.waits_for = ""
             self.progress()
@@ -214,12 +217,14 @@ class Runner(Generic[S]):
         *,
         check: Callable[[Any], object] | None = None,
         prepare: Prepare | None = None,
+        vitals: Vitals | None = None,
     ) -> None:
         for what, function in (("the step", step), ("check", check), ("prepare", prepare)):
             if inspect.iscoroutinefunction(function):
                 raise TypeError(f"{what} is a coroutine function; call it with AsyncHawser.run")
         self._agent, self._step, self._ttl, self._once, self._limit = db.agent(name), step, ttl, once, limit
         self._transient = transient
+        self._vitals = vitals or Vitals(self._agent, limit=limit)
         self._schema, self._migrations = schema, migrations
         self._steps, self._trouble = 0, ""
         self._begin, self._content_type = _state.encode(start)
@@ -231,6 +236,10 @@ class Runner(Generic[S]):
 
     def run(self) -> S:
         """Do steps, or wait while another process does them, until the agent is done."""
+        with self._vitals.running():
+            return self._run()
+
+    def _run(self) -> S:
         try:
             self._since = self._agent.show().head
         except NotFound:
@@ -238,6 +247,7 @@ class Runner(Generic[S]):
         while True:
             self._hold = Hold(self._agent._db, "claims", self._agent.name, self._ttl, {})
             self._hold._report = self._report
+            self._vitals.attend(self._hold)
             if self._stopped:
                 raise OwnershipLost(f"{self._agent.name!r} is not run any more")
             try:
@@ -253,7 +263,7 @@ class Runner(Generic[S]):
     def _report(self) -> dict[str, Any]:
         """Return how the agent does, for `hawser agent health`."""
         waits_for = (self._hold.waits_for if self._hold else "") or self._trouble
-        return {"steps": self._steps, "waiting": bool(waits_for), "waits_for": waits_for}
+        return {"steps": self._steps, "waiting": bool(waits_for), "waits_for": waits_for, **self._vitals.report()}
 
     def stop(self) -> None:
         """Have the thread in run end: give the agent back, or stop waiting for it."""
@@ -267,6 +277,8 @@ class Runner(Generic[S]):
         self._saved = self._restore(own, newest) if newest else self._begin
         if newest and self._is_finished(newest):
             return self._decode()
+        pulse = self._vitals.pulse
+        pulse.own(int(own.hold.fence) & 0xFFFFFFFF, own.hold._grant["version"]["epoch"] if newest else 0)
         if self._prepare:
             self._found(own)
             self._voter = Voter(own, self._saved, self._form, self._prepare)
@@ -275,7 +287,8 @@ class Runner(Generic[S]):
             turn = Turn(own, self._decode(), lambda turn: self._save(own, turn, {}), self._limit, lambda: self._found(own))
             turn._voter = self._voter
             try:
-                done = self._do(turn)
+                with pulse.stepping(is_retry=bool(self._trouble)):
+                    done = self._do(turn)
             except Exception as error:
                 self._check(own)  # what fails after the loss of the claim may fail because of it
                 if not self._transient(error):
@@ -285,6 +298,7 @@ class Runner(Generic[S]):
             finally:
                 own.hold.progress(None)
             self._save(own, turn, {FINISHED: "true"} if done else {})
+            pulse.saved()
             if done:
                 return self._decode()
 

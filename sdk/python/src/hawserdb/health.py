@@ -1,0 +1,248 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Checks of a process, what it reports about its agents, and probes for Kubernetes."""
+
+from __future__ import annotations
+
+import contextlib
+import http.server
+import inspect
+import json
+import math
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from . import _pulse
+from ._lease import hang, now
+from ._pulse import Pulse
+from .errors import HawserError
+from .hold import Hold, held
+
+if TYPE_CHECKING:
+    from .agent import Agent
+
+FAILURES = 3  # runs in a row after which a check fails
+MOST_METRICS, MOST_NAME, MOST_PROBLEM = 16, 64, 256  # of a report; the texts in bytes
+STUCK = 5.0  # seconds that a step may need to notice the loss of its claim
+
+
+@dataclass(frozen=True)
+class Check:
+    """A check of this process with its settings, for the ``checks`` of :meth:`Hawser.run`.
+
+    ``function`` fails by raising an exception, by returning False, or by taking longer than
+    ``timeout`` seconds. It measures by returning a number or a dict of numbers. It runs every
+    ``interval`` seconds. A check with ``ready_only`` moves no agent and fails only ``/ready``:
+    use it for other services.
+    """
+
+    function: Callable[[], object]
+    interval: float = 5
+    timeout: float = 5
+    ready_only: bool = False
+
+    def __post_init__(self) -> None:
+        if not callable(self.function):
+            raise TypeError(f"a check is a function, not {self.function!r}")
+        if not (self.interval > 0 and self.timeout > 0):
+            raise ValueError("the interval and the timeout of a check must be above 0")
+
+
+Checks = Mapping[str, "Check | Callable[[], object]"]
+
+
+def _cut(text: str, most: int) -> str:
+    """Return a text that a node takes. A report that a node refuses would cost the claim."""
+    return text.encode(errors="replace")[:most].decode(errors="ignore")
+
+
+class _Watch:
+    """Runs one check on a thread of its own, so that a check that hangs holds up no other."""
+
+    def __init__(self, name: str, check: Check, finish: Callable[[Any, float], object]) -> None:
+        self.name, self.check, self._finish = name, check, finish
+        self.metrics: dict[str, float] = {}
+        self.has_passed = False
+        self._failures, self._error = 0, ""
+        self._began = math.inf
+
+    def run(self, stopped: threading.Event) -> None:
+        while not stopped.is_set():
+            began = self._began = now()
+            self._error = self._once()
+            if not self._error and now() - began > self.check.timeout:
+                self._error = f"it takes longer than {self.check.timeout:g} s"
+            self._began, self._failures = math.inf, self._failures + 1 if self._error else 0
+            self.has_passed |= not self._error
+            stopped.wait(began + self.check.interval - now())
+
+    def _once(self) -> str:
+        try:
+            found = self.check.function()
+            if inspect.iscoroutine(found):
+                found = self._finish(found, self.check.timeout)
+            values = found.items() if isinstance(found, Mapping) else [("", found)]
+            numbers = {key: value for key, value in values if isinstance(value, (int, float)) and not isinstance(value, bool)}
+            self.metrics = {f"{self.name} {key}".strip(): value for key, value in numbers.items() if math.isfinite(value)}
+        except Exception as error:
+            return str(error) or type(error).__name__
+        return "it returned False" if found is False else ""
+
+    def problem(self) -> str:
+        """Return why the check fails, or nothing. A check that has never passed fails at once."""
+        if now() - self._began > FAILURES * self.check.timeout:
+            return f"{self.name}: no answer for {now() - self._began:.0f}s"
+        is_failing = self._failures >= (FAILURES if self.has_passed else 1)
+        return f"{self.name}: {self._error}" if is_failing else ""
+
+
+def _no_loop(coroutine: Any, _timeout: float) -> object:
+    coroutine.close()
+    raise TypeError("the check is a coroutine function; call it with AsyncHawser.run")
+
+
+class Vitals:
+    """How an agent does in this process, for the cluster and for probes."""
+
+    def __init__(
+        self,
+        agent: Agent,
+        checks: Checks | None = None,
+        failover: bool = True,
+        limit: float | None = None,
+        finish: Callable[[Any, float], object] = _no_loop,
+    ) -> None:
+        self._agent, self._failover = agent, failover
+        self._is_default = failover and limit is None
+        self.pulse = Pulse(None if self._is_default else limit or math.inf)
+        self._hold: Hold | None = None  # the claim that the process has or waits for
+        self._watches = [
+            _Watch(name, check if isinstance(check, Check) else Check(check), finish) for name, check in (checks or {}).items()
+        ]
+
+    def attend(self, hold: Hold) -> None:
+        """Watch the steps under a claim."""
+        self._hold, hold._pulse, self.pulse.changed = hold, self.pulse, hold._tell
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        """Run the checks, and answer probes, for the time of a block."""
+        stopped = threading.Event()
+        for work in [watch.run for watch in self._watches] + [self._stay_visible] * self._is_default:
+            threading.Thread(target=work, args=(stopped,), name="hawserdb health", daemon=True).start()
+        _running.add(self)
+        before = _pulse.current.set(self.pulse)
+        try:
+            yield
+        finally:
+            _pulse.current.reset(before)
+            _running.discard(self)
+            stopped.set()
+
+    def _problem(self) -> str:
+        return "; ".join(filter(None, (watch.problem() for watch in self._watches if not watch.check.ready_only)))
+
+    def report(self) -> dict[str, Any]:
+        """Return the part of a report by which the leader decides on failover."""
+        metrics = [(_cut(name, MOST_NAME), value) for watch in self._watches for name, value in watch.metrics.items()]
+        return {
+            "problem": _cut(self._problem(), MOST_PROBLEM),
+            "metrics": dict(metrics[:MOST_METRICS]),
+            "yield": self._failover,
+            "silence": self.pulse.tell(),
+        }
+
+    def status(self) -> dict[str, Any]:
+        """Return what a probe says."""
+        problem = hang(self.pulse.silence) or self._problem()
+        is_ready = not problem and all(watch.has_passed and not watch.problem() for watch in self._watches)
+        is_active = bool(self._hold and self._hold.fence and not self._hold._reason)
+        return {"agent": self._agent.name, "state": "active" if is_active else "waiting", "problem": problem, "ready": is_ready}
+
+    def _is_stuck(self) -> bool:
+        """Report whether a step goes on although its claim is lost."""
+        return bool(self._hold and self._hold._reason and self.pulse.silence)
+
+    def _stay_visible(self, stopped: threading.Event) -> None:
+        """Keep the agent in the lists while its step hangs and no other process wants it."""
+        since = now()
+        while not stopped.wait(1):
+            if not self._is_stuck():
+                since = now()
+            elif now() - since > STUCK:
+                with contextlib.suppress(HawserError):  # the cluster is away, or another process was faster
+                    self._stand_in(stopped)
+
+    def _stand_in(self, stopped: threading.Event) -> None:
+        """Hold a claim under which nothing runs, only to report the hang."""
+        db, name, silence = self._agent._db, self._agent.name, self.pulse.silence
+
+        def claimants() -> int:
+            claim = db.call("GET", "claims/" + name).json()
+            return len(claim["holders"]) + int(claim["waiting"])
+
+        if not self._hold or not silence or claimants():
+            return
+        hold = Hold(db, "claims", name, self._hold.ttl, {})
+        hold._report = lambda: {"steps": 0, "problem": hang((silence[0], 0)) + ": it goes on after the claim was lost"}
+        with held(hold, 0):
+            while not stopped.wait(1) and self._is_stuck() and hold.left > 0 and claimants() == 1:
+                pass
+
+
+_running: set[Vitals] = set()
+
+
+def progress(limit: float | None = None) -> None:
+    """Say that the calling step gets on, and may be silent for ``limit`` seconds. Outside of a step it does nothing."""
+    if pulse := _pulse.current.get():
+        pulse.progress(limit)
+
+
+def probe(path: str) -> tuple[int, list[dict[str, Any]]]:
+    """Return the HTTP status of a probe and how the agents of this process do, for a web server of your own.
+
+    ``/health`` is 503 while a step hangs or a check fails. ``/ready`` is also 503 until all checks
+    have passed, and while no agent is run. ``/ready?active=only`` is also 503 while this process
+    owns no agent.
+    """
+    agents = [vitals.status() for vitals in list(_running)]
+    is_ready = bool(agents) and all(agent["ready"] for agent in agents)
+    is_well = {
+        "/health": not any(agent["problem"] for agent in agents),
+        "/ready": is_ready,
+        "/ready?active=only": is_ready and any(agent["state"] == "active" for agent in agents),
+    }
+    if path not in is_well:
+        return 404, []
+    return 200 if is_well[path] else 503, agents
+
+
+class _Probes(http.server.BaseHTTPRequestHandler):
+    timeout = 10
+
+    def do_GET(self) -> None:
+        status, agents = probe(self.path)
+        body = json.dumps(agents).encode()
+        self.send_response(status)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, *_: object) -> None:
+        """Log no probe."""
+
+
+def serve_probes(address: int | str) -> http.server.HTTPServer:
+    """Answer the requests of :func:`probe` on a thread, until the process ends or you call ``shutdown()``.
+
+    ``address`` is ``"host:port"``, or a port for all addresses of the machine, as Kubernetes needs.
+    """
+    host, _, port = str(address).rpartition(":")
+    server = http.server.ThreadingHTTPServer((host, int(port)), _Probes)
+    threading.Thread(target=server.serve_forever, name="hawserdb probes", daemon=True).start()
+    return server

@@ -1,0 +1,172 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Checks, hangs, probes and metrics."""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import math
+import subprocess
+import sys
+import threading
+import time
+import urllib.error
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+from wait import until
+
+from hawserdb import Agent, AsyncHawser, AsyncTurn, Check, Done, Hawser, Invalid, Turn, _pulse, health, probe, serve_probes, testing
+from hawserdb._pulse import Pulse
+
+
+@pytest.fixture(autouse=True)
+def _alone(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep the agents of other tests out of the probes."""
+    monkeypatch.setattr(health, "_running", set())
+
+
+def owner(agent: Agent) -> dict[str, Any]:
+    """Return what the leader knows of the agent's owner."""
+    found = agent._db.call("GET", "health", query={"prefix": agent.name}).json()["instances"]
+    return next((instance for instance in found if instance["role"] == "owner"), {})
+
+
+def finish(turn: Turn[Any]) -> None:
+    turn.state = "by the second"
+    raise Done
+
+
+def test_the_limit_follows_the_habit(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock, pulse = [0.0], Pulse()
+    monkeypatch.setattr(_pulse, "now", lambda: clock[0])
+
+    def limit() -> float | None:
+        return pulse.silence[1] - pulse.silence[0] if pulse.silence else None
+
+    def step(seconds: float, *, is_retry: bool = False) -> float | None:
+        with pulse.stepping(is_retry=is_retry):
+            clock[0] += seconds
+            found = limit()
+        pulse.saved()
+        return found
+
+    pulse.own(1, 0)
+    assert [step(1), step(1), step(1, is_retry=True), step(30), step(1)] == [600, 20, 60, 20, 120]
+    pulse.own(3, 1)  # the step may be one that was taken from another process
+    assert [step(1), step(1), step(1), step(1)] == [1200, 1200, 1200, 120]
+    with pulse.stepping(is_retry=False):
+        with pulse.waiting():
+            assert limit() is None
+            clock[0] += 1000
+        pulse.progress(300)
+        assert limit() == 300
+
+
+def test_an_effect_in_doubt_gets_patience_and_off_is_off(hawser: testing.Server, agent: Agent) -> None:
+    def step(turn: Turn[list[float | None]]) -> None:
+        def limit() -> float | None:
+            silence = turn.agent.hold._pulse.silence
+            return round(silence[1] - silence[0]) if silence else None
+
+        if turn.state:
+            turn.state = [turn.effect("pay", limit), turn.effect("ask", limit, on_unknown="retry")]
+            raise Done
+        turn.state = [0]
+
+    paying, asking = hawser.run(agent.name, step, start=list[float | None]())
+    assert paying == 600
+    assert asking is not None
+    assert 20 <= asking < 600
+    assert hawser.run(agent.name + "-off", step, start=list[float | None](), failover=False) == [None, None]
+
+
+def test_a_hang_fails_the_probes_and_moves_the_agent(hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(_pulse, "PATIENT", 0.2)
+    monkeypatch.setattr(health, "STUCK", 0)
+    woken = threading.Event()
+
+    def status(path: str) -> int:
+        try:
+            with urllib.request.urlopen(f"http://127.0.0.1:{server.server_port}{path}") as answer:
+                return int(answer.status)
+        except urllib.error.HTTPError as error:
+            with error:
+                return error.code
+
+    with serve_probes("127.0.0.1:0") as server, ThreadPoolExecutor() as threads:
+        try:
+            assert [status("/health"), status("/other")] == [200, 404]
+            first = threads.submit(hawser.run, agent.name, lambda _: woken.wait(), start="", once=True, ttl=1)
+            until(lambda: owner(agent).get("state") == "unhealthy")
+            assert [status("/health"), status("/ready")] == [503, 503]
+            assert hawser.run(agent.name, finish, start="", ttl=1) == "by the second"
+            until(lambda: owner(agent).get("problem", "").endswith("after the claim was lost"))
+        finally:
+            woken.set()
+            server.shutdown()
+        assert first.result() == "by the second"
+
+
+def block() -> None:
+    """Run an agent whose step holds the interpreter lock until the input ends."""
+    _pulse.PATIENT = 2
+    Hawser(sys.argv[1]).run(sys.argv[2], lambda _: ctypes.PyDLL(None).read(0, ctypes.create_string_buffer(1), 1), start="", ttl=12)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the renewer is tested on Linux")
+def test_the_renewer_reports_the_hang_of_a_blocked_interpreter(hawser: testing.Server, agent: Agent) -> None:
+    with subprocess.Popen([sys.executable, __file__, hawser.url, agent.name], stdin=subprocess.PIPE) as program:
+        try:
+            until(lambda: owner(agent).get("problem", "").startswith("a step shows no progress"))
+        finally:
+            program.kill()
+
+
+def test_checks_measure_and_one_that_fails_moves_the_agent(hawser: testing.Server, agent: Agent) -> None:
+    ill = threading.Event()
+
+    async def disk() -> dict[str, float]:
+        if ill.is_set():
+            raise OSError("\ud800" + "é" * 300)
+        return {"free": 7, "Free": 8, "odd": math.nan}
+
+    async def step(_: AsyncTurn[str]) -> None:
+        await asyncio.sleep(0.02)
+
+    checks = {"disk": Check(disk, interval=0.02, timeout=60), "model": Check(lambda: False, ready_only=True)}
+    first = AsyncHawser(hawser.url).run(agent.name, step, start="", checks=checks, once=True, ttl=1)
+    results: list[str] = []
+    threading.Thread(target=lambda: results.append(asyncio.run(first)), daemon=True).start()
+    until(lambda: owner(agent).get("metrics") == {"disk free": 7, "disk Free": 8})
+    assert [probe("/health")[0], probe("/ready")[0]] == [200, 503]
+    ill.set()
+    until(lambda: owner(agent).get("problem", "").startswith("disk: ?é"))
+    assert probe("/health")[0] == 503
+    hawser.run(agent.name, finish, start="", ttl=1)
+    until(lambda: results == ["by the second"])
+
+
+def test_a_check_that_hangs_fails(hawser: testing.Server, agent: Agent) -> None:
+    def step(_: Turn[str]) -> None:
+        until(lambda: probe("/health")[0] == 503)
+        raise Done
+
+    hawser.run(agent.name, step, start="", checks={"slow": Check(lambda: time.sleep(600), timeout=0.01)})
+
+
+def test_observe_refuses_what_is_no_number_and_outlives_an_outage(agent: Agent, nobody: str) -> None:
+    bad: list[dict[str, Any]] = [{"latency": math.inf}, {"latency": "4"}, {}, {"x" * 65: 1}]
+    for metrics in bad:
+        with pytest.raises(Invalid):
+            agent.observe(**metrics)
+    assert Hawser(nobody, timeout=0.05).agent("a").observe(latency=1) == ""
+    assert asyncio.run(AsyncHawser(nobody, timeout=0.05).agent("a").observe(latency=1)) == ""
+
+
+if __name__ == "__main__":
+    block()

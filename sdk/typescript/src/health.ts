@@ -1,0 +1,228 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Checks of a process, what it reports about its agents, and probes for Kubernetes.
+
+import type { AsyncLocalStorage } from "node:async_hooks";
+import type { AddressInfo } from "node:net";
+import type { Agent } from "./agent.js";
+import { type Hold, hold } from "./hold.js";
+import { sleep } from "./http.js";
+import { hang, Pulse, rule } from "./pulse.js";
+import { builtin } from "./runtime.js";
+
+/** A check of this process. It fails by throwing or by returning false, and measures by returning a number or named numbers. */
+export type CheckFunction = (signal: AbortSignal) => unknown;
+
+/** A check with its settings. */
+export interface Check {
+  /** The check. Its signal aborts at the timeout. */
+  run: CheckFunction;
+  /** ms between the starts of two runs; 5000. */
+  interval?: number;
+  /** ms after which a run has failed; 5000. */
+  timeout?: number;
+  /** Has a failure move no agent and fail only `/ready`. Use it for other services. */
+  readyOnly?: boolean;
+}
+
+/** How the health of an agent is judged. */
+export interface HealthOptions {
+  /** Checks of this process, by their names. A check fails after three failed runs in a row. */
+  checks?: Record<string, Check | CheckFunction>;
+  /** Moves the agent to a healthy process that waits, if a check fails or a step hangs; true. */
+  failover?: boolean;
+}
+
+const failures = 3; // runs in a row after which a check fails
+const most = { metrics: 16, name: 64, problem: 256 }; // of a report; the texts in bytes
+
+/** Returns a text that a node takes. */
+function cut(text: string, bytes: number): string {
+  return new TextDecoder().decode(new TextEncoder().encode(text).subarray(0, bytes), { stream: true });
+}
+
+/** Runs one check again and again. */
+class Watch {
+  metrics: [string, number][] = [];
+  hasPassed = false;
+  readonly check: Required<Check>;
+  readonly #name: string;
+  #failures = 0;
+  #error = "";
+
+  constructor(name: string, given: Check | CheckFunction) {
+    const { run, interval = 5000, timeout = 5000, readyOnly = false } = typeof given === "function" ? { run: given } : given;
+    if (typeof run !== "function") throw new TypeError(`the check ${name} is no function`);
+    if (!(interval > 0 && timeout > 0)) throw new RangeError(`the interval and the timeout of the check ${name} must be above 0`);
+    this.#name = name;
+    this.check = { run, interval, timeout, readyOnly };
+  }
+
+  /** Why the check fails, or "". A check that has never passed fails at once. */
+  get problem(): string {
+    return this.#failures >= (this.hasPassed ? failures : 1) ? `${this.#name}: ${this.#error}` : "";
+  }
+
+  async run(stop: AbortSignal): Promise<void> {
+    for (;;) {
+      const began = performance.now();
+      const over = new AbortController();
+      const signal = over.signal;
+      const end = () => over.abort();
+      stop.addEventListener("abort", end);
+      const late = sleep(this.check.timeout, signal).then(() => `it takes longer than ${this.check.timeout} ms`);
+      this.#error = await Promise.race([this.#once(signal), late]).finally(end);
+      stop.removeEventListener("abort", end);
+      this.#failures = this.#error ? this.#failures + 1 : 0;
+      this.hasPassed ||= !this.#error;
+      await sleep(Math.max(began + this.check.interval - performance.now(), 0), stop);
+    }
+  }
+
+  async #once(signal: AbortSignal): Promise<string> {
+    try {
+      const found = await this.check.run(signal);
+      const values: [string, unknown][] = found?.constructor === Object ? Object.entries(found) : [["", found]];
+      this.metrics = values.flatMap(([key, value]) =>
+        Number.isFinite(value) ? [[cut(`${this.#name} ${key}`.trim(), most.name), value as number]] : [],
+      );
+      return found === false ? "it returned false" : "";
+    } catch (error) {
+      return (error instanceof Error ? error.message || error.name : String(error)) || "it failed";
+    }
+  }
+}
+
+const running = new Set<Vitals>();
+let current: AsyncLocalStorage<Pulse> | undefined;
+
+/** How an agent does in this process, for the cluster and for probes. */
+export class Vitals {
+  readonly pulse: Pulse;
+  readonly #agent: Agent;
+  readonly #failover: boolean;
+  readonly #isDefault: boolean;
+  readonly #watches: Watch[];
+  /** The claim that the process has or waits for. */
+  #hold: Hold | undefined;
+
+  constructor(agent: Agent, { checks = {}, failover = true, stepLimit }: HealthOptions & { stepLimit?: number }) {
+    this.#agent = agent;
+    this.#failover = failover;
+    this.#isDefault = failover && stepLimit === undefined;
+    this.pulse = new Pulse(this.#isDefault ? undefined : (stepLimit ?? Number.POSITIVE_INFINITY));
+    this.#watches = Object.entries(checks).map(([name, check]) => new Watch(name, check));
+  }
+
+  /** Watches the steps under a claim. */
+  attend(held: Hold): void {
+    this.#hold = held;
+    held.pulse = this.pulse;
+    this.pulse.changed = () => this.#agent.db.keeper.report(held);
+  }
+
+  /** Runs the checks, and answers probes, while `work` runs. */
+  async running<T>(work: () => Promise<T>): Promise<T> {
+    const stop = new AbortController();
+    const loops = this.#watches.map((watch) => watch.run(stop.signal));
+    const ended = Promise.allSettled(this.#isDefault ? [...loops, this.#stayVisible(stop.signal)] : loops);
+    running.add(this);
+    try {
+      if (builtin) current ??= new (builtin("node:async_hooks").AsyncLocalStorage)();
+      return await (current ? current.run(this.pulse, work) : work());
+    } finally {
+      running.delete(this);
+      stop.abort();
+      await ended;
+    }
+  }
+
+  #problem(): string {
+    return this.#watches.flatMap(({ check, problem }) => (problem && !check.readyOnly ? [problem] : [])).join("; ");
+  }
+
+  /** Returns the part of a report by which the leader decides on failover. */
+  report(): object {
+    const metrics = Object.fromEntries(this.#watches.flatMap((watch) => watch.metrics).slice(0, most.metrics));
+    return { problem: cut(this.#problem(), most.problem), metrics, yield: this.#failover, silence: this.pulse.tell() };
+  }
+
+  /** Returns what a probe says. */
+  status(): { agent: string; state: string; problem: string; ready: boolean } {
+    const problem = hang(this.pulse.silence) || this.#problem();
+    const ready = !problem && this.#watches.every((watch) => watch.hasPassed && !watch.problem);
+    const isActive = this.#hold?.fence && !this.#hold.signal.aborted;
+    return { agent: this.#agent.name, state: isActive ? "active" : "waiting", problem, ready };
+  }
+
+  /** Whether a step goes on although its claim is lost. */
+  get #isStuck(): boolean {
+    return Boolean(this.#hold?.signal.aborted && this.pulse.silence);
+  }
+
+  /** Keeps the agent in the lists while its step hangs and no other process wants it. */
+  async #stayVisible(stop: AbortSignal): Promise<void> {
+    for (let since = performance.now(); ; await sleep(1000, stop)) {
+      if (!this.#isStuck) since = performance.now();
+      else if (performance.now() - since > rule.stuck) await this.#standIn(stop).catch(() => {}); // the next attempt may succeed
+    }
+  }
+
+  /** Holds a claim under which nothing runs, only to report the hang. */
+  async #standIn(signal: AbortSignal): Promise<void> {
+    const { db, name } = this.#agent;
+    const { silence } = this.pulse;
+    const claimants = async () => {
+      const claim = (await db.call("GET", `claims/${name}`, { signal })).json() as { holders: unknown[]; waiting: number };
+      return claim.holders.length + claim.waiting;
+    };
+    if (!this.#hold || !silence || (await claimants()) > 0) return;
+    await hold(db, "claims", name, { ttl: this.#hold.ttl, timeout: 0, signal }, {}, async (held) => {
+      const problem = () => `${hang([silence[0], 0])}: it goes on after the claim was lost`;
+      held.report = () => ({ namespace: db.namespace, agent: name, steps: 0, problem: problem() });
+      while (this.#isStuck && held.left > 0 && (await claimants()) === 1) await sleep(1000, signal);
+    });
+  }
+}
+
+/** Says that the calling step gets on, and may be silent for `ms`. Outside of a step it does nothing. */
+export function progress(ms?: number): void {
+  current?.getStore()?.progress(ms);
+}
+
+/**
+ * Answers a probe about the agents of this process, for a web server of your own. `/health` is 503
+ * while a step hangs or a check fails. `/ready` is also 503 until all checks have passed, and while
+ * no agent is run. `/ready?active=only` is also 503 while this process owns no agent.
+ */
+export function probe(path: string): Response {
+  const agents = [...running].map((vitals) => vitals.status());
+  const isReady = agents.length > 0 && agents.every(({ ready }) => ready);
+  const isWell = new Map([
+    ["/health", agents.every(({ problem }) => !problem)],
+    ["/ready", isReady],
+    ["/ready?active=only", isReady && agents.some(({ state }) => state === "active")],
+  ]).get(path);
+  return isWell === undefined ? Response.json([], { status: 404 }) : Response.json(agents, { status: isWell ? 200 : 503 });
+}
+
+/** A server of probes. It keeps no process alive. */
+export interface Probes {
+  /** The port on which it listens. */
+  port: number;
+  /** Stops the server. */
+  close(): void;
+}
+
+/** Answers the requests of `probe` on a port: without `host` on all addresses of the machine, as Kubernetes needs. */
+export async function serveProbes(port: number, host?: string): Promise<Probes> {
+  if (!builtin) throw new Error("this runtime has no node:http; answer with probe(path) in a server of your own");
+  const server = builtin("node:http").createServer(async (request, response) => {
+    const answer = probe(request.url ?? "");
+    response.writeHead(answer.status, { "Content-Type": "application/json", Connection: "close" }).end(await answer.text());
+  });
+  await new Promise<void>((resolve, reject) => server.once("error", reject).listen(port, host, resolve));
+  server.unref();
+  return { port: (server.address() as AddressInfo).port, close: () => void server.close() };
+}

@@ -1,0 +1,98 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { sleep } from "../src/http.js";
+import { done, probe, serveProbes, type Turn } from "../src/index.js";
+import { hang, Pulse, rule } from "../src/pulse.js";
+import { type Server, startServer } from "../src/testing.js";
+import { until } from "./relay.js";
+
+let hawser: Server;
+before(async () => {
+  hawser = await startServer();
+});
+after(() => hawser.stop());
+
+interface Instance {
+  role: string;
+  state: string;
+  problem?: string;
+  metrics?: Record<string, number>;
+}
+
+const instances = async (prefix: string) =>
+  ((await hawser.call("GET", "health", { query: { prefix } })).json() as { instances: Instance[] }).instances;
+
+test("the limit of a silence follows the habit, and is patient where a takeover would do harm", async (t) => {
+  let clock = 0;
+  t.mock.method(performance, "now", () => clock);
+  const pulse = new Pulse();
+  const limit = () => (pulse.silence ? (pulse.silence[1] - pulse.silence[0]) / 1000 : undefined);
+  const step = async (seconds: number) => {
+    const found = await pulse.stepping(false, () => {
+      clock += 1000 * seconds;
+      return limit();
+    });
+    pulse.saved();
+    return found;
+  };
+  pulse.own(3, 1);
+  assert.deepEqual([await step(1), await step(1), await step(1), await step(30), await step(1)], [1200, 1200, 1200, 20, 120]);
+  await pulse.stepping(false, async () => {
+    assert.equal(await pulse.during("doubt", async () => limit()), 1200);
+    assert.equal(await pulse.during("wait", async () => limit()), undefined);
+    clock += 121_000;
+    assert.equal(hang(pulse.silence), "a step shows no progress for 121s");
+  });
+});
+
+test("a step that hangs fails the probes, stays visible without its claim, and loses the agent", async (t) => {
+  const usual = { ...rule };
+  Object.assign(rule, { quiet: 200, patient: 200, stuck: 0 });
+  t.after(() => Object.assign(rule, usual));
+  const probes = await serveProbes(0, "127.0.0.1");
+  t.after(probes.close);
+  const status = async (path: string) => (await fetch(`http://127.0.0.1:${probes.port}${path}`)).status;
+  assert.deepEqual([await status("/health"), await status("/ready"), await status("/other")], [200, 503, 404]);
+
+  let wake = () => {};
+  const woken = new Promise<void>((resolve) => {
+    wake = resolve;
+  });
+  const first = hawser.run("hangs", () => woken, { start: {}, once: true, ttl: 1000 });
+  await until(async () => (await status("/health")) === 503);
+  await until(async () => (await instances("hangs"))[0]?.state === "unhealthy");
+  assert.deepEqual(await hawser.run("hangs", () => done, { start: { by: "second" }, ttl: 1000 }), { by: "second" });
+  await until(async () => (await instances("hangs"))[0]?.problem?.endsWith("after the claim was lost") ?? false);
+  wake();
+  assert.deepEqual(await first, { by: "second" });
+});
+
+test("checks measure, and one that fails moves the agent", async () => {
+  let isIll = false;
+  const disk = () => {
+    if (isIll) throw new Error("😀".repeat(100));
+    return { free: 7, odd: Number.NaN };
+  };
+  const checks = { disk: { run: disk, interval: 20, timeout: 60_000 }, model: { run: () => false, readyOnly: true } };
+  const first = hawser.run("checked", () => sleep(20), { start: {}, checks, once: true, ttl: 1000 });
+  await until(async () => (await instances("checked"))[0]?.metrics?.["disk free"] === 7);
+  assert.deepEqual([probe("/health").status, probe("/ready").status], [200, 503]);
+  isIll = true;
+  await until(async () => (await instances("checked"))[0]?.problem?.startsWith("disk: 😀") ?? false);
+  assert.equal(probe("/health").status, 503);
+  const finish = (turn: Turn<object>) => {
+    turn.state = { by: "second" };
+    return done;
+  };
+  await hawser.run("checked", finish, { start: {}, ttl: 1000 });
+  assert.deepEqual(await first, { by: "second" });
+});
+
+test("the cluster finds an odd metric", async () => {
+  for (let n = 0; n < 50; n++) assert.equal(await hawser.agent("measured").observe({ latency: 200 + (n % 9) }), "");
+  assert.equal(await hawser.agent("measured").observe({ latency: 4000 }), "latency is 4000, its median 204");
+  await assert.rejects(hawser.agent("measured").observe({ latency: Number.NaN }), { code: "invalid" });
+});
