@@ -162,6 +162,10 @@ export interface HealthAnswer {
   owners: Partial<Record<HealthState, number>>;
 }
 
+export interface Anomalies {
+  anomalies: { agent: string; detector: string; since: string; what: string }[];
+}
+
 export interface Ref {
   namespace?: string;
   agent: string;

@@ -28,6 +28,18 @@ test("the first screen counts nodes and agents", async () => {
   assert.deepEqual(faults, []);
 });
 
+// Claim: an odd metric shows on the first screen and on that of its agent.
+test("odd metrics are shown", async () => {
+  const agent = hawser.agent("crew/writer");
+  for (let n = 0; n < 50; n++) await agent.observe({ latency: 200 + (n % 9) });
+  await agent.observe({ latency: 4000 });
+  const { page, faults } = await openConsole(browser, hawser.url);
+  await page.getByRole("region", { name: "Looks odd" }).getByRole("link", { name: "crew/writer" }).click();
+  await page.getByRole("heading", { level: 1, name: "crew/writer" }).waitFor();
+  await page.getByText("latency is 4000, its median 204").waitFor();
+  assert.deepEqual(faults, []);
+});
+
 // Claim: on a phone nothing is wider than the screen.
 test("the first screen fits a phone", async () => {
   const { page } = await openConsole(browser, hawser.url, "", { viewport: { width: 360, height: 740 }, colorScheme: "dark" });

@@ -9,6 +9,7 @@ import { type Agent, ask, type Effect, type Holding, type Message, path, type Ve
 import { load as loadPast } from "../deeds";
 import { columnOf } from "../lanes";
 import type { Past } from "../moments";
+import { Odd, useOdd } from "../odd";
 import { Ago, Failure, Lasting, Name, Pending, Way } from "../parts";
 import { change, go, href, type Place } from "../route";
 import { capital, clock, count, digits } from "../text";
@@ -35,6 +36,7 @@ export function AgentScreen({ place }: { place: Place }) {
   const agent = useLoad((signal) => ask<Agent>(path("agents", name), { query, signal }), []);
   const claim = useLoad((signal) => ask<Holding>(path("claims", name), { query, signal }), []);
   const inbox = useLoad((signal) => ask<{ messages: Message[] }>(path("messages", name), { query, signal }), []);
+  const odd = useOdd(namespace, name);
 
   const columns = useColumns();
   const head = agent.data?.head ?? 0;
@@ -77,7 +79,7 @@ export function AgentScreen({ place }: { place: Place }) {
   const before =
     Number(place.query.from) || versions[versions.indexOf(selected as Version) - 1]?.version || selected?.parent || 0;
   // What came later would move the versions away from below the pointer.
-  const parts = [shown, claim, inbox, ...(versions.length > 0 ? [past] : [])];
+  const parts = [shown, claim, inbox, odd, ...(versions.length > 0 ? [past] : [])];
   const isWhole = head === 0 || parts.every(({ data, error }) => data || error);
   const pick = (at: number, from?: number) => {
     const isSeen = versions.some((version) => version.version === at);
@@ -102,6 +104,7 @@ export function AgentScreen({ place }: { place: Place }) {
         )}
       </p>
       <Inbox messages={inbox.data?.messages ?? []} />
+      <Odd found={odd.data} />
       {isWhole ? <Failure error={agent.error ?? shown.error} /> : <Pending error={agent.error ?? shown.error} />}
       {isWhole && past.data && <Lately place={place} past={past.data} />}
       {isWhole && versions.length > 0 && (

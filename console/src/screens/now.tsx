@@ -7,6 +7,7 @@ import { Fragment } from "preact";
 import { useEffect } from "preact/hooks";
 import { ask, type Cluster, type Health, type HealthAnswer, type Member } from "../api";
 import { around, load as loadPast, type Moment, orphans, sumUp } from "../moments";
+import { Odd, useOdd } from "../odd";
 import { AgentLink, Name, type Need, Needs, Pending, Shortfall, useSeesAll } from "../parts";
 import { href, type Place } from "../route";
 import { about, bytes, capital, command, count, digits, inWords } from "../text";
@@ -28,6 +29,7 @@ export function Now({ place }: { place: Place }) {
     10_000,
   );
   const waiting = useLoad((signal) => loadWaiting(namespace, "", signal), [namespace], 10_000);
+  const odd = useOdd(namespace);
   const seesAll = useSeesAll(namespace, "");
   const past = useLoad(lastDay, [], 30_000);
   useEffect(past.reload, [cluster.data?.leader, cluster.data?.conditions.length]); // something has happened
@@ -53,6 +55,7 @@ export function Now({ place }: { place: Place }) {
           <Needs needs={needs} />
         </section>
       )}
+      <Odd found={odd.data} withNames />
       <section aria-labelledby="nodes">
         <h2 id="nodes">Nodes</h2>
         {cluster.data.members.length > 0 && <Nodes cluster={cluster.data} />}

@@ -1,0 +1,42 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// What looks odd about agents. It is a hint, and needs nobody.
+
+import { type Anomalies, ask } from "./api";
+import { AgentLink, Name } from "./parts";
+import { clock } from "./text";
+import { useLoad } from "./use";
+
+const listed = 20;
+
+/** Loads all that is odd about one agent, or the odd metrics of all agents. */
+export function useOdd(namespace: string | undefined, agent?: string) {
+  const query = { namespace, agent, only_metrics: agent ? undefined : "true" };
+  return useLoad((signal) => ask<Anomalies>("anomalies", { query, signal }), [namespace, agent], 10_000);
+}
+
+/** Lists what is odd, with the names of the agents or without. */
+export function Odd({ found, withNames = false }: { found: Anomalies | undefined; withNames?: boolean }) {
+  if (!found?.anomalies.length) return null;
+  return (
+    <section aria-labelledby="odd">
+      <h2 id="odd">Looks odd</h2>
+      {found.anomalies.slice(0, listed).map(({ agent, since, what }) => (
+        <p key={`${agent} ${what}`}>
+          {withNames && (
+            <>
+              <AgentLink name={agent} />:{" "}
+            </>
+          )}
+          <Name>{what}</Name>. <span class="pale">Since {clock(since)}.</span>
+        </p>
+      ))}
+      {found.anomalies.length > listed && (
+        <p class="pale">
+          <code>hawser agent anomalies</code> lists more.
+        </p>
+      )}
+    </section>
+  );
+}
