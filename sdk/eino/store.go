@@ -13,6 +13,7 @@ package eino
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"net/url"
@@ -85,7 +86,7 @@ func (s Store) Delete(ctx context.Context, id string) error {
 	return nil
 }
 
-// agent returns the agent of a checkpoint id.
+// agent returns the agent of a checkpoint id. A hash stands for an id that is too long for a name.
 func (s Store) agent(id string) (*client.Agent, error) {
 	if s.Client == nil {
 		return nil, errors.New("eino.Store has no Client: set it to what client.Dial returns")
@@ -93,7 +94,12 @@ func (s Store) agent(id string) (*client.Agent, error) {
 	if id == "" {
 		return nil, errors.New("the checkpoint id is empty: name one with compose.WithCheckPointID or adk.WithCheckPointID")
 	}
-	return s.Client.Agent(cmp.Or(s.Prefix, DefaultPrefix) + "/" + segment(id)), nil
+	prefix := cmp.Or(s.Prefix, DefaultPrefix)
+	name := prefix + "/" + segment(id)
+	if len(name) > hawser.MaxAgentName {
+		name = fmt.Sprintf("%s/%%-%x", prefix, sha256.Sum256([]byte(id))) // no segment begins with "%-"
+	}
+	return s.Client.Agent(name), nil
 }
 
 // segment returns any text as one segment of an agent's name.

@@ -24,6 +24,7 @@ func TestStore_KeepsCheckpoints(t *testing.T) {
 	ctx := t.Context()
 	store := eino.Store{Client: hawsertest.Start(t)}
 	ids := []string{"order-7", "a/b", "a%2Fb", "a b", ".", "..", "%2E", "订单", "\xff", "\x00", strings.Repeat("x", 500)}
+	ids = append(ids, "ends in a space ", strings.Repeat("订单", 50), strings.Repeat("订单", 51))
 	want := func(id, checkpoint string, exists bool) {
 		t.Helper()
 		if got, found, err := store.Get(ctx, id); string(got) != checkpoint || found != exists || err != nil {
@@ -107,7 +108,7 @@ func TestStore_Errors(t *testing.T) {
 	}{
 		{eino.Store{}, "x", "set it to what client.Dial returns"},
 		{eino.Store{Client: c}, "", "compose.WithCheckPointID"},
-		{eino.Store{Client: c}, strings.Repeat("x", 600), "512 bytes"},
+		{eino.Store{Client: c, Prefix: strings.Repeat("x", 600)}, "x", "512 bytes"},
 		{eino.Store{Client: c}, "x", "is closed"},
 	} {
 		_, _, getErr := test.store.Get(ctx, test.id)
