@@ -7,7 +7,7 @@ import { deltaType, difference } from "./delta.js";
 import { type EffectOptions, runOnce } from "./effect.js";
 import { corrupt, HawserError, hasCode, invalid } from "./errors.js";
 import { type ClaimOptions, type Hold, hold, longPoll } from "./hold.js";
-import type { Answer, Call } from "./http.js";
+import { type Answer, bytesPerMs, type Call } from "./http.js";
 import { Message } from "./message.js";
 import { answers } from "./question.js";
 import { type Saving, type Sending, saveAll } from "./several.js";
@@ -162,7 +162,9 @@ export class Agent {
     const key = { "Idempotency-Key": random(16) };
     const types = { "Content-Type": deltaType, "Hawser-Content-Type": headers["Content-Type"] as string };
     try {
-      return await this.#change("PUT", "state", delta, { ...headers, ...types, ...key }, condition);
+      // The node rebuilds the whole state, so it gets the time that the whole state would get.
+      const wait = 1000 * Math.floor((2 * data.length) / bytesPerMs / 1000);
+      return await this.#change("PUT", "state", delta, { ...headers, ...types, ...key }, condition, wait);
     } catch (error) {
       if (!hasCode(error, "keyframe_needed")) throw error;
     }
@@ -192,10 +194,16 @@ export class Agent {
     body: Call["body"] | undefined,
     headers: Record<string, string>,
     condition: Record<string, string>,
+    wait = 0,
   ): Promise<Answer> {
     const all: Record<string, string> = { "Idempotency-Key": random(16), ...headers, ...condition, ...this.fence() };
     if (method !== "DELETE") all["Hawser-Instance"] = this.db.instance;
-    return this.db.call(method, `${route}/${this.name}`, { headers: all, write: true, ...(body !== undefined && { body }) });
+    return this.db.call(method, `${route}/${this.name}`, {
+      headers: all,
+      write: true,
+      wait,
+      ...(body !== undefined && { body }),
+    });
   }
 
   #made(answer: Answer, state?: Encoded["data"]): Version {

@@ -12,7 +12,8 @@ import { parse } from "./state.js";
 export const defaultUrl = "http://127.0.0.1:7480";
 const firstAttempt = 2000; // ms for the first attempt where there are other nodes to go to
 const leastAttempt = 100; // ms, so that the last one does not end before it has begun
-const bytesPerMs = 10_000; // a slow network, for the time that a large state gets
+/** @internal A slow network, for the time that a large state gets. */
+export const bytesPerMs = 10_000;
 const slices = 4; // of a time limit; a blocked event loop uses up one
 const firstPause = 50;
 const lastPause = 1000;

@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, SupportsFloat, TypeVar, overload
 
 from . import _delta, _state
+from ._http import BYTES_PER_SECOND
 from .effect import Policy, run_once
 from .errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
 from .hold import LONG_POLL, TTL, Hold, held, now
@@ -176,21 +177,28 @@ class Agent:
         headers = {**headers, "Idempotency-Key": secrets.token_hex(16)}
         try:
             kinds = {"Content-Type": _delta.CONTENT_TYPE, "Hawser-Content-Type": headers["Content-Type"]}
-            return self._write("PUT", delta, {**headers, **kinds})
+            # The node rebuilds the whole state, so it gets the time that the whole state would get.
+            return self._write("PUT", delta, {**headers, **kinds}, wait=2 * len(data) // BYTES_PER_SECOND)
         except HawserError as error:
             if error.code != "keyframe_needed":
                 raise
         return self._write("PUT", data, {**headers, "Hawser-Attempt": "2"})
 
     def _write(
-        self, method: str, data: bytes | None, headers: Mapping[str, str], overwrite: bool = False, path: str = "state/"
+        self,
+        method: str,
+        data: bytes | None,
+        headers: Mapping[str, str],
+        overwrite: bool = False,
+        path: str = "state/",
+        wait: float = 0,
     ) -> Answer:
         """Send a write under a new key. Conditions are what makes its repeat recognisable."""
         condition = self._condition()
         if overwrite:
             condition = self._latest()
         every = {"Idempotency-Key": secrets.token_hex(16), **headers, **condition, **self._fence()}
-        return self._db.call(method, path + self.name, headers=every, body=data, write=True)
+        return self._db.call(method, path + self.name, headers=every, body=data, write=True, wait=wait)
 
     def _condition(self) -> dict[str, str]:
         condition = {"If-Match": f'"{self.head}"'} if self.head else {"If-None-Match": "*"}
