@@ -4,6 +4,7 @@
 // Threads that wait for the answer of a person.
 
 import { INTERRUPT, type PendingWrite, RESUME } from "@langchain/langgraph-checkpoint";
+import { refused } from "./labels.js";
 import type { Record } from "./record.js";
 
 const longest = 100; // characters of a question in a label
@@ -32,7 +33,16 @@ export function labelled({ [asksLabel]: _, ...labels }: Record["labels"], questi
 /** Returns what the first interrupt asks, as far as a line can say it. */
 function lineOf(interrupts: unknown): string {
   const value = (interrupts as { value?: unknown }[] | undefined)?.[0]?.value;
-  const text = typeof value === "string" ? value : (JSON.stringify(value) ?? "");
-  const line = [...(text.trim().split("\n", 1)[0] as string)];
+  const text = typeof value === "string" ? value : textOf(value);
+  const first = (text.trim().split("\n", 1)[0] as string).trimEnd();
+  const line = [...first.slice(0, 2 * longest + 2).replace(refused, " ")];
   return line.length <= longest ? line.join("") : `${line.slice(0, longest - 1).join("")}…`;
+}
+
+function textOf(value: unknown): string {
+  try {
+    return JSON.stringify(value) ?? "";
+  } catch {
+    return ""; // such as a bigint, or a value that contains itself
+  }
 }

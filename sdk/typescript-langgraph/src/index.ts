@@ -8,5 +8,5 @@
  */
 
 export { aes, type Cipher } from "./aes.js";
-export { ConcurrentRun, HawserSaver, type HawserSaverOptions } from "./saver.js";
+export { CheckpointGone, ConcurrentRun, HawserSaver, type HawserSaverOptions } from "./saver.js";
 export { HawserStore, type HawserStoreOptions } from "./store.js";

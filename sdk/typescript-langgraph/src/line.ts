@@ -4,7 +4,7 @@
 // The agent that holds the checkpoints of one place, and the turns of those who change it.
 
 import { type Agent, type ClaimOptions, hasCode, type Version } from "hawserdb";
-import { Remembered } from "hawserdb/adapter";
+import { checkOwner, Remembered } from "hawserdb/adapter";
 import { asksLabel, labelled } from "./asking.js";
 import { mostConflicts } from "./kept.js";
 import { idLabel, newestFirst, recordsOf } from "./list.js";
@@ -33,9 +33,14 @@ interface Change {
  * Each change of a record makes a version, labelled with the record's id. So the newest version with
  * an id is that record, whichever was changed in between. Changes of one record take effect in the
  * order in which they were asked for; those that wait together are saved together.
+ *
+ * Retention always keeps the newest version. So after a change of any other record the line saves the
+ * newest checkpoint again.
  */
 export class Line extends Remembered {
   place = new Place("");
+  /** The line of the thread, if this is that of a subgraph. The owner of the thread owns its subgraphs. */
+  root: Line | undefined;
   /** The greatest id of a checkpoint, empty for none. */
   newest = "";
   /** The greatest id that a deleted thread had. What is written for it comes too late. */
@@ -44,12 +49,18 @@ export class Line extends Remembered {
   #agent: Agent;
   #last = ""; // the greatest id of a record: writes may come before their checkpoint
   #isKnown = false; // whether all this is that of the newest version
+  #isCovered = false; // whether this line has saved another record after the newest checkpoint
   readonly #records = new Map<string, Record>();
   readonly #changes: Change[] = [];
 
   constructor(agent: Agent) {
     super();
     this.#free = this.#agent = agent;
+  }
+
+  /** Whether this line writes as the owner of its agent. */
+  get isOwned(): boolean {
+    return this.#agent !== this.#free;
   }
 
   /** Changes a record. Returns when that is saved. */
@@ -65,6 +76,7 @@ export class Line extends Remembered {
       for (const other of group) this.#changes.splice(this.#changes.indexOf(other), 1);
       try {
         await this.#saveTogether(group);
+        if (this.#changes.length === 0) await this.#raiseNewest(); // else the last of them does it
       } catch (error) {
         this.#isKnown = false;
         for (const other of group) other.error ??= error;
@@ -89,12 +101,24 @@ export class Line extends Remembered {
         }
       }
       if (!record || record === before) return;
+      if (this.root) await checkOwner(this.root.#agent);
       try {
         return await this.#save(record);
       } catch (error) {
         if (!hasCode(error, "conflict") || attempt === mostConflicts) throw error;
         this.#isKnown = false;
       }
+    }
+  }
+
+  /** Saves the newest checkpoint again if this line has saved another record after it. */
+  async #raiseNewest(): Promise<void> {
+    const record = this.#isCovered && (await this.find(this.newest));
+    try {
+      if (record) await this.#save(record);
+    } catch (error) {
+      if (!hasCode(error, "conflict")) throw error;
+      this.#isKnown = this.#isCovered = false; // the process that was faster does it
     }
   }
 
@@ -109,6 +133,7 @@ export class Line extends Remembered {
     this.#remember(record);
     this.newest = newest;
     this.#last = last;
+    this.#isCovered = record.id !== newest;
     this.size = state.length;
   }
 
@@ -118,6 +143,7 @@ export class Line extends Remembered {
       const state = await (this.#isKnown ? this.#agent.loadNewer<Uint8Array>() : this.#agent.load<Uint8Array>());
       if (!state) return;
       const found = unpack(state);
+      this.place = found.place;
       this.newest = found.newest;
       this.#last = found.last;
       this.size = state.length;
@@ -130,6 +156,7 @@ export class Line extends Remembered {
       this.#records.clear();
     }
     this.#isKnown = true;
+    this.#isCovered = false;
   }
 
   /** Returns a record, as of the version that is known. It is for those whose turn it is. */
@@ -151,6 +178,7 @@ export class Line extends Remembered {
   async read(id: string): Promise<Record | undefined> {
     return this.inTurn(async () => {
       await this.#refresh();
+      if (id !== this.newest) this.#records.delete(id); // it may have been removed, which makes no version
       let record = await this.find(id || this.newest);
       if (!record && !id && this.newest) {
         // Retention has removed it.
@@ -160,6 +188,13 @@ export class Line extends Remembered {
       }
       return record?.checkpoint && record;
     });
+  }
+
+  /** Reports whether checkpoints before the oldest one were removed. */
+  async hasLostItsStart(): Promise<boolean> {
+    let oldest = "";
+    for await (const { id } of newestFirst(this.#agent)) oldest = id;
+    return Boolean(oldest && (await this.read(oldest))?.parent);
   }
 
   /** Deletes all records. */

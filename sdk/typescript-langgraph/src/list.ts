@@ -15,6 +15,7 @@ export interface Found {
   id: string;
   agent: Agent;
   version: number;
+  labels: Version["labels"];
 }
 
 /** Yields the versions of records, newest first. */
@@ -43,7 +44,7 @@ export async function* newestFirst(agent: Agent, id?: string): AsyncGenerator<Fo
     if (seen.has(id)) continue;
     seen.add(id);
     const place = found.findLastIndex((other) => other.id < id) + 1;
-    found.splice(place, 0, { id, agent, version });
+    found.splice(place, 0, { id, agent, version, labels });
     if (found.length > ahead) yield found.pop() as Found;
   }
   yield* found.reverse();

@@ -1,8 +1,6 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-import { createHash } from "node:crypto";
-import { isDeepStrictEqual } from "node:util";
 import type { RunnableConfig } from "@langchain/core/runnables";
 import {
   BaseCheckpointSaver,
@@ -19,33 +17,47 @@ import {
   type PendingWrite,
   type SerializerProtocol,
   TASKS,
+  uuid5,
   WRITES_IDX_MAP,
 } from "@langchain/langgraph-checkpoint";
 import { type ClaimOptions, Hawser, hasCode } from "hawserdb";
 import { Recent } from "hawserdb/adapter";
 import type { Cipher } from "./aes.js";
 import { answeredLabel, asksLabel, labelled, withQuestion } from "./asking.js";
+import { Filter, labelOf, labelsOf, type Metadata } from "./labels.js";
 import { Line } from "./line.js";
 import { batch, type Found, merge, newestFirst, unpacked } from "./list.js";
-import { Place, placeOf, short } from "./place.js";
+import { idOf, many, Place, placeOf, short, threadIn } from "./place.js";
 import { type History, type Record, unpack, type Value, type Write, withWrites } from "./record.js";
+import { goesOnAfter, hasWork, isUnderWay, runEnded, unmarkOnAbort, withMark } from "./running.js";
 import { load, readerOf, seal } from "./values.js";
-
-const longestLabel = 128; // characters; a label has up to 512 bytes
 
 // In the config of a run: whether it began at the newest checkpoint, and not at one that it was given.
 // It is missing where there was none.
 const followsKey = "__hawser_follows";
+const replaysKey = "__pregel_replay_state"; // in the config of a subgraph whose thread continues from an old checkpoint
 
-/** Another run has gone on with the thread since this one read it. Nothing of this step was saved. */
+/** Another run works on the thread, or has gone on with it since this one read it. Nothing of this step was saved. */
 export class ConcurrentRun extends Error {
   /** The name of the class. */
   override readonly name = "ConcurrentRun";
 
   /** @internal */
-  constructor(thread: string, from: string, to: string) {
-    const what = `thread ${JSON.stringify(thread)} has gone on from checkpoint ${from || "none"} to ${to || "none"}`;
-    super(`${what}. Run the graph again: it begins where the other run has got to`);
+  constructor(thread: string, what: string) {
+    super(`thread ${JSON.stringify(thread)} ${what}. Run the graph again: it begins where the other run has got to`);
+  }
+}
+
+/** A run or an update was to continue from a checkpoint that is not there. Nothing was saved. */
+export class CheckpointGone extends Error {
+  /** The name of the class. */
+  override readonly name = "CheckpointGone";
+
+  /** @internal */
+  constructor({ thread, ns }: Place, id: string) {
+    const where = `thread ${JSON.stringify(thread)}${ns && `, subgraph ${JSON.stringify(ns)},`}`;
+    const advice = "Retention or prune() may have removed it. Choose a checkpoint of getStateHistory(), or name none";
+    super(`${where} has no checkpoint ${id} to continue from. ${advice}`);
   }
 }
 
@@ -56,8 +68,8 @@ export interface HawserSaverOptions {
   /** What the names of agents begin with; `langgraph`. */
   prefix?: string;
   /**
-   * With `"one"` a run is refused with `ConcurrentRun` when another one has gone on with its thread
-   * meanwhile. With `"any"`, the default, both go on, as with other checkpointers, and the thread
+   * With `"one"` a run is refused with `ConcurrentRun` while another one is under way on its
+   * thread. With `"any"`, the default, both go on, as with other checkpointers, and the thread
    * continues from the newest checkpoint.
    */
   writers?: "any" | "one";
@@ -84,6 +96,7 @@ export class HawserSaver extends BaseCheckpointSaver {
   constructor({ hawser = new Hawser(), prefix = "langgraph", writers = "any", serde, cipher }: HawserSaverOptions = {}) {
     super(serde);
     if (writers !== "any" && writers !== "one") throw new TypeError(`writers is "any" or "one", not ${writers}`);
+    if (!prefix) throw new TypeError('the prefix is empty: name one, such as "langgraph"');
     this.hawser = hawser;
     this.#prefix = prefix;
     this.#hasOneWriter = writers === "one";
@@ -96,9 +109,11 @@ export class HawserSaver extends BaseCheckpointSaver {
     return this.#cipher !== undefined || !(this.serde instanceof JsonPlusSerializer);
   }
 
-  #line(place: Place): Line {
-    const line = this.#lines.get(place.agent(this.#prefix));
+  async #line(place: Place): Promise<Line> {
+    const root = place.ns ? await this.#line(new Place(place.thread)) : undefined;
+    const line = this.#lines.get(await place.agent(this.hawser, this.#prefix));
     line.place = place;
+    line.root = root;
     return line;
   }
 
@@ -107,7 +122,9 @@ export class HawserSaver extends BaseCheckpointSaver {
     if (config.configurable?.thread_id === undefined) return undefined;
     const place = placeOf(config);
     const id = getCheckpointId(config);
-    const record = await this.#line(place).read(id);
+    const line = await this.#line(place);
+    const record = await line.read(id);
+    if (!record && "control" in config && id && line.newest) throw new CheckpointGone(place, id); // only a run has a control
     if (!record) return undefined;
     const found = await this.#tuple(place, record);
     if (this.#hasOneWriter) found.config.configurable = { ...found.config.configurable, [followsKey]: !id };
@@ -135,7 +152,7 @@ export class HawserSaver extends BaseCheckpointSaver {
 
   /** Gives a checkpoint of an old format the tasks that stood in the writes before it. */
   async #addTasks(checkpoint: Checkpoint, place: Place, parent: string): Promise<void> {
-    const before = await this.#line(place).read(parent);
+    const before = await (await this.#line(place)).read(parent);
     const writes = before?.writes.filter(({ channel }) => channel === TASKS) ?? [];
     const versions = Object.values(checkpoint.channel_versions);
     checkpoint.channel_values[TASKS] = await Promise.all(writes.map(({ value }) => this.#load(value)));
@@ -175,17 +192,27 @@ export class HawserSaver extends BaseCheckpointSaver {
     const parent = getCheckpointId(config);
     const { channel_values: values, ...rest } = checkpoint;
     const isCopy = metadata.source === "fork"; // of another checkpoint than its parent
-    const follows = !isCopy && (config.configurable?.[followsKey] ?? true);
+    const follows = !isCopy && !config.configurable?.[replaysKey] && (config.configurable?.[followsKey] ?? true);
     const runId = config.metadata?.run_id ?? config.configurable?.run_id;
     const dumped = [this.#dump(rest), this.#dump(metadata)] as const; // names and versions of channels are no secret
     const fresh = new Map<string, Promise<Value>>();
     for (const name of Object.keys(newVersions)) if (Object.hasOwn(values, name)) fresh.set(name, this.#dump(values[name]));
 
-    await this.#line(place).change(checkpoint.id, async (record, line) => {
+    const labels = labelsOf(metadata, runId, this.#isSecret);
+    const isMarked = this.#hasOneWriter && !place.ns && "control" in config && hasWork(checkpoint);
+
+    const line = await this.#line(place);
+    if (isMarked && config.signal) unmarkOnAbort(config.signal, line, checkpoint.id);
+    const saved = line.change(checkpoint.id, async (record) => {
+      const isNew = !record?.checkpoint;
       if (this.#hasOneWriter && follows && line.newest !== parent && line.newest !== checkpoint.id) {
-        throw new ConcurrentRun(place.thread, parent, line.newest);
+        throw new ConcurrentRun(place.thread, `has gone on from checkpoint ${parent || "none"} to ${line.newest || "none"}`);
       }
+      if (isNew && metadata.source === "input") await this.#admitInput(line);
       const before = await line.find(parent);
+      if (isNew && parent && !before && line.newest && !standsAlone(checkpoint, metadata, newVersions)) {
+        throw new CheckpointGone(place, parent);
+      }
       const channels: Record["channels"] = new Map();
       for (const [name, version] of Object.entries(checkpoint.channel_versions)) {
         const old = before?.channels.get(name);
@@ -197,7 +224,7 @@ export class HawserSaver extends BaseCheckpointSaver {
         if (!value && (parent || isCopy) && Object.hasOwn(values, name)) value = this.#dump(values[name]);
         if (value) channels.set(name, { version, value: this.#seal(await value, old?.value) });
       }
-      return {
+      const made: Record = {
         id: checkpoint.id,
         parent,
         checkpoint: await dumped[0],
@@ -205,10 +232,22 @@ export class HawserSaver extends BaseCheckpointSaver {
         channels,
         writes: record?.writes ?? [],
         histories: historiesOf(before, channels, metadata),
-        labels: labelled(labelsOf(metadata, runId), record?.labels[asksLabel]),
+        labels: labelled(labels, record?.labels[asksLabel]),
       };
+      return withMark(made, isMarked && !config.signal?.aborted && goesOnAfter(made.writes) !== false);
+    });
+    await saved.catch(async (error) => {
+      if (error instanceof ConcurrentRun) await runEnded(line); // a caller that runs the graph again at once would be refused again
+      throw error;
     });
     return place.config(checkpoint.id);
+  }
+
+  /** Refuses new input that would take the thread from a run that is under way. */
+  async #admitInput(line: Line): Promise<void> {
+    if (this.#hasOneWriter && !line.isOwned && isUnderWay(await line.find(line.newest))) {
+      throw new ConcurrentRun(line.place.thread, "has a run that is under way");
+    }
   }
 
   /** Saves what a task wrote after the checkpoint in the config. */
@@ -220,14 +259,20 @@ export class HawserSaver extends BaseCheckpointSaver {
     const dumped = writes.map(async ([, value]) => this.#seal(await this.#dump(value)));
     for (const value of dumped) value.catch(() => {});
 
-    await this.#line(place).change(id, async (record, line) => {
+    const line = await this.#line(place);
+    await line.change(id, async (record) => {
       if (!record && id <= line.deleted) return undefined; // it would bring a deleted thread back
+      // The input of a delta channel is written before its checkpoint.
+      if (isUnderWay(record) && taskId === uuid5("__input__", id)) await this.#admitInput(line);
       const values = await Promise.all(dumped);
       const added = writes.map(([channel], i): Write => {
         return { task: taskId, index: WRITES_IDX_MAP[channel] ?? i, channel, path: taskPath, value: values[i] as Value };
       });
       const after = withWrites(record ?? early(id, await line.find(line.newest)), added);
-      return place.ns ? after : withQuestion(after, writes, this.#isSecret); // those of subgraphs stand here too
+      if (place.ns) return after;
+      const goesOn = this.#hasOneWriter ? goesOnAfter(added) : undefined;
+      const marked = goesOn === undefined ? after : withMark(after, goesOn);
+      return withQuestion(marked, writes, this.#isSecret); // the questions of subgraphs stand here too
     });
   }
 
@@ -236,7 +281,7 @@ export class HawserSaver extends BaseCheckpointSaver {
    * must have, and `before` names a later checkpoint.
    */
   override async *list(config: RunnableConfig, options: CheckpointListOptions = {}): AsyncGenerator<CheckpointTuple> {
-    const wanted = Object.entries(options.filter ?? {});
+    const wanted = new Filter(options.filter);
     const end = options.before && getCheckpointId(options.before);
     let rest = options.limit ?? Number.POSITIVE_INFINITY;
     const lists: AsyncGenerator<Found, undefined>[] = [];
@@ -248,32 +293,61 @@ export class HawserSaver extends BaseCheckpointSaver {
         const { value } = await found.next();
         isOver = !value;
         if (!value) break;
-        if (!end || value.id < end) some.push(value);
+        if ((!end || value.id < end) && wanted.judge(value.labels) !== false) some.push(value);
       }
       for (const stored of await unpacked(this.hawser, some)) {
         if (!stored.record.checkpoint) continue;
-        const metadata = (await this.#load(stored.record.metadata)) as { [key: string]: unknown };
-        if (!wanted.every(([key, value]) => isDeepStrictEqual(metadata[key], value))) continue;
+        if (!wanted.matches((await this.#load(stored.record.metadata)) as Metadata)) continue;
         yield await this.#tuple(stored.place, stored.record, true);
         rest--;
         if (rest === 0) return;
       }
     }
+    // A subgraph with a memory looks for what it knew at an old checkpoint of its thread.
+    if (end && rest === 1 && options.limit === 1 && config.configurable?.[replaysKey]) {
+      const line = await this.#line(placeOf(config));
+      if (await line.hasLostItsStart()) throw new CheckpointGone(line.place, `before ${end}`);
+    }
   }
 
-  /** Yields the agents that hold what a config is about. */
+  /**
+   * Yields the ids of the threads whose newest checkpoint has the metadata in `filter`. A filter of texts and
+   * whole numbers reads no checkpoint, except for threads that are encrypted or were last saved by an earlier release.
+   */
+  async *threads({ filter }: { filter?: { [key: string]: unknown } } = {}): AsyncGenerator<string> {
+    const wanted = new Filter(filter);
+    for await (const { agent, version } of this.hawser.agents({ prefix: this.#prefix })) {
+      const segment = agent.slice(this.#prefix.length + 1);
+      if (!version || !segment || segment.includes("/")) continue;
+      const verdict = filter ? wanted.judge(version.labels) : true;
+      if (verdict && threadIn(segment)) yield threadIn(segment);
+      else if (verdict !== false) {
+        const line = new Line(this.hawser.agent(agent));
+        const record = await line.read("");
+        if (record && (verdict || wanted.matches((await this.#load(record.metadata)) as Metadata))) yield line.place.thread;
+      }
+    }
+  }
+
+  /** Yields the agents that hold what a config is about. Only a config without a thread_id is about all threads. */
   async *#names({ configurable = {} }: RunnableConfig): AsyncGenerator<string> {
     const { thread_id: thread, checkpoint_ns: ns } = configurable;
+    if (thread === null || thread === "") return;
     if (thread !== undefined && ns !== undefined) {
-      yield placeOf({ configurable }).agent(this.#prefix);
+      yield await placeOf({ configurable }).agent(this.hawser, this.#prefix);
       return;
     }
-    const prefix = thread === undefined ? this.#prefix : new Place(String(thread)).agent(this.#prefix);
+    const prefix = thread === undefined ? this.#prefix : await new Place(String(thread)).agent(this.hawser, this.#prefix);
     const wanted = ns && short(ns);
     for await (const { agent, version } of this.hawser.agents({ prefix })) {
       const [, found = ""] = agent.slice(this.#prefix.length + 1).split("/");
-      if (version && (ns === undefined || found === wanted)) yield agent;
+      if (version && (ns === undefined || found.replace(/%20$/, " ") === wanted)) yield agent;
     }
+  }
+
+  /** Yields the agents of a thread and of its subgraphs. */
+  #agentsOf(threadId: string): AsyncGenerator<string> {
+    return this.#names({ configurable: { thread_id: idOf(threadId, "the id of the thread") } });
   }
 
   /**
@@ -304,9 +378,9 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
   }
 
-  /** Deletes all checkpoints of a thread, with those of its subgraphs. */
+  /** Deletes all checkpoints of a thread, with those of its subgraphs. An empty id is refused. */
   override async deleteThread(threadId: string): Promise<void> {
-    for await (const name of this.#names({ configurable: { thread_id: threadId } })) await this.#lines.get(name).delete();
+    for await (const name of this.#agentsOf(threadId)) await this.#lines.get(name).delete();
   }
 
   /**
@@ -314,33 +388,37 @@ export class HawserSaver extends BaseCheckpointSaver {
    * by the `run_id` in the `metadata` of its config.
    */
   async deleteForRuns(runIds: string[]): Promise<void> {
-    const runs = runIds.map(label);
+    const runs = many(runIds, "runIds").map(labelOf);
     if (runs.length === 0) return;
     for await (const name of this.#names({})) {
       await this.#lines.get(name).remove(({ labels }) => labels.run !== undefined && runs.includes(labels.run));
     }
   }
 
-  /** Removes the checkpoints of threads but for the newest one, or with `"delete"` all of them. */
+  /** Removes all checkpoints of threads except the newest one, or with `"delete"` all of them. */
   async prune(threadIds: string[], { strategy = "keep_latest" }: { strategy?: "keep_latest" | "delete" } = {}): Promise<void> {
     if (strategy !== "keep_latest" && strategy !== "delete") {
       throw new TypeError(`strategy is "keep_latest" or "delete", not ${strategy}`);
     }
-    for (const threadId of threadIds) {
+    for (const threadId of many(threadIds, "threadIds")) {
       if (strategy === "delete") await this.deleteThread(threadId);
-      else
-        for await (const name of this.#names({ configurable: { thread_id: threadId } })) await this.#lines.get(name).keepNewest();
+      else for await (const name of this.#agentsOf(threadId)) await this.#lines.get(name).keepNewest();
     }
   }
 
   /** Copies all checkpoints of a thread, with those of its subgraphs, to another one. */
   async copyThread(sourceThreadId: string, targetThreadId: string): Promise<void> {
-    for await (const name of this.#names({ configurable: { thread_id: sourceThreadId } })) {
+    const target = idOf(targetThreadId, "the id of the target");
+    for await (const name of this.#agentsOf(sourceThreadId)) {
       const all: Found[] = [];
       for await (const found of newestFirst(this.hawser.agent(name))) all.unshift(found);
       for (let i = 0; i < all.length; i += batch) {
         for (const { place, record } of await unpacked(this.hawser, all.slice(i, i + batch))) {
-          await this.#line(new Place(targetThreadId, place.ns)).change(record.id, async () => record);
+          const line = await this.#line(new Place(target, place.ns));
+          // A checkpoint that the target has already only gets the writes that it lacks.
+          await line.change(record.id, async (there) =>
+            withWrites(there?.checkpoint ? there : withMark(record, false), [...record.writes, ...(there?.writes ?? [])]),
+          );
         }
       }
     }
@@ -352,7 +430,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     channels: string[];
   }): Promise<{ [channel: string]: DeltaChannelHistory }> {
     const { config, channels } = options;
-    const record = await this.#line(placeOf(config)).read(getCheckpointId(config));
+    const record = await (await this.#line(placeOf(config))).read(getCheckpointId(config));
     const missing = channels.filter((name) => !record?.histories.has(name));
     const found = await super.getDeltaChannelHistory({ config, channels: missing });
     for (const [name, { seed, writes }] of record?.histories ?? []) {
@@ -365,10 +443,10 @@ export class HawserSaver extends BaseCheckpointSaver {
   /**
    * Owns a thread while `work` runs: the next worker waits until it ends. When this process dies or
    * stands still for `ttl` ms, the next one gets the thread, and what this one still writes is
-   * refused. `signal` aborts then. From then on the thread takes writes of owners only.
+   * refused. `signal` aborts then. From then on the thread and its subgraphs take writes of owners only.
    */
   async own<T>(threadId: string, work: (signal: AbortSignal) => Promise<T>, options?: ClaimOptions): Promise<T> {
-    return this.#line(new Place(threadId)).own(work, options);
+    return (await this.#line(new Place(idOf(threadId, "the id of the thread")))).own(work, options);
   }
 }
 
@@ -390,15 +468,11 @@ function early(id: string, newest: Record | undefined): Record {
   return { id, parent: "", metadata, channels, writes: [], histories, labels: {} };
 }
 
-/** Returns what lists of versions show of a checkpoint. */
-function labelsOf(metadata: CheckpointMetadata, runId: unknown): Record["labels"] {
-  const shown = { step: metadata.step, source: metadata.source, run: runId };
-  const labels = Object.entries(shown).filter(([, value]) => value !== undefined && value !== null);
-  return Object.fromEntries(labels.map(([key, value]) => [key, label(String(value))]));
-}
-
-function label(text: string): string {
-  return text.length <= longestLabel ? text : createHash("sha256").update(text).digest("hex");
+/** Reports whether a checkpoint is whole without its parent: its run has read the parent, and it has all values. */
+function standsAlone(checkpoint: Checkpoint, metadata: CheckpointMetadata, newVersions: ChannelVersions): boolean {
+  const names = Object.keys(checkpoint.channel_versions);
+  const deltas = names.filter((name) => metadata.counters_since_delta_snapshot?.[name]);
+  return names.some((name) => !(name in newVersions)) && deltas.every((name) => name in checkpoint.channel_values);
 }
 
 /** Returns how the delta channels came about for which a checkpoint has no value. */

@@ -3,10 +3,12 @@
 
 // The memory that threads share. Python has the same format.
 
+import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import {
   BaseStore,
   type GetOperation,
+  InvalidNamespaceError,
   type Item,
   type ListNamespacesOperation,
   type MatchCondition,
@@ -20,6 +22,11 @@ import { Recent, Remembered, segmentOf } from "hawserdb/adapter";
 import { mostConflicts } from "./kept.js";
 
 const batch = 100; // namespaces that are read together
+const longest = 512; // bytes of an agent's name
+const longestStem = 400; // bytes of a name before a hash
+const hashed = "%-"; // begins the last segment of a name that cannot spell its namespace; segmentOf makes it of no text
+const pathLabels = Array.from({ length: 8 }, (_, i) => `namespace-${i}`); // which spell such a namespace
+const warned = new Set<string>();
 
 /** An item as it is stored, under its key. */
 interface Stored {
@@ -55,7 +62,7 @@ class Shelf extends Remembered {
   }
 
   /** Sets and removes items, whoever else does so meanwhile. */
-  write(values: ReadonlyMap<string, unknown>): Promise<void> {
+  write(values: ReadonlyMap<string, unknown>, labels: { [label: string]: string }): Promise<void> {
     return this.inTurn(async () => {
       for (let attempt = 1; ; attempt++) {
         const items = new Map(await this.#refresh());
@@ -66,7 +73,7 @@ class Shelf extends Remembered {
           if (value) items.set(key, { value, created_at: created, updated_at: now });
         }
         try {
-          if (items.size > 0) this.size = (await this.#agent.save(Object.fromEntries(items))).size;
+          if (items.size > 0) this.size = (await this.#agent.save(Object.fromEntries(items), { labels })).size;
           else if (this.#agent.head > 0) await this.#agent.delete();
           this.#items = items;
           return;
@@ -91,7 +98,7 @@ export interface HawserStoreOptions {
  *
  * A namespace is an agent: the items of `["users", "42"]` are the state of
  * `langgraph-store/users/42`, as JSON. It is for up to some 10,000 items in a namespace. There is no
- * search by meaning: `query` and `index` have no effect.
+ * search by meaning: a `query` or an `index` has no effect, and causes a warning.
  */
 export class HawserStore extends BaseStore {
   /** The cluster. */
@@ -101,56 +108,92 @@ export class HawserStore extends BaseStore {
 
   constructor({ hawser = new Hawser(), prefix = "langgraph-store" }: HawserStoreOptions = {}) {
     super();
+    if (!prefix) throw new TypeError('the prefix is empty: name one, such as "langgraph-store"');
     this.hawser = hawser;
     this.#prefix = prefix;
     this.#shelves = new Recent((name) => new Shelf(hawser.agent(name)));
   }
 
-  #name(namespace: string[]): string {
-    return [this.#prefix, ...namespace.map(segmentOf)].join("/");
+  /** Returns the name of a namespace's agent. It ends in a hash if nodes would refuse it. */
+  async #name(namespace: string[]): Promise<string> {
+    const name = [this.#prefix, ...segmentsOf(namespace)].join("/");
+    if (Buffer.byteLength(name) <= longest) {
+      if (!name.endsWith(" ")) return name;
+      // Nodes refuse a new name that ends in a space, but agents that have such a name stay usable.
+      for await (const found of this.hawser.agents({ prefix: name, limit: 1 })) {
+        if (found.version && found.agent === name) return name;
+      }
+    }
+    return `${this.#stem(namespace.slice(0, -1))}/${hashed}${createHash("sha256").update(pathOf(namespace)).digest("hex")}`;
+  }
+
+  /** Returns a name for as many parts of a namespace as leave room for a hash. */
+  #stem(namespace: string[]): string {
+    let name = this.#prefix;
+    for (const segment of segmentsOf(namespace)) {
+      if (Buffer.byteLength(`${name}/${segment}`) > longestStem) break;
+      name += `/${segment}`;
+    }
+    return name;
   }
 
   /** Does what LangGraph asks for: first all that reads, then all that writes, one save for each namespace. */
   override async batch<Op extends Operation[]>(operations: Op): Promise<OperationResults<Op>> {
     const puts = new Map<string, Map<string, unknown>>();
-    const results = operations.map((operation) => {
+    const results = operations.map(async (operation) => {
       if ("namespacePrefix" in operation) return this.#search(operation);
       if (!("namespace" in operation)) return this.#list(operation);
       if (!("value" in operation)) return this.#get(operation);
-      const name = this.#name(operation.namespace);
-      const values = puts.get(name) ?? new Map();
-      puts.set(name, values.set(operation.key, plain(operation.value)));
+      if (operation.index) warn("put() ignores index");
+      const path = pathOf(operation.namespace);
+      const values = puts.get(path) ?? new Map();
+      puts.set(path, values.set(String(operation.key).toWellFormed(), plain(operation.value)));
       return null;
     });
     const found = await Promise.all(results);
-    await Promise.all(Array.from(puts, ([name, values]) => this.#shelves.get(name).write(values)));
+    await Promise.all(Array.from(puts, ([path, values]) => this.#put(path, values)));
     return found as OperationResults<Op>;
   }
 
+  async #put(path: string, values: ReadonlyMap<string, unknown>): Promise<void> {
+    const name = await this.#name(namespaceOf(path));
+    const parts = name.includes(`/${hashed}`, this.#prefix.length) ? (path.match(/.{1,512}/g) ?? []) : [];
+    if (parts.length > pathLabels.length) {
+      throw new InvalidNamespaceError("the namespace has more than 4,096 bytes when it is percent-encoded: shorten it");
+    }
+    await this.#shelves.get(name).write(values, Object.fromEntries(parts.map((part, i) => [pathLabels[i], part])));
+  }
+
   async #get({ namespace, key }: GetOperation): Promise<Item | null> {
-    const found = (await this.#shelves.get(this.#name(namespace)).read()).get(key);
+    const found = (await this.#shelves.get(await this.#name(namespace)).read()).get(String(key).toWellFormed());
     return found ? itemOf(namespace, key, found) : null;
   }
 
-  /** Yields the namespaces below a prefix that have items. */
-  async *#namespaces(prefix: string[] = []): AsyncGenerator<string[]> {
-    const begin = this.#prefix.split("/").length;
-    for await (const { agent, version } of this.hawser.agents({ prefix: this.#name(prefix) })) {
-      if (version) yield agent.split("/").slice(begin).map(decodeURIComponent);
+  /** Returns the namespaces below a prefix that have items, with the names of their agents. */
+  async #namespaces(prefix: string[] = []): Promise<{ agent: string; namespace: string[] }[]> {
+    const found = [];
+    const stem = this.#stem(pathOf(prefix).endsWith(" ") ? prefix.slice(0, -1) : prefix);
+    for await (const { agent, version } of this.hawser.agents({ prefix: stem })) {
+      if (!version) continue;
+      const namespace = namespaceOf(
+        pathLabels.map((key) => version.labels[key]).join("") || agent.slice(this.#prefix.length + 1),
+      );
+      if (prefix.every((part, i) => part === namespace[i])) found.push({ agent, namespace });
     }
+    return found;
   }
 
   /** Returns the items below a prefix that match, the newest first. */
-  async #search({ namespacePrefix, filter = {}, limit = 10, offset = 0 }: SearchOperation): Promise<SearchItem[]> {
+  async #search({ namespacePrefix, filter, query, limit = 10, offset = 0 }: SearchOperation): Promise<SearchItem[]> {
+    if (query) warn("search() ignores the query, and returns the newest items that match the filter");
     const found: [namespace: string[], key: string, Stored][] = [];
-    const namespaces: string[][] = [];
-    for await (const namespace of this.#namespaces(namespacePrefix)) namespaces.push(namespace);
+    const namespaces = await this.#namespaces(namespacePrefix);
     for (let i = 0; i < namespaces.length; i += batch) {
       const some = namespaces.slice(i, i + batch);
-      const states = await this.hawser.loadAll(some.map((namespace) => ({ agent: this.#name(namespace), version: 0 })));
+      const states = await this.hawser.loadAll(some.map(({ agent }) => ({ agent, version: 0 })));
       for (const [j, items] of states.entries()) {
         for (const [key, item] of Object.entries((items ?? {}) as { [key: string]: Stored })) {
-          if (matches(item.value, filter)) found.push([some[j] as string[], key, item]);
+          if (matches(item.value, filter ?? {})) found.push([some[j]?.namespace as string[], key, item]);
         }
       }
     }
@@ -161,7 +204,7 @@ export class HawserStore extends BaseStore {
   /** Returns the namespaces that match, cut to a depth. */
   async #list({ matchConditions = [], maxDepth, limit = 100, offset = 0 }: ListNamespacesOperation): Promise<string[][]> {
     const found = new Map<string, string[]>();
-    for await (const namespace of this.#namespaces()) {
+    for (const { namespace } of await this.#namespaces()) {
       if (!matchConditions.every((condition) => fits(condition, namespace))) continue;
       const cut = namespace.slice(0, maxDepth);
       found.set(cut.join("\0"), cut);
@@ -169,6 +212,28 @@ export class HawserStore extends BaseStore {
     const sorted = Array.from(found.keys()).sort();
     return sorted.slice(offset, offset + limit).map((key) => found.get(key) as string[]);
   }
+}
+
+/** Warns of something once in a process. */
+function warn(what: string): void {
+  if (!warned.has(what)) process.emitWarning(`HawserStore has no search by meaning: ${what}`);
+  warned.add(what);
+}
+
+/** Returns the parts of a namespace as segments of a name. An empty part would name the namespace above it. */
+function segmentsOf(namespace: string[]): string[] {
+  if (!Array.isArray(namespace) || !namespace.every((part) => typeof part === "string" && part)) {
+    throw new InvalidNamespaceError(`a namespace is a list of texts that are not empty, not ${JSON.stringify(namespace)}`);
+  }
+  return namespace.map(segmentOf);
+}
+
+function pathOf(namespace: string[]): string {
+  return segmentsOf(namespace).join("/");
+}
+
+function namespaceOf(path: string): string[] {
+  return path ? path.split("/").map(decodeURIComponent) : [];
 }
 
 let last = 0; // microseconds
@@ -185,13 +250,20 @@ function itemOf(namespace: string[], key: string, { value, created_at, updated_a
   return { namespace, key, value: copy, createdAt: new Date(created_at), updatedAt: new Date(updated_at) };
 }
 
-/** Returns a value as it comes back from JSON. It shares nothing with the one that was given. */
+/**
+ * Returns a value as it comes back from JSON: NaN is null, and half of a character U+FFFD. It shares
+ * nothing with the one that was given.
+ */
 function plain(value: unknown): unknown {
+  if (typeof value === "string") return value.toWellFormed();
+  if (typeof value === "number") return Number.isFinite(value) ? value : null;
   if (typeof value !== "object" || value === null) return value;
   if ("toJSON" in value && typeof value.toJSON === "function") return plain(value.toJSON(""));
   if (Array.isArray(value)) return value.map(plain);
   if (Object.prototype.toString.call(value) !== "[object Object]") return value; // it is refused, by its path
-  return Object.fromEntries(Object.entries(value).flatMap(([key, item]) => (item === undefined ? [] : [[key, plain(item)]])));
+  return Object.fromEntries(
+    Object.entries(value).flatMap(([key, item]) => (item === undefined ? [] : [[key.toWellFormed(), plain(item)]])),
+  );
 }
 
 /** Reports whether a namespace begins or ends as it should. `*` stands for any part. */

@@ -20,8 +20,8 @@ const initializer = {
 };
 
 let passed = 0;
-afterEach(() => {
-  passed++;
+afterEach(({ task }) => {
+  if (task.result?.state === "pass") passed++; // the suite skips tests for some checkpointers, by their names
 });
 afterAll(() => expect(passed).toBe(726));
 

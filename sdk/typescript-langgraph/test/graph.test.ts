@@ -102,11 +102,28 @@ it("resumes after an interrupt in a subgraph", async () => {
 });
 
 it("refuses the run that is late if there is to be one", async () => {
+  const now = vi.spyOn(Date, "now");
+  onTestFinished(() => now.mockRestore());
   const [one, other] = pair({ writers: "one" });
-  await chain(one).invoke({ log: ["first"] }, thread);
-  expect(await overtake(one, other)).toBeInstanceOf(ConcurrentRun);
+  const events = new EventEmitter();
+  const [reached, refused] = [once(events, "reached"), once(events, "refused")];
+  const work = () => events.emit("reached") && refused;
+  const began = Date.now();
+  const first = chain(one, work).invoke({ log: ["first"] }, { ...thread, durability: "sync" });
+  await reached;
+  now.mockReturnValue(began + 29_000); // however long this machine has taken
+  await expect(chain(other).invoke({ log: ["late"] }, { ...thread, durability: "sync" })).rejects.toThrow(ConcurrentRun);
+  now.mockRestore();
+  events.emit("refused");
+  expect(await first).toEqual({ log: ["first", "a", "b"] });
+  expect(await chain(other).invoke({ log: ["again"] }, thread)).toHaveProperty("log.length", 6);
+});
+
+it("refuses a run whose thread has gone on without it", async () => {
+  const [one] = pair({ writers: "one" });
+  const any = new HawserSaver({ hawser, prefix: `graphs-${savers - 1}` });
+  expect(await overtake(one, any)).toBeInstanceOf(ConcurrentRun);
   expect((await chain(one).getState(thread)).values.log).toContain("fast");
-  expect(await chain(one).invoke({ log: ["again"] }, thread)).toHaveProperty("log.length", 10);
 });
 
 it("keeps what both runs have saved if there may be many", async () => {

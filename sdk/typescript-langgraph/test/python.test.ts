@@ -15,6 +15,7 @@ saver = HawserSaver()
 for name in ("a/b: ö", "x" * 300):
     for found in saver.list({"configurable": {"thread_id": name}}):
         print(found.metadata["step"], *(message.text for message in found.checkpoint["channel_values"].get("messages", [])))
+print(*saver.threads(filter={"source": "loop", "step": 1}))
 saver.put({"configurable": {"thread_id": "python"}}, found.checkpoint, found.metadata, {})
 `;
 
@@ -24,6 +25,7 @@ store = HawserStore()
 for item in store.search(()):
     print(item.namespace, item.key, item.value, item.created_at < item.updated_at)
 store.put(("users", "a/b ö"), "python", {"n": 2**60})
+store.put(("long", "ö" * 100), "python", {})
 `;
 
 /** Runs a program with the Python in $HAWSER_PYTHON, which has LangGraph, and returns what it prints. */
@@ -45,6 +47,7 @@ it("shares items with Python", async () => {
     "('users', 'a/b ö') 2 {'n': 1.5} True",
     "('users', 'a/b ö') 1 {'likes': ['pizza']} False",
   ]);
+  expect(await store.get(["long", "ö".repeat(100)], "python")).not.toBeNull();
   const found = await store.search(["users"]);
   expect(found.map(({ key, value }) => [key, value])).toEqual([
     ["python", { n: 2n ** 60n }],
@@ -65,7 +68,8 @@ it("shares threads with Python as far as the serializers do", async () => {
   for (const name of ["a/b: ö", "x".repeat(300)]) {
     await graph.invoke({ messages: [new HumanMessage("hello")] }, { configurable: { thread_id: name } });
   }
-  expect(python(checkpoints, hawser.url)).toEqual(["1 hello answer", "0 hello", "-1", "1 hello answer", "0 hello", "-1"]);
+  const history = ["1 hello answer", "0 hello", "-1"];
+  expect(python(checkpoints, hawser.url)).toEqual([...history, ...history, `a/b: ö ${"x".repeat(300)}`]);
 
   await expect(saver.getTuple({ configurable: { thread_id: "python" } })).rejects.toThrow("Python has written this thread");
   await saver.deleteThread("python");

@@ -99,6 +99,36 @@ it("keeps what two processes write to one namespace at once", async () => {
   expect(await stores[0].search(["n"], { limit: 100 })).toHaveLength(40);
 });
 
+it("says what it cannot do", async () => {
+  const [store] = pair();
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  await store.put(["n"], "a", { text: "rope" }, ["text"]);
+  expect(await store.search(["n"], { query: "knot" })).toHaveLength(1);
+  expect(warn.mock.calls.join()).toMatch(/ignores index.*ignores the query/);
+  await expect(store.batch([{ namespacePrefix: [""] }])).rejects.toThrow("not empty");
+});
+
+it("takes namespaces that are no names, and values that JSON lacks", async () => {
+  const [store, other] = pair();
+  const long = "订单".repeat(40);
+  const odd = [
+    ["u", "Anna"],
+    ["u", "Anna "],
+    ["u", "Anna ", "notes"],
+    ["u", long],
+    ["u", long, "a"],
+    [long, long],
+  ];
+  for (const namespace of odd) await store.put(namespace, "key", { score: Number.NaN, text: "cut \ud83d" });
+  expect(await other.listNamespaces()).toEqual(odd);
+  for (const prefix of [["u"], [long], ...odd]) {
+    const found = (await other.search(prefix)).map(({ namespace }) => namespace).reverse();
+    expect(found).toEqual(odd.filter((namespace) => prefix.every((part, i) => part === namespace[i])));
+  }
+  expect((await other.get(["u", "Anna "], "key"))?.value).toEqual({ score: null, text: "cut \ufffd" });
+});
+
 it("reads before it writes in a batch", async () => {
   const [store] = pair();
   const at = { namespace: ["n"], key: "a" };

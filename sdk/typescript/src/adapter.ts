@@ -7,6 +7,9 @@
  * @module
  */
 
+import type { Agent } from "./agent.js";
+import { HawserError } from "./errors.js";
+
 const plain = /%(20|24|26|2B|2C|3A|3B|3D|40|7C)/g; // " $&+,:;=@|" stay as they are
 const most = 256;
 const mostBytes = 32 << 20; // of the newest states
@@ -15,6 +18,17 @@ const mostBytes = 32 << 20; // of the newest states
 export function segmentOf(text: string): string {
   const name = encodeURIComponent(text).replace(plain, decodeURIComponent);
   return /^\.+$/.test(name) ? name.replaceAll(".", "%2E") : name; // "." and ".." are refused
+}
+
+/** Throws the error that a write by a handle would get because the agent is claimed. It writes nothing. */
+export async function checkOwner(agent: Agent): Promise<void> {
+  const mine = agent.fence()["Hawser-Fence"];
+  const answer = await agent.db.call("GET", `claims/${agent.name}`);
+  const { fenced, holders } = answer.json() as { fenced: boolean; holders: { fence: string; ending: boolean }[] };
+  if (fenced && !holders.some(({ fence, ending }) => fence === mine && !ending)) {
+    const detail = `${JSON.stringify(agent.name)} is fenced: what belongs to it takes writes of its owner only`;
+    throw new HawserError({ code: "fenced", retry: "never", detail });
+  }
 }
 
 /** What is known of an agent. Those who use it take turns. */

@@ -1,0 +1,65 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The labels of a checkpoint's versions, by which lists choose checkpoints without reading them.
+// Python makes the same labels.
+
+import { createHash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
+import type { Record } from "./record.js";
+
+const longest = 128; // characters; a label has up to 512 bytes
+const metadataLabel = "metadata"; // has a digest of each text and whole number in the metadata
+const mostDigests = 42; // which fit into a label
+
+/** Matches control characters and halves of characters, which no label can hold. */
+export const refused = /[\p{Cc}\p{Cs}]/gu;
+
+/** Metadata, or a filter of it. */
+export type Metadata = { [key: string]: unknown };
+
+/** Returns the labels for a checkpoint's metadata. Secret metadata gets no digests, because they allow guessing. */
+export function labelsOf(metadata: Metadata, runId: unknown, isSecret: boolean): Record["labels"] {
+  const shown = Object.entries({ step: metadata.step, source: metadata.source, run: runId });
+  const labels = Object.fromEntries(shown.flatMap(([key, value]) => (value == null ? [] : [[key, labelOf(value)]])));
+  const digests = Object.entries(metadata).map(digestOf).filter(Boolean).sort();
+  return isSecret || digests.length > mostDigests ? labels : { ...labels, [metadataLabel]: digests.join(".") };
+}
+
+/** Returns a value as text, or its hash if a label cannot hold it. */
+export function labelOf(value: unknown): string {
+  const text = String(value);
+  return text.length <= longest && text.search(refused) < 0 ? text : createHash("sha256").update(text).digest("hex");
+}
+
+/** The metadata that a checkpoint must have. */
+export class Filter {
+  readonly #wanted: [string, unknown][];
+  readonly #digests: string[];
+
+  constructor(wanted: Metadata | undefined) {
+    this.#wanted = Object.entries(wanted ?? {});
+    this.#digests = this.#wanted.map(digestOf);
+  }
+
+  /** Reports whether metadata matches. */
+  matches(metadata: Metadata): boolean {
+    return this.#wanted.every(([key, value]) => isDeepStrictEqual(metadata[key], value));
+  }
+
+  /** Reports whether the checkpoint with these labels matches. `undefined` means that only its metadata can tell. */
+  judge(labels: Record["labels"]): boolean | undefined {
+    const has = labels[metadataLabel];
+    if (has === undefined) return undefined;
+    if (!this.#digests.every((digest) => has.includes(digest))) return false;
+    return this.#digests.every(Boolean) || undefined;
+  }
+}
+
+/** Returns 66 bits that stand for a key with a text or a whole number, and nothing for other values. */
+function digestOf([key, value]: [string, unknown]): string {
+  const isNumber = typeof value === "boolean" || Number.isSafeInteger(value);
+  if (!isNumber && typeof value !== "string") return "";
+  const data = isNumber ? `n${Number(value)}` : `s${value}`;
+  return createHash("sha256").update(`${key}\0${data}`).digest("base64url").slice(0, 11);
+}
