@@ -57,6 +57,24 @@ def crew(saver: BaseCheckpointSaver[Any]) -> Any:
     return outer.compile(checkpointer=saver)
 
 
+def echo(saver: BaseCheckpointSaver[Any], node: Any = None, channel: str = "messages", **more: Any) -> Any:
+    """Return a graph of one node, which by default appends "answer" to a channel."""
+    builder = StateGraph(State).add_node("node", node or (lambda _: {channel: ["answer"]})).add_edge(START, "node")
+    return builder.compile(checkpointer=saver, **more)
+
+
+def remembering(saver: BaseCheckpointSaver[Any]) -> Any:
+    """Return a graph whose subgraph has a memory of its own."""
+    return echo(
+        saver, StateGraph(State).add_node("x", lambda _: {"messages": ["x"]}).add_edge(START, "x").compile(checkpointer=True)
+    )
+
+
+def at(thread: Any = "t", **more: Any) -> Any:
+    """Return the config of a thread."""
+    return {"configurable": {"thread_id": thread, **more}}
+
+
 def told(graph: Any, thread: str, **more: Any) -> list[Any]:
     """Return all that a thread tells, without what differs between two runs."""
     return [

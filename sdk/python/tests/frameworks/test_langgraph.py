@@ -27,6 +27,7 @@ from outages import Outages
 
 from hawserdb import Busy, Fenced, HawserError, testing
 from hawserdb.langgraph import ConcurrentRun, HawserSaver
+from hawserdb.langgraph.line import Line
 
 EXAMPLE = pathlib.Path(__file__).parents[2] / "examples/langgraph_agent.py"
 
@@ -49,6 +50,7 @@ def check_official_suite(hawser: testing.Server) -> None:
     report = asyncio.run(validate(savers))
     assert [failure for result in report.results.values() for failure in result.failures] == []
     assert report.passed_all()
+    assert [name for name, result in report.results.items() if result.tests_skipped or not result.detected] == []
     assert sum(result.tests_passed for result in report.results.values()) == 81
 
 
@@ -169,13 +171,20 @@ def counting(saver: HawserSaver, pauses: list[Callable[[], object]]) -> Any:
 
 
 @pytest.mark.parametrize("begin", ["new", "old"])
-def test_one_of_two_runs_at_once_goes_on(saver: HawserSaver, hawser: testing.Server, begin: str) -> None:
+def test_one_of_two_runs_at_once_goes_on(
+    saver: HawserSaver, hawser: testing.Server, begin: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("hawserdb.langgraph.saver.WAIT", 0)
+    monkeypatch.setattr("hawserdb.langgraph.saver.TTL", 600)
     mine, other = (HawserSaver(hawser, prefix=saver._prefix, writers="one") for _ in range(2))
     if begin == "old":
         counting(mine, []).invoke({"n": 0}, config())
-    overtake = [lambda: None, lambda: counting(other, []).invoke({"n": 0}, config())]
-    with pytest.raises(ConcurrentRun, match="Run the graph again"):
-        counting(mine, overtake).invoke({"n": 0}, config(), durability="sync")
+
+    def overtake() -> None:
+        with concurrent.futures.ThreadPoolExecutor() as pool, pytest.raises(ConcurrentRun, match="Run the graph again"):
+            pool.submit(counting(other, [lambda: pytest.fail("a node ran")]).invoke, {"n": 30}, config()).result()
+
+    assert counting(mine, [overtake, overtake]).invoke({"n": 0}, config(), durability="sync") == {"n": 3}
     graph = counting(mine, [])
     assert graph.get_state(config()).values == {"n": 3}
     assert graph.invoke({"n": 3}, config()) == {"n": 6}
@@ -276,10 +285,13 @@ def test_the_example_survives_kill_9(hawser: testing.Server) -> None:
     ]
 
 
-def test_goes_on_when_retention_has_removed_the_newest_checkpoint(saver: HawserSaver, hawser: testing.Server) -> None:
-    """Write late to the first of three checkpoints, and remove all versions of the third: the second is the newest."""
+def test_goes_on_when_retention_has_removed_the_newest_checkpoint(
+    saver: HawserSaver, hawser: testing.Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Crash after a late write to the first of three checkpoints, and remove the third: the second is the newest."""
     first = put(saver, config(), 1)
     put(saver, put(saver, first, 2), 3)
+    monkeypatch.setattr(Line, "_raise_newest", lambda _: None)
     saver.put_writes(first, [("n", "late")], "task")
     agent = hawser.agent(f"{saver._prefix}/thread")
     agent.remove(*[version.number for version in agent.versions(label={"checkpoint": "003"})])

@@ -9,7 +9,7 @@ import itertools
 from typing import Any
 
 import pytest
-from langgraph.store.base import BaseStore, GetOp, ListNamespacesOp, PutOp, SearchOp
+from langgraph.store.base import BaseStore, GetOp, InvalidNamespaceError, ListNamespacesOp, PutOp, SearchOp
 from langgraph.store.memory import InMemoryStore
 
 from hawserdb import testing
@@ -103,6 +103,39 @@ def test_two_processes_write_to_one_namespace(store: HawserStore, hawser: testin
         for done in [pool.submit(write, store, "a"), pool.submit(write, other, "b")]:
             done.result()
     assert len(store.search(("n",), limit=100)) == 60
+
+
+def test_says_what_it_cannot_do(store: HawserStore) -> None:
+    with pytest.warns(UserWarning, match="ignores index"):
+        store.put(("n",), "a", {"text": "rope"}, index=["text"])
+    with pytest.warns(UserWarning, match="ignores the query"):
+        assert [item.key for item in store.search(("n",), query="knot")] == ["a"]
+    with pytest.raises(NotImplementedError, match="TTL"):
+        store.batch([PutOp(("n",), "b", {}, ttl=5)])
+    with pytest.raises(InvalidNamespaceError):
+        store.batch([SearchOp(("",))])
+
+
+def test_takes_namespaces_that_are_no_names(store: HawserStore, hawser: testing.Server) -> None:
+    long = "订单" * 40
+    namespaces = sorted([("u", "Anna"), ("u", "Anna "), ("u", "Anna ", "notes"), ("u", long), ("u", long, "a"), (long, long)])
+    for namespace in namespaces:
+        store.put(namespace, "key", {"of": list(namespace)})
+    other = HawserStore(hawser, prefix=store._prefix)
+    assert other.list_namespaces() == namespaces
+    for prefix in [(), ("u",), (long,), *namespaces]:
+        found = sorted((item.namespace, item.value["of"]) for item in other.search(prefix))
+        assert found == [(namespace, list(namespace)) for namespace in namespaces if namespace[: len(prefix)] == prefix]
+    for namespace in namespaces:
+        other.delete(namespace, "key")
+    assert store.list_namespaces() == []
+
+
+def test_takes_values_that_json_lacks(store: HawserStore) -> None:
+    store.put(("n",), "cut \ud83d", {"score": float("nan"), "text": ["cut \ud83d"], "by year": {2026: 1}})
+    item = store.get(("n",), "cut \ud83d")
+    assert item is not None
+    assert item.value == {"score": None, "text": ["cut \ufffd"], "by year": {"2026": 1}}
 
 
 def test_a_batch_reads_before_it_writes(store: HawserStore) -> None:

@@ -7,7 +7,7 @@ from .._extra import extra
 
 with extra("langgraph"):
     from .moving import copy_threads, verify_threads
-    from .saver import ConcurrentRun, HawserSaver
+    from .saver import CheckpointGone, ConcurrentRun, HawserSaver
     from .store import HawserStore
 
-__all__ = ["ConcurrentRun", "HawserSaver", "HawserStore", "copy_threads", "verify_threads"]
+__all__ = ["CheckpointGone", "ConcurrentRun", "HawserSaver", "HawserStore", "copy_threads", "verify_threads"]

@@ -11,6 +11,8 @@ from typing import Any
 
 from langgraph.checkpoint.serde.types import INTERRUPT, RESUME
 
+from .labels import is_refused
+
 ASKS = "hawser.asks"  # the label by which the cluster knows an agent that asks a person; its value is the question
 ANSWERED = "answered"  # the label of a version in which the cluster has put an answer
 LONGEST = 100  # characters of a question in a label
@@ -32,6 +34,10 @@ def without_question(labels: Mapping[str, str]) -> Mapping[str, str]:
 def _line(interrupts: Any) -> str:
     """Return what the first interrupt asks, as far as a line can say it."""
     value = getattr(next(iter(interrupts), None), "value", "") if isinstance(interrupts, Sequence) else ""
-    text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
-    line = text.strip().partition("\n")[0]
+    try:
+        text = value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
+    except (TypeError, ValueError):  # such as keys that are no text
+        text = repr(value)
+    first = text.strip().partition("\n")[0].rstrip()
+    line = "".join(" " if is_refused(character) else character for character in first[: LONGEST + 1])
     return line if len(line) <= LONGEST else line[: LONGEST - 1] + "…"

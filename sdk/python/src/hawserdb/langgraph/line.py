@@ -8,8 +8,8 @@ from __future__ import annotations
 import bisect
 import contextlib
 import threading
-from collections.abc import Callable, Iterator, Sequence
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
 from ..agent import Agent, Unchanged
 from ..client import Hawser
@@ -53,12 +53,17 @@ class Line:
     Each change of a record makes a version, labelled with the record's id. So the newest version
     with an id is that record, whichever was changed in between. Changes of one record take effect
     in the order in which they were asked for; those that wait together are saved together.
+
+    Retention always keeps the newest version. So after a change of any other record the line saves
+    the newest checkpoint again.
     """
 
     def __init__(self, agent: Agent) -> None:
         self._turn = threading.Condition()
         self.write_as(agent)
         self.place = Place("")
+        self.root: Line | None = None
+        """The line of the thread, if this is that of a subgraph. The owner of the thread owns its subgraphs."""
         self.newest = ""
         """The greatest id of a checkpoint, empty for none."""
         self.last = ""
@@ -67,6 +72,7 @@ class Line:
         """The greatest id that a deleted thread had. What is written for it comes too late."""
         self.size = 0
         """Bytes of the newest state."""
+        self._is_covered = False  # whether this line has saved another record after the newest checkpoint
         self._records: dict[str, Record] = {}  # those of the version that agent.head names
         self._changes: list[Change] = []
 
@@ -88,9 +94,15 @@ class Line:
         if change.error:
             raise change.error
 
-    def save(self, record: Record) -> None:
-        """Save a record, whatever is there of it."""
-        change = Change(record.id, lambda _line, _record: record)
+    def copy(self, record: Record) -> None:
+        """Save a record of another line. If this line has the checkpoint already, it only gets the writes that it lacks."""
+
+        def apply(_line: Line, there: Record | None) -> Record:
+            if there is None:
+                return record
+            return (there if there.checkpoint else record).add((*record.writes, *there.writes))
+
+        change = Change(record.id, apply)
         self.ask(change)
         self.wait(change)
 
@@ -99,6 +111,8 @@ class Line:
         error: BaseException | None = None
         try:
             self._repeat(group)
+            if not self._changes:  # else the last of them does it
+                self._raise_newest()
         except Exception as failure:
             error, self._is_known = failure, False
         except BaseException:  # such as KeyboardInterrupt, which is for this thread alone
@@ -123,6 +137,8 @@ class Line:
                     change.error = error
             if record is None or record is before:
                 return
+            if self.root:
+                self.root._check_owner()
             try:
                 self._save(record)
             except Conflict:
@@ -131,6 +147,24 @@ class Line:
                     raise
             else:
                 return
+
+    def _raise_newest(self) -> None:
+        """Save the newest checkpoint again if this line has saved another record after it."""
+        if self._is_covered and (record := self.find(self.newest)):
+            try:
+                self._save(record)
+            except Conflict:  # the process that was faster does it
+                self._is_known = self._is_covered = False
+
+    def _check_owner(self) -> None:
+        """Raise the error that a write to this line would get because of its claim."""
+        fence = self.agent._fence().get("Hawser-Fence")
+        claim = self.agent._db.call("GET", "claims/" + self.agent.name).json()
+        owners = [holder for holder in claim["holders"] if not holder["ending"]]
+        if claim["fenced"] and fence not in [holder["fence"] for holder in owners]:
+            error = Fenced(f"thread {self.place.thread!r} is fenced: its subgraphs take writes of its owner only")
+            error.owner = owners[0]["instance"] if owners else ""
+            raise error
 
     def _save(self, record: Record) -> None:
         last = max(self.last, record.id)
@@ -143,7 +177,7 @@ class Line:
         labels = {ID: record.id, **without_question(record.labels), **({} if question is None else {ASKS: question})}
         self.agent._save_encoded(state, CONTENT_TYPE, labels=labels)
         self._remember(record)
-        self.newest, self.last = newest, last
+        self.newest, self.last, self._is_covered = newest, last, record.id != newest
 
     def refresh(self) -> None:
         """Learn what other processes have saved."""
@@ -158,8 +192,9 @@ class Line:
                 self._records.clear()
             else:
                 self.newest, self.last, self.size = found.newest, found.last, found.size
+                self.place = found.place
                 self._records = {found.record.id: found.record}
-            self._is_known = True
+            self._is_known, self._is_covered = True, False
 
     def find(self, id: str) -> Record | None:  # noqa: A002
         """Return a record, as of the version that is known."""
@@ -186,11 +221,18 @@ class Line:
         """Return the newest form of a checkpoint, by default of the newest one."""
         with self._turn:
             self.refresh()
+            if id and id != self.newest:  # it may have been removed, which makes no version
+                self._records.pop(id, None)
             record = self.find(id or self.newest)
             if not record and not id and self.newest:  # retention has removed it
-                self.newest = next(newest_first(self.agent._db, self.agent.name), ("", "", 0))[0]
+                self.newest = next((found.id for found in newest_first(self.agent._db, self.agent.name)), "")
                 record = self.find(self.newest)
         return record if record and record.checkpoint else None
+
+    def has_lost_its_start(self) -> bool:
+        """Report whether checkpoints before the oldest one were removed."""
+        oldest = self.find(min((found.id for found in newest_first(self.agent._db, self.agent.name)), default=""))
+        return bool(oldest and oldest.parent)
 
     def delete(self) -> None:
         """Delete all records."""
@@ -270,19 +312,28 @@ class Line:
         self._records[record.id] = record
 
 
-def newest_first(hawser: Hawser, name: str, id: str | None = None) -> Iterator[tuple[str, str, int]]:  # noqa: A002
-    """Yield the records of an agent, or only one, as id, agent and version. The greatest id comes first.
+class Found(NamedTuple):
+    """The newest version of a record."""
+
+    id: str
+    agent: str
+    version: int
+    labels: Mapping[str, str]
+
+
+def newest_first(hawser: Hawser, name: str, id: str | None = None) -> Iterator[Found]:  # noqa: A002
+    """Yield the records of an agent, or only one. The greatest id comes first.
 
     Who needs a few gets them without a look at all versions. These are in the order of their ids,
     but for some that came late: so many are looked at ahead.
     """
     seen: set[str] = set()
-    ahead: list[tuple[str, str, int]] = []
+    ahead: list[Found] = []
     for version in _versions(hawser, name, label=[f"{ID}={id}"] if id else []):
         found = version["labels"][ID]
         if found not in seen:
             seen.add(found)
-            bisect.insort(ahead, (found, name, version["version"]))
+            bisect.insort(ahead, Found(found, name, version["version"], version["labels"]))
         if len(ahead) > AHEAD:
             yield ahead.pop()
     yield from reversed(ahead)

@@ -19,7 +19,7 @@ from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from ..errors import HawserError
 from .asking import with_question
 from .line import ID, Change, Line, _versions
-from .place import Place
+from .place import Place, many
 from .record import Record, Write
 from .saver import HawserSaver
 from .source import Entry, Source, Unreadable, verbatim
@@ -89,6 +89,7 @@ class _Copier:
 
     def run(self, threads: Collection[str], work: Callable[[Place], None]) -> Report:
         """Do something with the threads and their subgraphs, and return what was done."""
+        many(threads, "threads")
         self.report.total = self.source.count(threads)
         self.report.problems = [f"the source has no thread {id!r}" for id in threads if not self.source.count([id])]  # noqa: A001
         places = self.source.places(threads)
@@ -164,7 +165,7 @@ class _Copier:
         values, versions = found.checkpoint["channel_values"], found.checkpoint["channel_versions"]
         # What has the parent's version is taken from there. Channels without a value count as new, so that they get none.
         empty = {name: version for name, version in versions.items() if name not in values}
-        put = self.target._put(place.config(entry.parent), found.checkpoint, found.metadata, empty)
+        put = self.target._put(place.config(entry.parent), found.checkpoint, found.metadata, empty, is_moved=True)
         writes = [Write(*about, dump(self.target.serde, value)) for about, value in stored]
 
         def apply(line: Line, record: Record | None) -> Record | None:

@@ -6,14 +6,17 @@
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from langchain_core.runnables import RunnableConfig
 
-from .._segment import segment_of
+from .._segment import segment_of, text_of
+from ..client import Hawser
 from ..errors import Invalid
 
 LONGEST = 200  # bytes of one segment: an agent's name may have 512
+HASHED = "sha256-"
 
 
 @dataclass(frozen=True)
@@ -27,9 +30,27 @@ class Place:
         """Return a config that names a checkpoint of the place."""
         return {"configurable": {"thread_id": self.thread, "checkpoint_ns": self.ns, "checkpoint_id": id}}
 
-    def agent(self, prefix: str) -> str:
+    def agent(self, hawser: Hawser, prefix: str) -> str:
         """Return the name of the agent that holds the place."""
-        return "/".join([prefix, _short(self.thread), *([_short(self.ns)] if self.ns else [])])
+        name = _below(hawser, prefix, self.thread)
+        return _below(hawser, name, self.ns) if self.ns else name
+
+
+def thread_of(id: object) -> str:  # noqa: A002
+    """Return the id of a thread as text, empty for none. The number 0 names a thread."""
+    return "" if id is None else str(id)
+
+
+def thread_in(segment: str) -> str:
+    """Return the id of the thread that a segment stands for, empty if the segment may be a hash."""
+    return "" if segment.startswith(HASHED) else text_of(segment)
+
+
+def many(ids: Iterable[object], what: str) -> list[str]:
+    """Return ids as texts, without empty ones. A single id is refused: its letters would be taken as ids."""
+    if isinstance(ids, (str, bytes)):
+        raise TypeError(f"{what} is a list of ids: write [{ids!r}]")
+    return [text for text in map(thread_of, ids) if text]
 
 
 def place_of(config: RunnableConfig) -> Place:
@@ -40,7 +61,14 @@ def place_of(config: RunnableConfig) -> Place:
     return Place(str(where["thread_id"]), where.get("checkpoint_ns") or "")
 
 
-def _short(text: str) -> str:
-    """Return a text as a segment, or its hash if that is too long."""
-    name = segment_of(text)
-    return name if len(name) <= LONGEST else "sha256-" + hashlib.sha256(text.encode()).hexdigest()
+def _below(hawser: Hawser, parent: str, text: str) -> str:
+    """Return the name for a text below another name. A text that cannot be a segment is hashed."""
+    data = text.encode(errors="surrogatepass")
+    is_whole = data.decode(errors="replace") == text
+    if not is_whole or len(segment := segment_of(text)) > LONGEST:
+        return f"{parent}/{HASHED}{hashlib.sha256(data).hexdigest()}"
+    name = f"{parent}/{segment}"
+    # Nodes refuse a new name that ends in a space, but agents that have such a name stay usable.
+    if name.endswith(" ") and not any(agent.version for agent in hawser.agents(name)):
+        return name[:-1] + "%20"
+    return name

@@ -7,14 +7,15 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import hashlib
 import heapq
 import itertools
+import re
 import secrets
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Literal, cast
 
+from langchain_core.callbacks.manager import BaseRunManager
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import (
     WRITES_IDX_MAP,
@@ -33,34 +34,47 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
 from .._recent import Recent
-from ..aio import _call
+from ..agent import Owned
+from ..aio import _call, _wait
 from ..client import Hawser, client_of
-from ..errors import HawserError, Invalid, NotFound
-from ..hold import TTL
+from ..errors import Busy, HawserError, Invalid, NotFound, VersionGone
+from ..hold import TTL, Hold
 from ..several import load_all
 from .asking import ANSWERED, ASKS, with_question
-from .line import Change, Line, newest_first
+from .caller import hold_until_end, is_walking, read, starting_run
+from .labels import Filter, label_of, labels_of
+from .line import Change, Found, Line, newest_first
 from .listed import Listed
 from .own import Ownership
-from .place import Place, place_of
+from .place import Place, many, place_of, thread_in, thread_of
 from .record import ChannelVersion, History, Record, Value, Write, unpack
 from .transcript import KIND as TRANSCRIPT
 from .transcript import dump_transcript, is_transcript, load_transcript, ref_to
 from .values import dump, load
 
 BATCH = 16  # checkpoints that are read together
-LONGEST_LABEL = 128  # characters; a label has up to 512 bytes
+WAIT = TTL + 1  # seconds that a run waits for another one; the lock of a crashed process ends in that time
+DIGITS = 32  # of a channel's version, as in LangGraph's Agent Server: LangGraph compares versions as text
+SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # as hawserdb 0.1 made them
 
 # In the config of a run: whether it began at the newest checkpoint, and not at one that it was given.
 # It is missing where there was none.
 FOLLOWS = "__hawser_follows"
+CHILD = "__hawser_child"  # in the config of a parent during a walk: the record that the walk comes from
+REPLAYS = "__pregel_replay_state"  # in the config of a subgraph whose thread continues from an old checkpoint
 
 
 class ConcurrentRun(HawserError):
-    """Another run has gone on with the thread since this one read it. Nothing of this step was saved."""
+    """Another run works on the thread, or has gone on with it since this one read it. Nothing of this step was saved."""
 
     code = "conflict"
     advice = "Run the graph again: it begins where the other run has got to"
+
+
+class CheckpointGone(VersionGone):
+    """A run or an update was to continue from a checkpoint that is not there. Nothing was saved."""
+
+    advice = "Retention or prune() may have removed it. Choose a checkpoint of get_state_history(), or name none"
 
 
 class HawserSaver(BaseCheckpointSaver[str]):
@@ -69,9 +83,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
     A thread is an agent, ``langgraph/<thread_id>``, and each checkpoint a version of it. The
     cluster gets and keeps only what changed.
 
-    With ``writers="one"`` a run is refused with :class:`ConcurrentRun` when another one has gone
-    on with its thread meanwhile. With ``"any"`` both go on, as with other checkpointers, and the
-    thread continues from the newest checkpoint.
+    With ``writers="one"`` a run waits up to 4 s for another one that is under way on its thread,
+    and is then refused with :class:`ConcurrentRun`. With ``"any"`` both go on, as with other
+    checkpointers, and the thread continues from the newest checkpoint.
     """
 
     def __init__(
@@ -85,32 +99,66 @@ class HawserSaver(BaseCheckpointSaver[str]):
         super().__init__(serde=serde)
         if writers not in ("any", "one"):
             raise Invalid(f'writers is "any" or "one", not {writers!r}')
+        if not prefix:
+            raise Invalid('the prefix is empty: name one, such as "langgraph"')
         self.hawser = client_of(hawser)
         self._prefix = prefix
         self._writers = writers
         self._lines = Recent(lambda name: Line(self.hawser.agent(name)))
 
+    @property
+    def _is_secret(self) -> bool:
+        """Whether nodes must not see what a thread says."""
+        return not isinstance(self.serde, JsonPlusSerializer)
+
     def _line(self, place: Place) -> Line:
         """Return the line of a place."""
-        line = self._lines[place.agent(self._prefix)]
-        line.place = place
+        line = self._lines[place.agent(self.hawser, self._prefix)]
+        line.place, line.root = place, self._line(Place(place.thread)) if place.ns else None
         return line
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         """Return the checkpoint that a config names, by default the newest one of its thread."""
         place, id = place_of(config), get_checkpoint_id(config)  # noqa: A001
-        record = self._line(place).read(id)
+        line, run = self._line(place), starting_run()
+        if hold := self._lock_for(run, place):
+            _take(hold, place)
+        record = line.read(id)
         if record is None:
-            return None
-        found = CheckpointTuple(checkpoint=self._checkpoint(record), **self._about(place, record))
+            if run and id and line.newest:
+                raise _gone(place, id)
+            child = config["configurable"].get(CHILD)
+            return self._stand_in(place, child) if child else None
+        about = self._about(place, record)
+        if record.histories and record.parent and is_walking():
+            about["parent_config"]["configurable"][CHILD] = record
         if self._writers == "one":
-            found.config["configurable"][FOLLOWS] = not id
-        return found
+            about["config"]["configurable"][FOLLOWS] = not id
+        return CheckpointTuple(checkpoint=self._checkpoint(record), **about)
+
+    def _lock_for(self, run: BaseRunManager | None, place: Place) -> Hold | None:
+        """Return the lock that a run has to take before it starts, if any. The end of the run releases it."""
+        if not run or self._writers == "any" or place.ns or isinstance((agent := self._line(place).agent), Owned):
+            return None
+        hold = Hold(self.hawser, "locks", f"{agent.name}/run", TTL, {"capacity": 1})
+        return hold if hold_until_end(run, hold) else None
+
+    def _stand_in(self, place: Place, child: Record) -> CheckpointTuple:
+        """Return what a walk over the parents of a checkpoint needs of those that are gone: the past of its delta channels.
+
+        LangGraph's Agent Server makes this walk instead of calling get_delta_channel_history.
+        """
+        checkpoint = {**self._load(child.checkpoint), "id": child.parent, "channel_versions": {}, "versions_seen": {}}
+        checkpoint["channel_values"] = {name: self._load(past.seed) for name, past in child.histories.items() if past.seed}
+        writes = self._pending([write for past in child.histories.values() for write in past.writes])
+        return CheckpointTuple(place.config(child.parent), cast("Checkpoint", checkpoint), {}, None, writes)
 
     def _checkpoint(self, record: Record) -> Checkpoint:
         """Return a checkpoint with the values of its channels."""
         checkpoint = self._load(record.checkpoint)
         checkpoint["channel_values"] = {name: self._load(value) for name, (_, value) in record.channels.items()}
+        for versions in (checkpoint["channel_versions"], *checkpoint.get("versions_seen", {}).values()):
+            versions.update({name: _wide(version, record) for name, version in versions.items()})
         return checkpoint  # type: ignore[no-any-return]
 
     def _about(self, place: Place, record: Record) -> dict[str, Any]:
@@ -146,15 +194,22 @@ class HawserSaver(BaseCheckpointSaver[str]):
         return line, change, place.config(checkpoint["id"])
 
     def _put(
-        self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
+        *,
+        is_moved: bool = False,
     ) -> Change:
-        """Return the change that puts a checkpoint."""
-        place = place_of(config)
+        """Return the change that puts a checkpoint. One that is moved from another checkpointer is taken as it is."""
+        place, where = place_of(config), config["configurable"]
         parent = get_checkpoint_id(config) or ""
-        follows = config["configurable"].get(FOLLOWS, True) and metadata.get("source") != "fork"
+        follows = where.get(FOLLOWS, True) and not where.get(REPLAYS) and metadata.get("source") != "fork"
         fresh: dict[str, Value] = {}
         rest = {key: value for key, value in checkpoint.items() if key != "channel_values"}
         about = get_checkpoint_metadata(config, metadata)
+        labels = labels_of(about, is_secret=self._is_secret)
         # Names and versions of channels are no secret: they stand beside the values.
         names = self.serde.serde if isinstance(self.serde, EncryptedSerializer) else self.serde
 
@@ -164,11 +219,14 @@ class HawserSaver(BaseCheckpointSaver[str]):
                     f"thread {place.thread!r} has gone on from checkpoint {parent or 'none'} to {line.newest or 'none'}"
                 )
             before = line.find(parent)
+            is_new = not is_moved and not (record and record.checkpoint)
+            if is_new and parent and not before and line.newest and not _stands_alone(checkpoint, metadata, new_versions):
+                raise _gone(place, parent)
             channels: dict[str, tuple[ChannelVersion, Value]] = {}
             for name, version in checkpoint["channel_versions"].items():
                 old = before.channels.get(name) if before else None
-                if name not in new_versions and old and old[0] == version:
-                    channels[name] = old
+                if name not in new_versions and before and old and _wide(old[0], before) == version:
+                    channels[name] = version, old[1]
                 elif name in checkpoint["channel_values"]:
                     value = checkpoint["channel_values"][name]
                     if is_transcript(value):
@@ -184,7 +242,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 channels,
                 record.writes if record else (),
                 _histories(before, channels, metadata),
-                {**_labels(about), **{key: record.labels[key] for key in (ASKS,) if record and key in record.labels}},
+                {**labels, **{key: record.labels[key] for key in (ASKS,) if record and key in record.labels}},
             )
 
         return Change(checkpoint["id"], apply)
@@ -207,7 +265,6 @@ class HawserSaver(BaseCheckpointSaver[str]):
             ]
 
         place = place_of(config)
-        is_secret = not isinstance(self.serde, JsonPlusSerializer)
 
         def apply(line: Line, record: Record | None) -> Record | None:
             if record is None and id <= line.deleted:
@@ -215,7 +272,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
             before = record or _ahead(id, line.find(line.newest))
             after = before.add(dumped())
             if not place.ns:  # the interrupts of subgraphs stand here too
-                after = replace(after, labels=with_question(after.labels, writes, is_secret=is_secret))
+                after = replace(after, labels=with_question(after.labels, writes, is_secret=self._is_secret))
             return record if after == before else after
 
         line, change = self._line(place), Change(id, apply, may_be_early=True)
@@ -237,41 +294,75 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """
         id = get_checkpoint_id(config) if config else None  # noqa: A001
         end = get_checkpoint_id(before) if before else None
+        wanted = Filter(filter)
         records = heapq.merge(*(newest_first(self.hawser, name, id) for name in self._names(config)), reverse=True)
-        found = ((name, version) for record, name, version in records if not end or record < end)
-        while (limit is None or limit > 0) and (batch := list(itertools.islice(found, min(limit or BATCH, BATCH)))):
+        found = (one for one in records if (not end or one.id < end) and wanted.judge(one.labels) is not False)
+        left = limit
+        while (left is None or left > 0) and (batch := list(itertools.islice(found, min(left or BATCH, BATCH)))):
             for state in self._states(batch):
                 stored = unpack(state, with_values=False)
                 if not stored.record.checkpoint:
                     continue
                 about = self._about(stored.place, stored.record)
-                if not _matches(about["metadata"], filter):
+                if not wanted.matches(about["metadata"]):
                     continue
                 yield Listed.of(functools.partial(self._unpack, state), **about)
-                if limit is not None:
-                    limit -= 1
-                    if limit == 0:
+                if left is not None:
+                    left -= 1
+                    if left == 0:
                         return
+        # A subgraph with a memory looks for what it knew at an old checkpoint of its thread.
+        if config and end and left == limit and starting_run():
+            line = self._line(place_of(config))
+            line.refresh()
+            if line.has_lost_its_start():
+                raise _gone(line.place, f"before {end}")
+
+    def threads(self, *, filter: dict[str, Any] | None = None) -> Iterator[str]:  # noqa: A002
+        """Yield the ids of the threads whose newest checkpoint has the metadata in ``filter``, such as those of one user.
+
+        A filter of texts and whole numbers reads no checkpoint, except for threads that are encrypted
+        or were last saved by an earlier release.
+        """
+        wanted = Filter(filter)
+        for agent in self.hawser.agents(self._prefix):
+            segment = agent.name[len(self._prefix) + 1 :]
+            if not agent.version or not segment or "/" in segment:
+                continue
+            verdict, thread = wanted.judge(agent.version.labels) if filter else True, thread_in(segment)
+            if verdict and thread:
+                yield thread
+            elif verdict is not False:
+                line = Line(self.hawser.agent(agent.name))
+                record = line.read(None)
+                if record and wanted.matches(self._load(record.metadata)):
+                    yield line.place.thread
 
     def _unpack(self, state: bytes) -> Checkpoint:
         return self._checkpoint(unpack(state).record)
 
-    def _states(self, wanted: Sequence[tuple[str, int]]) -> Sequence[bytes]:
+    def _states(self, wanted: Sequence[Found]) -> Sequence[bytes]:
         """Return the states of those versions of agents that are there."""
+        versions = [(one.agent, one.version) for one in wanted]
         # A node makes a version from an earlier one that it has just sent.
-        found = {(name, version): state for name, version, state in load_all(self.hawser, sorted(wanted))}
-        return [found[one] for one in wanted if one in found]
+        found = {(name, version): state for name, version, state in load_all(self.hawser, sorted(versions))}
+        return [found[one] for one in versions if one in found]
 
     def _names(self, config: RunnableConfig | None) -> Iterator[str]:
-        """Yield the agents that hold what a config is about."""
+        """Yield the agents that hold what a config is about. Only a config without a thread_id is about all threads."""
         where = (config or {}).get("configurable", {})
-        if where.get("checkpoint_ns") is not None:
-            yield place_of(config or {}).agent(self._prefix)
-            return
-        below = Place(str(where["thread_id"])).agent(self._prefix) if where.get("thread_id") else self._prefix
-        for agent in self.hawser.agents(below):
-            if agent.version:
-                yield agent.name
+        if "thread_id" in where and where.get("checkpoint_ns") is None:
+            yield from self._agents_of(where["thread_id"])
+        elif "thread_id" in where or where.get("checkpoint_ns") is not None:
+            yield place_of(config or {}).agent(self.hawser, self._prefix)
+        else:
+            yield from (agent.name for agent in self.hawser.agents(self._prefix) if agent.version)
+
+    def _agents_of(self, thread_id: object) -> Iterator[str]:
+        """Yield the agents of a thread and of its subgraphs. An empty id has none."""
+        if thread := thread_of(thread_id):
+            below = self.hawser.agents(Place(thread).agent(self.hawser, self._prefix))
+            yield from (agent.name for agent in below if agent.version)
 
     def own(self, thread_id: str, *, ttl: float = TTL, timeout: float | None = None) -> Ownership:
         """Own a thread for the time of a block: the next worker waits until it ends.
@@ -284,10 +375,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
         A node of the graph can call ``own.effect`` for what must not happen twice in the thread.
 
         When this process dies or stands still for ``ttl`` seconds, the next one gets the thread, and
-        what this one still writes is refused. From then on the thread takes writes of owners only.
-        ``timeout`` bounds the wait, which then ends with :class:`Busy`.
+        what this one still writes is refused. From then on the thread and its subgraphs take writes of
+        owners only. ``timeout`` bounds the wait, which then ends with :class:`Busy`.
         """
-        return Ownership(self._line(Place(thread_id)), ttl, timeout)
+        return Ownership(self._line(place_of({"configurable": {"thread_id": thread_id}})), ttl, timeout)
 
     def answered(self) -> Iterator[RunnableConfig]:
         """Yield the threads whose questions people have answered in the console: those that wait, then each as it is answered.
@@ -308,35 +399,35 @@ class HawserSaver(BaseCheckpointSaver[str]):
                         yield {"configurable": {"thread_id": agent._load(unpack).place.thread}}
 
     def delete_thread(self, thread_id: str) -> None:
-        """Delete all checkpoints of a thread, with those of its subgraphs."""
-        for name in self._names({"configurable": {"thread_id": thread_id}}):
+        """Delete all checkpoints of a thread, with those of its subgraphs. An empty id deletes nothing."""
+        for name in self._agents_of(thread_id):
             self._lines[name].delete()
 
     def delete_for_runs(self, run_ids: Sequence[str]) -> None:
         """Delete the checkpoints that some runs have made. It looks for them in all threads."""
-        runs = {_label(run_id) for run_id in run_ids}
+        runs = set(map(label_of, many(run_ids, "run_ids")))
         for name in self._names(None) if runs else ():
             self._lines[name].remove(lambda version: version["labels"].get("run") in runs)
 
     def prune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
-        """Remove the checkpoints of threads but for the newest one, or with ``"delete"`` all of them."""
-        if strategy not in ("keep_latest", "delete"):
+        """Remove all checkpoints of threads except the newest one, or with ``"delete"`` all of them."""
+        if strategy not in ("keep_latest", "delete", "delete_all"):  # LangGraph's Agent Server says "delete_all"
             raise Invalid(f'strategy is "keep_latest" or "delete", not {strategy!r}')
-        for thread_id in thread_ids:
-            if strategy == "delete":
+        for thread_id in many(thread_ids, "thread_ids"):
+            if strategy != "keep_latest":
                 self.delete_thread(thread_id)
                 continue
-            for name in self._names({"configurable": {"thread_id": thread_id}}):
+            for name in self._agents_of(thread_id):
                 self._lines[name].keep_newest()
 
     def copy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
         """Copy all checkpoints of a thread, with those of its subgraphs, to another one."""
-        for name in self._names({"configurable": {"thread_id": source_thread_id}}):
-            found = [version for _, _, version in newest_first(self.hawser, name)][::-1]
+        target = place_of({"configurable": {"thread_id": target_thread_id}}).thread
+        for name in self._agents_of(source_thread_id):
+            found = list(newest_first(self.hawser, name))[::-1]
             for i in range(0, len(found), BATCH):
-                for stored in map(unpack, self._states([(name, version) for version in found[i : i + BATCH]])):
-                    line = self._line(Place(target_thread_id, stored.place.ns))
-                    line.save(stored.record)
+                for stored in map(unpack, self._states(found[i : i + BATCH])):
+                    self._line(Place(target, stored.place.ns)).copy(stored.record)
 
     def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]) -> Mapping[str, DeltaChannelHistory]:
         """Return how delta channels came about: their last full value, and the writes since."""
@@ -362,7 +453,10 @@ class HawserSaver(BaseCheckpointSaver[str]):
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         """Do what :meth:`get_tuple` does."""
-        return await _call(self.get_tuple, config)
+        place = place_of(config)
+        if hold := self._lock_for(starting_run(), place):  # on a thread of its own: the run under way needs the pool
+            await _wait(functools.partial(_take, hold, place), hold.release, leave=True)
+        return await read(self.get_tuple, config)
 
     async def aput(
         self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions
@@ -389,7 +483,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     ) -> AsyncIterator[CheckpointTuple]:
         """Do what :meth:`list` does. All is unpacked, on another thread: it would hold up the event loop."""
         found = map(CheckpointTuple._make, self.list(config, filter=filter, before=before, limit=limit))
-        while (item := await _call(next, found, None)) is not None:
+        while (item := await read(next, found, None)) is not None:
             yield item
 
     async def adelete_thread(self, thread_id: str) -> None:
@@ -417,12 +511,12 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def get_next_version(self, current: ChannelVersion | None, channel: None) -> Any:
         """Return a version for a new value of a channel, which no other branch of the thread uses.
 
-        A thread of TypeScript has numbers as versions, and goes on with them: LangGraph compares versions.
+        A thread that has numbers as versions goes on with them: LangGraph compares versions.
         """
         if isinstance(current, (int, float)):
             return current + 1
         number = int(current.partition(".")[0]) if current else 0
-        return f"{number + 1:010}.{secrets.token_hex(4)}"
+        return f"{number + 1:0{DIGITS}}.{secrets.token_hex(4)}"
 
 
 def _ahead(id: str, newest: Record | None) -> Record:  # noqa: A002
@@ -433,18 +527,31 @@ def _ahead(id: str, newest: Record | None) -> Record:  # noqa: A002
     return replace(newest, id=id, parent="", checkpoint=None, writes=(), labels={}) if newest else Record(id)
 
 
-def _matches(metadata: Mapping[str, Any], wanted: Mapping[str, Any] | None) -> bool:
-    return all(metadata.get(key) == value for key, value in (wanted or {}).items())
+def _wide(version: ChannelVersion, record: Record) -> ChannelVersion:
+    """Return a version that hawserdb 0.1 or TypeScript has made in the form that get_next_version makes."""
+    if isinstance(version, str):
+        return version.zfill(DIGITS + 9) if SHORT_VERSION.fullmatch(version) else version
+    is_typescript = record.checkpoint and record.checkpoint.kind == "json"
+    return f"{version:0{DIGITS}}.0" if is_typescript and isinstance(version, int) else version
 
 
-def _labels(metadata: CheckpointMetadata) -> dict[str, str]:
-    """Return what lists of versions show of a checkpoint."""
-    shown = {"step": metadata.get("step"), "source": metadata.get("source"), "run": metadata.get("run_id")}
-    return {key: _label(str(value)) for key, value in shown.items() if value is not None}
+def _take(hold: Hold, place: Place) -> None:
+    try:
+        hold._acquire(WAIT)
+    except Busy:
+        raise ConcurrentRun(f"another run is under way on thread {place.thread!r}") from None
 
 
-def _label(text: str) -> str:
-    return text if len(text) <= LONGEST_LABEL else hashlib.sha256(text.encode()).hexdigest()
+def _gone(place: Place, id: str) -> CheckpointGone:  # noqa: A002
+    subgraph = f", subgraph {place.ns!r}," if place.ns else ""
+    return CheckpointGone(f"thread {place.thread!r}{subgraph} has no checkpoint {id} to continue from")
+
+
+def _stands_alone(checkpoint: Checkpoint, metadata: CheckpointMetadata, new_versions: ChannelVersions) -> bool:
+    """Report whether a checkpoint is whole without its parent: its run has read the parent, and it has all values."""
+    versions = checkpoint["channel_versions"]
+    deltas = (name for name in metadata.get("counters_since_delta_snapshot") or () if name in versions)
+    return any(name not in new_versions for name in versions) and all(name in checkpoint["channel_values"] for name in deltas)
 
 
 def _histories(

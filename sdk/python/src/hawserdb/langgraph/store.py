@@ -7,14 +7,18 @@ from __future__ import annotations
 
 import copy
 import datetime
+import hashlib
 import json
+import math
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+import warnings
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from langgraph.store.base import (
     BaseStore,
     GetOp,
+    InvalidNamespaceError,
     Item,
     ListNamespacesOp,
     MatchCondition,
@@ -25,17 +29,21 @@ from langgraph.store.base import (
     SearchOp,
 )
 
+from .._label import labels_of, text_in
 from .._recent import Recent
 from .._segment import segment_of, text_of
 from .._state import encode
 from ..agent import Agent, Unchanged
 from ..aio import _call
 from ..client import Hawser, client_of
-from ..errors import Conflict, NotFound
+from ..errors import Conflict, Invalid, NotFound
 from ..several import load_all
 from .line import MOST_CONFLICTS
 
 BATCH = 100  # namespaces that are read together
+LONGEST, LONGEST_STEM = 512, 400  # bytes of an agent's name, and of its part before a hash
+HASHED = "%-"  # begins the last segment of a name that cannot spell its namespace; segment_of makes it of no text
+PATH = "namespace"  # the labels that spell such a namespace
 
 
 class Shelf:
@@ -60,9 +68,9 @@ class Shelf:
                 self._items = {}
             return self._items
 
-    def write(self, values: Mapping[str, Any]) -> None:
+    def write(self, values: Mapping[str, Any], labels: Mapping[str, str]) -> None:
         """Set and remove items, whoever else does so meanwhile."""
-        values = json.loads(encode(values)[0])  # nobody else has it, and all of it is JSON
+        values = json.loads(encode(_tame(values))[0])  # nobody else has it, and all of it is JSON
         with self._turn:
             for attempt in range(MOST_CONFLICTS):
                 items = dict(self.read())
@@ -73,10 +81,10 @@ class Shelf:
                         items[key] = {"value": value, "created_at": old["created_at"] if old else now, "updated_at": now}
                 try:
                     if items:
-                        self.size = self._agent.save(items).size
+                        self.size = self._agent.save(items, labels=labels).size
                     elif self._agent.head:
                         self._agent.delete()
-                except Conflict:
+                except (Conflict, NotFound):
                     if attempt == MOST_CONFLICTS - 1:
                         raise
                 else:
@@ -89,16 +97,33 @@ class HawserStore(BaseStore):
 
     A namespace is an agent: the items of ``("users", "42")`` are the state of
     ``langgraph-store/users/42``, as JSON. It is for up to some 10,000 items in a namespace.
-    There is no search by meaning: ``query`` and ``index`` have no effect.
+    There is no search by meaning: a ``query`` or an ``index`` has no effect, and causes a warning.
     """
 
     def __init__(self, hawser: Hawser | None = None, *, prefix: str = "langgraph-store") -> None:
+        if not prefix:
+            raise Invalid('the prefix is empty: name one, such as "langgraph-store"')
         self.hawser = client_of(hawser)
         self._prefix = prefix
         self._shelves = Recent(lambda name: Shelf(self.hawser.agent(name)))
 
     def _name(self, namespace: tuple[str, ...]) -> str:
-        return "/".join([self._prefix, *map(segment_of, namespace)])
+        """Return the name of a namespace's agent. It ends in a hash if nodes would refuse it."""
+        name = "/".join([self._prefix, *_segments(namespace)])
+        fits = len(name.encode()) <= LONGEST
+        # Nodes refuse a new name that ends in a space, but agents that have such a name stay usable.
+        if fits and (not name.endswith(" ") or any(a.version and a.name == name for a in self.hawser.agents(name, limit=1))):
+            return name
+        return f"{self._stem(namespace[:-1])}/{HASHED}{hashlib.sha256(_path(namespace).encode()).hexdigest()}"
+
+    def _stem(self, namespace: tuple[str, ...]) -> str:
+        """Return a name for as many parts of a namespace as leave room for a hash."""
+        name = self._prefix
+        for segment in _segments(namespace):
+            if len(f"{name}/{segment}".encode()) > LONGEST_STEM:
+                break
+            name += "/" + segment
+        return name
 
     def batch(self, ops: Iterable[Op]) -> list[Result]:
         """Do what LangGraph asks for: first all that reads, then all that writes, one save for each namespace."""
@@ -106,35 +131,46 @@ class HawserStore(BaseStore):
         puts: dict[tuple[str, ...], dict[str, Any]] = {}
         for op in ops:
             if isinstance(op, GetOp):
-                found = self._shelves[self._name(op.namespace)].read().get(op.key)
+                found = self._shelves[self._name(op.namespace)].read().get(_tame(op.key))
                 results.append(_item(Item, op.namespace, op.key, found) if found else None)
             elif isinstance(op, SearchOp):
                 results.append(self._search(op))
             elif isinstance(op, ListNamespacesOp):
                 results.append(self._list(op))
             elif isinstance(op, PutOp):
+                if op.ttl is not None:
+                    raise NotImplementedError("HawserStore has no TTL for items: leave out ttl")
+                if op.index:
+                    _warn("put() ignores index")
                 puts.setdefault(op.namespace, {})[op.key] = op.value
                 results.append(None)
             else:
                 raise TypeError(f"the store knows no operation {type(op).__name__}")
         for namespace, values in puts.items():
-            self._shelves[self._name(namespace)].write(values)
+            name, labels = self._name(namespace), {}
+            if f"/{HASHED}" in name[len(self._prefix) :] and not (labels := labels_of(PATH, _path(namespace))):
+                raise InvalidNamespaceError("the namespace has more than 4,096 bytes when it is percent-encoded: shorten it")
+            self._shelves[name].write(values, labels)
         return results
 
     async def abatch(self, ops: Iterable[Op]) -> list[Result]:
         """Do what :meth:`batch` does."""
         return await _call(self.batch, list(ops))
 
-    def _namespaces(self, prefix: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
-        """Yield the namespaces below a prefix that have items."""
-        begin = self._prefix.count("/") + 1
-        for agent in self.hawser.agents(self._name(prefix)):
+    def _namespaces(self, prefix: tuple[str, ...] = ()) -> dict[str, tuple[str, ...]]:
+        """Return the namespaces below a prefix that have items, by the names of their agents."""
+        found = {}
+        for agent in self.hawser.agents(self._stem(prefix[:-1] if _path(prefix).endswith(" ") else prefix)):
             if agent.version:
-                yield tuple(text_of(part) for part in agent.name.split("/")[begin:])
+                path = text_in(agent.version.labels, PATH) or agent.name[len(self._prefix) + 1 :]
+                found[agent.name] = tuple(map(text_of, path.split("/"))) if path else ()
+        return {name: namespace for name, namespace in found.items() if namespace[: len(prefix)] == tuple(prefix)}
 
     def _search(self, op: SearchOp) -> list[SearchItem]:
         """Return the items below a prefix that match, the newest first."""
-        names = {self._name(namespace): namespace for namespace in self._namespaces(op.namespace_prefix)}
+        if op.query:
+            _warn("search() ignores the query, and returns the newest items that match the filter")
+        names = self._namespaces(op.namespace_prefix)
         wanted = [(name, 0) for name in names]
         found = [
             (item["updated_at"], names[name], key, item)
@@ -149,8 +185,35 @@ class HawserStore(BaseStore):
     def _list(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
         """Return the namespaces that match, cut to a depth."""
         conditions = op.match_conditions or ()
-        found = {namespace[: op.max_depth] for namespace in self._namespaces() if all(_fits(c, namespace) for c in conditions)}
+        every = self._namespaces().values()
+        found = {namespace[: op.max_depth] for namespace in every if all(_fits(c, namespace) for c in conditions)}
         return sorted(found)[op.offset : op.offset + op.limit]
+
+
+def _warn(what: str) -> None:
+    warnings.warn(f"HawserStore has no search by meaning: {what}", stacklevel=2)
+
+
+def _segments(namespace: tuple[str, ...]) -> list[str]:
+    """Return the parts of a namespace as segments of a name. An empty part would name the namespace above it."""
+    if isinstance(namespace, str) or not all(isinstance(part, str) and part for part in namespace):
+        raise InvalidNamespaceError(f"a namespace is a tuple of texts that are not empty, not {namespace!r}")
+    return [segment_of(part) for part in namespace]
+
+
+def _path(namespace: tuple[str, ...]) -> str:
+    return "/".join(_segments(namespace))
+
+
+def _tame(value: Any) -> Any:
+    """Return a value that JSON can hold: NaN becomes None, half of a character U+FFFD, and a number as a key text."""
+    if isinstance(value, str):
+        return value if value.isascii() else value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
+    if isinstance(value, Mapping):
+        return {str(key) if type(key) is int else _tame(key): _tame(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [_tame(item) for item in value]
+    return None if isinstance(value, float) and not math.isfinite(value) else value
 
 
 def _item(kind: Callable[..., Any], namespace: tuple[str, ...], key: str, found: Mapping[str, Any]) -> Any:

@@ -1,0 +1,70 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The labels of a checkpoint's versions, by which lists choose checkpoints without reading them.
+
+TypeScript makes the same labels.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+from collections.abc import Mapping
+from typing import Any
+
+LONGEST = 128  # characters; a label has up to 512 bytes
+METADATA = "metadata"  # the label with a digest of each text and whole number in the metadata
+MOST_DIGESTS = 42  # which fit into a label
+
+
+def labels_of(metadata: Mapping[str, Any], *, is_secret: bool) -> dict[str, str]:
+    """Return the labels for a checkpoint's metadata. Secret metadata gets no digests, because they allow guessing."""
+    shown = {"step": metadata.get("step"), "source": metadata.get("source"), "run": metadata.get("run_id")}
+    labels = {key: label_of(value) for key, value in shown.items() if value is not None}
+    digests = sorted(filter(None, (_digest(key, value) for key, value in metadata.items())))
+    return labels if is_secret or len(digests) > MOST_DIGESTS else {**labels, METADATA: ".".join(digests)}
+
+
+def label_of(value: object) -> str:
+    """Return a value as text, or its hash if a label cannot hold it."""
+    text = str(value)
+    fits = len(text) <= LONGEST and not any(map(is_refused, text))
+    return text if fits else hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()
+
+
+def is_refused(character: str) -> bool:
+    """Report whether a character is a control character or half of a character, which no label can hold."""
+    return character < " " or "\x7f" <= character <= "\x9f" or "\ud800" <= character <= "\udfff"
+
+
+class Filter:
+    """The metadata that a checkpoint must have."""
+
+    def __init__(self, wanted: Mapping[str, Any] | None) -> None:
+        self._wanted = wanted or {}
+        self._digests = [_digest(key, value) for key, value in self._wanted.items()]
+
+    def matches(self, metadata: Mapping[str, Any]) -> bool:
+        """Report whether metadata matches."""
+        return all(metadata.get(key) == value for key, value in self._wanted.items())
+
+    def judge(self, labels: Mapping[str, str]) -> bool | None:
+        """Report whether the checkpoint with these labels matches. None means that only its metadata can tell."""
+        if METADATA not in labels:
+            return None
+        if any(digest not in labels[METADATA] for digest in self._digests):
+            return False
+        return all(self._digests) or None
+
+
+def _digest(key: object, value: object) -> str:
+    """Return 66 bits that stand for a key with a text or a whole number, and nothing for other values."""
+    if isinstance(value, str):
+        data = b"s" + value.encode(errors="surrogatepass")
+    elif isinstance(value, (int, float)) and abs(value) < 2**53 and value == int(value):
+        data = b"n%d" % int(value)
+    else:
+        return ""
+    digest = hashlib.sha256(str(key).encode(errors="surrogatepass") + b"\0" + data).digest()
+    return base64.urlsafe_b64encode(digest)[:11].decode()

@@ -1,0 +1,128 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Ids and texts as programs and people make them."""
+
+from __future__ import annotations
+
+import uuid
+from typing import Any
+
+import pytest
+from graphs import at, echo, remembering
+from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
+from langgraph.types import Command, interrupt
+
+from hawserdb import Invalid, testing
+from hawserdb.langgraph import HawserSaver
+from hawserdb.langgraph import saver as module
+
+
+@pytest.fixture
+def saver(hawser: testing.Server) -> HawserSaver:
+    return HawserSaver(hawser, prefix=f"input-{uuid.uuid4()}")
+
+
+def test_an_empty_id_names_no_thread(saver: HawserSaver) -> None:
+    for thread in ("a", "b", 0):
+        echo(saver).invoke({"messages": ["hello"]}, at(thread))
+    before = list(saver.list(None))
+    empty: Any
+    for empty in ("", None):
+        saver.delete_thread(empty)
+        saver.prune([empty])
+        saver.prune([empty], strategy="delete")
+        saver.delete_for_runs([empty])
+        saver.copy_thread(empty, "copy")
+        assert list(saver.list(at(empty))) == []
+        with pytest.raises(Invalid, match="needs a thread"):
+            saver.copy_thread("a", empty)
+        with pytest.raises(Invalid, match="needs a thread"):
+            saver.own(empty)
+    for method in (saver.prune, saver.delete_for_runs):
+        with pytest.raises(TypeError, match=r"write \['ab'\]"):
+            method("ab")
+    assert list(saver.list(None)) == before
+    saver.delete_thread(0)  # type: ignore[arg-type]
+    assert list(saver.threads()) == ["a", "b"]
+    with pytest.raises(Invalid, match="prefix"):
+        HawserSaver(saver.hawser, prefix="")
+
+
+@pytest.mark.parametrize(
+    ("question", "shown"),
+    [("Subject\r\nText", "Subject"), ("a\tb\x1b[0m\x85c\x00", "a b [0m c "), ({(1, 2): "x"}, "{(1, 2): 'x'}")],
+)
+def test_asks_with_any_text(saver: HawserSaver, question: Any, shown: str) -> None:
+    graph = echo(saver, lambda _: {"answer": interrupt(question)})
+    config = {**at(), "metadata": {"run_id": "run\t1"}}
+    assert graph.invoke({"messages": []}, config)["__interrupt__"][0].value == question
+    assert [one["text"] for one in saver.hawser.call("GET", "waiting", query={"prefix": saver._prefix}).json()["waiting"]] == [
+        shown
+    ]
+    assert graph.invoke(Command(resume="yes"), at())["answer"] == "yes"
+    saver.delete_for_runs(["run\t1"])
+    assert len(list(saver.list(at()))) == 1
+
+
+def test_takes_any_id(saver: HawserSaver) -> None:
+    ids = ["Anna", "Anna ", "Anna%20", "a\tb", "订单" * 200, "sha256-0"]
+    graph = remembering(saver)
+    for thread in ids:
+        graph.invoke({"messages": [thread]}, at(thread))
+    assert sorted(saver.threads()) == sorted(ids)
+    for thread in ids:
+        assert graph.get_state(at(thread)).values["messages"][0] == thread
+        saver.delete_thread(thread)
+    assert list(saver.list(None)) == []
+
+
+def test_a_second_copy_drops_no_write(saver: HawserSaver) -> None:
+    echo(saver).invoke({"messages": ["hello"]}, at())
+    saver.copy_thread("t", "copy")
+    newest = saver.get_tuple(at("copy")).config
+    saver.put_writes(newest, [("messages", ["mine"])], "task")
+    saver.copy_thread("t", "copy")
+    assert saver.get_tuple(newest).pending_writes == [("task", "messages", ["mine"])]
+
+
+def test_lists_the_threads_of_a_user_without_reading_others(saver: HawserSaver, monkeypatch: pytest.MonkeyPatch) -> None:
+    for number in range(6):
+        echo(saver).invoke({"messages": ["hello"]}, at(f"t{number}", user=f"u{number % 3}", team=number % 2, share=number / 2))
+    read, load_all, call = set(), module.load_all, saver.hawser.call  # type: ignore[attr-defined]
+    monkeypatch.setattr(module, "load_all", lambda db, wanted: read.update(name for name, _ in wanted) or load_all(db, wanted))
+    assert len(list(saver.list(None, filter={"user": "u1"}))) == 6
+    assert read == {f"{saver._prefix}/t1", f"{saver._prefix}/t4"}
+    paths: list[str] = []
+    monkeypatch.setattr(saver.hawser, "call", lambda method, path, **more: paths.append(path) or call(method, path, **more))  # type: ignore[func-returns-value]
+    assert list(saver.threads(filter={"user": "u1"})) == ["t1", "t4"]
+    assert list(saver.threads(filter={"user": "u1", "team": 0})) == ["t4"]
+    assert list(saver.threads(filter={"user": ""})) == []
+    assert set(paths) == {"agents"}
+    assert list(saver.threads(filter={"share": 0.5})) == ["t1"]
+    assert list(saver.threads(filter={"user": None})) == []
+
+
+def test_labels_tell_nothing_of_encrypted_metadata(saver: HawserSaver) -> None:
+    secret = HawserSaver(saver.hawser, prefix=saver._prefix, serde=EncryptedSerializer.from_pycryptodome_aes(key=b"0" * 16))
+    for user in ("anna", "bob"):
+        echo(secret).invoke({"messages": ["hello"]}, at(f"of {user}", user=user))
+    assert {key for agent in saver.hawser.agents(saver._prefix) for key in agent.version.labels} == {"checkpoint", "step", "source"}
+    assert list(secret.threads(filter={"user": "bob"})) == ["of bob"]
+    assert len(list(secret.list(None, filter={"user": "bob"}))) == 3
+
+
+def test_a_small_step_of_a_large_thread_gets_the_time_of_a_large_one(saver: HawserSaver, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A node needs seconds to rebuild 40 MB from a delta of some bytes. Here the scale is a thousandth."""
+    graph, call, saves = echo(saver), saver.hawser.call, []
+    graph.invoke({"messages": ["x" * 40_000]}, at())
+
+    def watched(method: str, path: str, **more: Any) -> Any:
+        if method == "PUT" and len(more["body"]) < 10_000:
+            saves.append(more["wait"])
+        return call(method, path, **more)
+
+    monkeypatch.setattr("hawserdb.agent.BYTES_PER_SECOND", 10e3)
+    monkeypatch.setattr(saver.hawser, "call", watched)
+    graph.invoke({"messages": ["hello"]}, at())
+    assert min(saves) >= 8
