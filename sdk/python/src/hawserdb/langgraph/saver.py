@@ -55,7 +55,7 @@ from .values import dump, load
 BATCH = 16  # checkpoints that are read together
 WAIT = TTL + 1  # seconds that a run waits for another one; the lock of a crashed process ends in that time
 DIGITS = 32  # of a channel's version, as in LangGraph's Agent Server: LangGraph compares versions as text
-SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # as hawserdb 0.1 made them
+SHORT_VERSION = re.compile(r"\d{10}\.[0-9a-f]{8}")  # as earlier releases made them
 
 # In the config of a run: whether it began at the newest checkpoint, and not at one that it was given.
 # It is missing where there was none.
@@ -528,7 +528,7 @@ def _ahead(id: str, newest: Record | None) -> Record:  # noqa: A002
 
 
 def _wide(version: ChannelVersion, record: Record) -> ChannelVersion:
-    """Return a version that hawserdb 0.1 or TypeScript has made in the form that get_next_version makes."""
+    """Return a version that an earlier release or TypeScript has made in the form that get_next_version makes."""
     if isinstance(version, str):
         return version.zfill(DIGITS + 9) if SHORT_VERSION.fullmatch(version) else version
     is_typescript = record.checkpoint and record.checkpoint.kind == "json"
