@@ -116,14 +116,14 @@ type rerun struct {
 }
 
 // start starts the command, which is not running.
-func (r *rerun) start(ctx context.Context) {
+func (r *rerun) start(ctx context.Context) { //nolint:contextcheck // the command outlives ctx
 	if r.starts++; r.end == nil || r.end.Ready || r.err == nil {
 		r.starts = 1
 	}
 	r.witness.Begin(ctx)
 	running, stop := context.WithCancel(r.running)
 	r.began, r.stop, r.end, r.ended = time.Now(), stop, nil, make(chan struct{})
-	go func() { //nolint:contextcheck // it outlives ctx
+	go func() {
 		defer close(r.ended)
 		defer stop()
 		r.err = r.run(running, r.witness, r.shed)
