@@ -91,6 +91,7 @@ def scripted(policy: CallPolicy, *outcomes: Any) -> tuple[Any, list[Any]]:
         (http.client.IncompleteRead(b""), True),
         (OSError(errno.EHOSTUNREACH, "no route"), True),
         (RuntimeError("the model said HTTP 503"), True),
+        (RuntimeError("search: 429 Too Many Requests"), True),
         (RuntimeError("order 503 is wrong"), False),
     ],
 )

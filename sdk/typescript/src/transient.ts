@@ -17,6 +17,7 @@ const kinds = new Map(
   Object.entries({ overloaded_error: 529, rate_limit_error: 429, api_error: 500, server_error: 500, ThrottlingException: 429 }),
 );
 const inText = /\b(?:HTTP(?: error)?|status(?: code)?)\W{1,3}([45]\d\d)\b/i; // fetch leaves the error to the program
+const phrases = /service unavailable|too many requests|bad gateway|gateway time-?out|rate limit exceeded/i;
 const cutShort = /^(error sending request|error reading a body|stream has been aborted)/; // Deno, axios
 const mostCauses = 20;
 
@@ -72,7 +73,8 @@ export function statusOf(error: Failure): number {
   const kind = kinds.get(error.error?.error?.type ?? error.error?.type ?? error.name ?? "");
   const numbers = [kind, status, statusCode, response?.status, response?.statusCode, $metadata?.httpStatusCode, code];
   const found = numbers.find((n) => typeof n === "number" && n >= 100 && n < 600);
-  return Number(found ?? inText.exec(String(error.message).slice(0, 1000))?.[1] ?? 0);
+  const text = String(error.message).slice(0, 1000);
+  return Number(found ?? inText.exec(text)?.[1] ?? (phrases.test(text) ? 503 : 0));
 }
 
 function isBroken(error: Failure): boolean {

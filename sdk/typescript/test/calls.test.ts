@@ -41,6 +41,7 @@ test("tells what passes", () => {
     new AggregateError([like({ code: "ECONNREFUSED" })]),
     new Error("search: HTTP 503"),
     new Error("HTTP error! status: 429"),
+    new Error("Service Unavailable"),
     answer(503),
   ];
   const lasting = [

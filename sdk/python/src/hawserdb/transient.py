@@ -35,6 +35,7 @@ GRPC = ("UNAVAILABLE", "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED", "ABORTED")
 # Errors within a stream have the status 200, and AWS throttles with 400.
 KINDS = {"overloaded_error": 529, "rate_limit_error": 429, "api_error": 500, "server_error": 500, "ThrottlingException": 429}
 IN_TEXT = re.compile(r"(?i)\b(?:HTTP(?: error)?|status(?: code)?|too many)\W{1,3}([45]\d\d)\b")
+PHRASES = re.compile(r"(?i)service unavailable|too many requests|bad gateway|gateway time-?out|rate limit exceeded")
 MOST_CAUSES = 20
 
 
@@ -101,8 +102,10 @@ def status_of(error: BaseException) -> int:
     for place in places:
         if isinstance(status := field(error, *place.split(".")), int) and 100 <= status < 600:
             return status
-    said = error.args and isinstance(error.args[0], str) and IN_TEXT.search(error.args[0][:1000])
-    return int(said[1]) if said else 0
+    text = error.args[0][:1000] if error.args and isinstance(error.args[0], str) else ""
+    if said := IN_TEXT.search(text):
+        return int(said[1])
+    return 503 if PHRASES.search(text) else 0
 
 
 def field(value: object, *path: str) -> Any:
