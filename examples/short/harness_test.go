@@ -42,25 +42,38 @@ type world struct {
 func inEachLanguage(t *testing.T, system string, try func(w *world)) {
 	t.Helper()
 	hawser := build.Program(t, "github.com/hawserdb/hawser/cmd/hawser")
-	sdk, err := filepath.Abs("../../sdk/python/src")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, l := range languages {
 		t.Run(l.name, func(t *testing.T) {
 			t.Parallel()
-			w := &world{t: t, program: []string{"python3", filepath.Join(system, l.file)}}
-			if l.name == "go" {
-				w.program = []string{build.Program(t, "./"+system)}
-			}
-			model := httptest.NewServer(w)
-			t.Cleanup(model.Close)
-			w.env = []string{"MODEL=" + model.URL, "PYTHONPATH=" + sdk, "PYTHONUNBUFFERED=1", "PYTHONDONTWRITEBYTECODE=1"}
-			w.Fleet = fleet.StartBuilt(t, hawser, 3)
-			w.client = w.Client()
+			program := programOf(t, system, l.name)
+			w := newWorld(t, hawser)
+			w.program = program
 			try(w)
 		})
 	}
+}
+
+// programOf returns the command of a system's program in a language.
+func programOf(t *testing.T, system, language string) []string {
+	t.Helper()
+	if language == "go" {
+		return []string{build.Program(t, "./"+system)}
+	}
+	return []string{"python3", filepath.Join(system, "main.py")}
+}
+
+// newWorld starts the model, and three nodes of a built hawser.
+func newWorld(t *testing.T, hawser string) *world {
+	t.Helper()
+	w := &world{t: t}
+	sdk, err := filepath.Abs("../../sdk/python/src")
+	w.must(err)
+	model := httptest.NewServer(w)
+	t.Cleanup(model.Close)
+	w.env = []string{"MODEL=" + model.URL, "PYTHONPATH=" + sdk, "PYTHONUNBUFFERED=1", "PYTHONDONTWRITEBYTECODE=1"}
+	w.Fleet = fleet.StartBuilt(t, hawser, 3)
+	w.client = w.Client()
+	return w
 }
 
 // ServeHTTP is the model.

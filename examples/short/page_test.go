@@ -18,7 +18,7 @@ var write = flag.Bool("page.write", false, "write README.md anew")
 var systems = []string{"state", "calls", "health", "anomalies", "registry", "transactions", "recovery"}
 
 // languages has the name of each program's file.
-var languages = []struct{ name, file string }{{"go", "main.go"}}
+var languages = []struct{ name, file string }{{"go", "main.go"}, {"python", "main.py"}}
 
 // Claim: README.md has the programs as they are, each of at most 60 lines.
 func TestPage(t *testing.T) {

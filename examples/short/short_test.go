@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/examples/internal/fleet"
 	"github.com/hawserdb/hawser/internal/freeport"
 	"github.com/hawserdb/hawser/internal/long"
@@ -168,12 +169,41 @@ func TestTransactions(t *testing.T) {
 		w.start("alice")
 		w.goesOn("after the kill of a wallet", mover).Kill()
 		w.goesOn("after the kill of the initiator", w.start("move")).Kill()
-		w.until("the wallets have 200", func() bool {
-			a, errA := client.RestoreJSON[int](w.t.Context(), w.client.Agent("short/alice"))
-			b, errB := client.RestoreJSON[int](w.t.Context(), w.client.Agent("short/bob"))
-			return errA == nil && errB == nil && a+b == 200
-		})
+		w.until("the wallets have 200", w.have200)
 	})
+}
+
+func (w *world) have200() bool {
+	a, errA := client.RestoreJSON[int](w.t.Context(), w.client.Agent("short/alice"))
+	b, errB := client.RestoreJSON[int](w.t.Context(), w.client.Agent("short/bob"))
+	return errA == nil && errB == nil && a+b == 200
+}
+
+// Claim: programs in Go and in Python share one registry, and vote in the same transactions.
+func TestLanguagesTogether(t *testing.T) {
+	long.Test(t)
+	programs := map[string][]string{}
+	for _, l := range languages {
+		programs[l.name+" registry"], programs[l.name+" transactions"] = programOf(t, "registry", l.name), programOf(t, "transactions", l.name)
+	}
+	w := newWorld(t, build.Program(t, "github.com/hawserdb/hawser/cmd/hawser"))
+	start := func(program, role string) *fleet.Process {
+		return w.run(nil, append(slices.Clip(programs[program]), role))
+	}
+
+	servers := []*fleet.Process{start("go registry", "serve"), start("python registry", "serve")}
+	w.until("both have registered", func() bool { return strings.Count(w.hawser("agent", "list", "search"), "search/") == len(servers) })
+	start("go transactions", "alice")
+	start("python transactions", "bob")
+	for _, l := range languages {
+		caller := start(l.name+" registry", "call")
+		w.until("both answer "+l.name, func() bool {
+			return !slices.ContainsFunc(servers, func(p *fleet.Process) bool { return !slices.Contains(numbers(caller), p.Cmd.Process.Pid) })
+		})
+		caller.Kill()
+		w.goesOn("when "+l.name+" moves the money", start(l.name+" transactions", "move")).Kill()
+	}
+	w.until("the wallets have 200", w.have200)
 }
 
 // Claim: the supervisor tells a kill from a hang and from lack of memory, and the work goes on.
