@@ -176,6 +176,14 @@ def test_an_agent_waits_for_any_trouble_of_a_target(hawser: testing.Server, agen
     assert not left
 
 
+def test_a_call_with_a_timeout_is_no_hang(hawser: testing.Server, agent: Agent) -> None:
+    def step(turn: Any) -> None:
+        turn.state = [CallPolicy("model", timeout=t)(lambda: bool(turn.agent.hold._pulse.silence))() for t in (600, None)]
+        raise Done
+
+    assert hawser.run(agent.name, step, start=[]) == [False, True]
+
+
 def test_mistakes_are_named() -> None:
     with pytest.raises(TypeError, match="name of its target"):
         CallPolicy(print)

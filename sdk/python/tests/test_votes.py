@@ -186,6 +186,16 @@ def test_a_vote_whose_answer_is_lost_counts_once(hawser: testing.Server, agent: 
         assert relay.lost
 
 
+def test_a_prepare_that_hangs_is_left_behind(hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("hawserdb.votes.PREPARE_TIME", 0.2)
+    thaw = threading.Event()
+    first = [lambda *_: thaw.wait()]
+    with wallet(hawser, agent.name, prepare=lambda *args: (first.pop() if first else pay)(*args)):
+        hawser.transact({agent.name: 1}, timeout=LONG)
+    thaw.set()
+    assert credits_of(hawser, agent.name) == [101]
+
+
 @dataclasses.dataclass
 class Wallet:
     credits: int

@@ -5,6 +5,7 @@
 
 import { NotDone } from "./effect.js";
 import { HawserError, invalid } from "./errors.js";
+import { waiting } from "./health.js";
 import { sleep } from "./http.js";
 import { busy, causes, notExecuted, statusOf, verdict } from "./transient.js";
 
@@ -61,7 +62,11 @@ export class CallPolicy {
    * `TypeError`, and an error with `transient: false`.
    */
   async call<T>(work: (signal: AbortSignal) => Promise<T> | T, options: { signal?: AbortSignal } = {}): Promise<T> {
-    const { signal } = options;
+    const repeat = () => this.#repeat(work, options.signal);
+    return Number.isFinite(this.options.timeout) ? waiting(repeat) : repeat();
+  }
+
+  async #repeat<T>(work: (signal: AbortSignal) => Promise<T> | T, signal: AbortSignal | undefined): Promise<T> {
     let last: unknown;
     for (let made = 1; ; made++) {
       const isTrial = await this.#enter(made - 1, last, signal);

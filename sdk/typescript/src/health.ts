@@ -186,9 +186,9 @@ export class Vitals {
   }
 }
 
-/** Says that the calling step gets on, and may be silent for `ms`. Outside of a step it does nothing. */
-export function progress(ms?: number): void {
-  current?.getStore()?.progress(ms);
+/** Has the calling step, if there is one, expect no progress during work that has a time limit of its own. */
+export function waiting<T>(work: () => Promise<T>): Promise<T> {
+  return current?.getStore()?.during("wait", work) ?? work();
 }
 
 /**

@@ -4,6 +4,7 @@
 // Runs an agent in steps, in one process at a time.
 
 import type { Agent, Owned, ReceiveOptions } from "./agent.js";
+import { unlessAborted } from "./calls.js";
 import type { EffectOptions } from "./effect.js";
 import { HawserError, hasCode, invalid } from "./errors.js";
 import { type HealthOptions, Vitals } from "./health.js";
@@ -73,6 +74,7 @@ export interface RunOptions<S> extends HealthOptions {
 
 const firstPause = 50;
 const lastPause = 3000;
+const prepareTime = 30_000; // a prepare that hangs must not keep the steps from the state
 const mostReason = 80; // characters of an error for those who look at the health
 
 /** This process may not own the agent any more. */
@@ -342,7 +344,7 @@ export class Runner<S> {
     await this.#found(own);
     const change = async (before: Encoded, request: TxnRequest) => {
       const state = this.#decode(before);
-      const result = await prepare(state, request);
+      const result = await unlessAborted(Promise.resolve(prepare(state, request)), AbortSignal.timeout(prepareTime));
       if (result !== undefined && state !== null && typeof result !== typeof state) {
         throw new TypeError(`prepare returns the next state or nothing, not a ${typeof result}; throw VoteNo to vote no`);
       }

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { sleep } from "../src/http.js";
-import { CallPolicy, done, Hawser, type Instance, NotDone, type RegisterOptions } from "../src/index.js";
+import { CallPolicy, done, Hawser, type Instance, NotDone, type RegisterOptions, type Turn } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { isTransient } from "../src/transient.js";
 import { until } from "./relay.js";
@@ -86,6 +86,15 @@ test("an aborted call is a timeout, unless the program's signal stays aborted", 
   const step = () => fetch(hawser.url, { signal: signals.shift() ?? null }).then(() => done);
   await assert.rejects(hawser.run("cancelled", step, { start: {} }), { name: "AbortError" });
   assert.equal(signals.length, 1);
+});
+
+test("a call with a timeout is no hang", async () => {
+  const step = async (turn: Turn<boolean[]>) => {
+    const isWatched = () => turn.agent.hold.pulse.silence !== undefined;
+    for (const timeout of [600_000, Infinity]) turn.state.push(await new CallPolicy("model", { timeout }).call(isWatched));
+    return done;
+  };
+  assert.deepEqual(await hawser.run("slow", step, { start: [] as boolean[] }), [false, true]);
 });
 
 test("keeps to its limits, and ends what hangs", async () => {

@@ -21,8 +21,8 @@ import time
 from collections.abc import Callable, Collection, Generator
 from typing import Any, TypeVar, cast
 
-from .errors import CallFailed, Invalid, NotDone
-from .run import Done
+from . import _pulse
+from .errors import CallFailed, Done, Invalid, NotDone
 from .transient import BUSY, NOT_EXECUTED, causes, field, status_of, verdict
 
 T = TypeVar("T")
@@ -101,6 +101,12 @@ class CallPolicy:
         return cast("F", functools.wraps(function)(awaited if inspect.iscoroutinefunction(function) else plain))
 
     def _work(self, attempt: Callable[[float], Work[T]]) -> Work[T]:
+        """Make a call. It is no hang of the calling step if its attempts have a timeout."""
+        pulse = _pulse.current.get()
+        with pulse.waiting() if pulse and self._timeout < math.inf else contextlib.nullcontext():
+            return (yield from self._repeat(attempt))
+
+    def _repeat(self, attempt: Callable[[float], Work[T]]) -> Work[T]:
         """Make attempts, each of which gets the moment at which its time is over."""
         made, last = 0, None
         while True:
@@ -218,7 +224,7 @@ def _sleep(seconds: float) -> Work[None]:
     yield (), seconds
 
 
-def in_thread(function: Callable[[], Any], *, is_here: bool = False) -> Future:
+def in_thread(function: Callable[[], Any], *, is_here: bool = False) -> concurrent.futures.Future[Any]:
     """Call a function on a thread that does not keep the process alive, or on this one."""
     future: concurrent.futures.Future[Any] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()

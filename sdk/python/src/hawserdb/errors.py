@@ -145,6 +145,10 @@ class EffectResultGone(HawserError):
     code = "effect_result_gone"
 
 
+class Done(Exception):
+    """Raised or returned by a step to say that it was the last one. What it has done to the state is saved."""
+
+
 class CallFailed(HawserError):
     """A call under a :class:`CallPolicy` has failed, and may succeed later. ``__cause__`` is the last error.
 

@@ -196,12 +196,6 @@ class Vitals:
 _running: set[Vitals] = set()
 
 
-def progress(limit: float | None = None) -> None:
-    """Say that the calling step gets on, and may be silent for ``limit`` seconds. Outside of a step it does nothing."""
-    if pulse := _pulse.current.get():
-        pulse.progress(limit)
-
-
 def probe(path: str) -> tuple[int, list[dict[str, Any]]]:
     """Return the HTTP status of a probe and how the agents of this process do, for a web server of your own.
 

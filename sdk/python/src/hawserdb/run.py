@@ -19,6 +19,7 @@ from ._form import Form
 from .agent import Owned
 from .effect import Policy
 from .errors import Conflict, Corrupt, Fenced, HawserError, Invalid, NotFound, OwnershipLost, VersionGone
+from .errors import Done as Done
 from .health import Vitals
 from .hold import Hold, held
 from .message import ANSWER_TO, ANSWERS, Message, Messages
@@ -36,10 +37,6 @@ log = logging.getLogger("hawserdb")
 
 FIRST_PAUSE, LAST_PAUSE = 0.05, 3.0
 MOST_REASON = 64  # characters of an error for those who look at the health: a node takes 256 bytes
-
-
-class Done(Exception):
-    """Raised or returned by a step to say that it was the last one. What it has done to the state is saved."""
 
 
 class _Moved(Exception):

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _state
 from ._form import Form
+from .calls import in_thread
 from .errors import Aborted, Conflict, Fenced, HawserError, Invalid, NotFound, OutcomeUnknown, OwnershipLost, VoteNo
 from .hold import LONG_POLL
 from .message import part_of, payload_of
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
 log = logging.getLogger("hawserdb")
 
 TIMEOUT, MOST_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
+PREPARE_TIME = 30.0  # seconds; a prepare that hangs must not keep the steps from the state
 IN_STEP = "it is in the middle of a step"  # begins the no of a Go agent that is only busy
 MOST_REASON = 256  # bytes
 FIRST_LOOK, LAST_LOOK = 0.005, 0.25  # seconds between two looks for a decision
@@ -203,7 +205,7 @@ class Voter:
     def _change(self, data: bytes, request: TxnRequest) -> bytes:
         """Return what prepare makes of a state."""
         state = self._form.decode(data)
-        result = self._prepare(state, request)
+        result = in_thread(lambda: self._prepare(state, request)).result(PREPARE_TIME)
         kinds = {type(state), type(result)}
         if len(kinds) > 1 and type(None) not in kinds and kinds != {int, float}:
             raise TypeError(f"prepare returns the next state or None, not {type(result).__name__}; raise VoteNo to vote no")
