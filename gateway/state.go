@@ -50,8 +50,7 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 		if err := s.rebuild(ctx, a, in); err != nil {
 			return nil, err
 		}
-	}
-	if in.Digest != (digest{}) && sha256.Sum256(in.State) != in.Digest {
+	} else if in.Digest != (digest{}) && sha256.Sum256(in.State) != in.Digest {
 		return nil, invalid("Repr-Digest", "the body has another SHA-256; nothing was saved")
 	}
 	writes, err := in.options(s, hawser.RequestSave, a)
@@ -79,7 +78,7 @@ func contentType(said string) client.SaveOption {
 
 const deltaType = "application/vnd.hawser.delta"
 
-// rebuild replaces a body that is a delta by the state.
+// rebuild replaces a body that is a delta by the state, and compares that with the Repr-Digest.
 func (s *Server) rebuild(ctx context.Context, a *client.Agent, in *saveRequest) error {
 	if in.Match == nil || in.Digest == (digest{}) {
 		return invalid("delta", "needs If-Match, for the version that it differs from, and the Repr-Digest of the state")
