@@ -6,9 +6,11 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import json
 import secrets
 from collections.abc import Iterator, Mapping, MutableMapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
@@ -22,6 +24,8 @@ if TYPE_CHECKING:
     from .client import Hawser
 
 MOST_LOADED = 1000  # states in one answer
+HASHERS = 4  # large states that are hashed at once: that takes most of the time, and needs no interpreter lock
+LARGE = 256 << 10
 
 
 @dataclass(frozen=True)
@@ -75,31 +79,48 @@ def load_all(db: Hawser, wanted: Sequence[tuple[str, int]]) -> Iterator[tuple[st
 
 def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]]) -> Iterator[tuple[str, int, bytes]]:
     body = json.dumps({"get": [{"agent": agent, "version": version} for agent, version in wanted], "deltas": True}).encode()
-    found = db.call("POST", "states", body=body).body
-    at, state, done = 0, b"", 0
+    for done, (head, state, digest) in enumerate(_hashed(_parts(db.call("POST", "states", body=body).body))):
+        if "problem" in head:
+            error = from_problem(head["problem"])
+            if isinstance(error, (NotFound, VersionGone)):
+                continue
+            if error.retry == "never" or not done:
+                raise error
+            yield from _load_some(db, wanted[done:])  # which waits and asks other nodes if this is refused
+            return
+        if digest == head["sha256"]:
+            yield head["agent"], head["version"], state
+        elif "delta" in head:  # nobody has compared it before; of whole states the node looks for a sound copy
+            yield from _load_some(db, [(head["agent"], head["version"])])
+        else:
+            raise Corrupt(f"version {head['version']} of {head['agent']!r} has another SHA-256 than when it was saved")
+
+
+def _parts(found: bytes) -> Iterator[tuple[Any, bytes]]:
+    """Yield the heads in an answer, each with its state. A head with a problem has an empty state."""
+    at, state = 0, b""
     while at < len(found):
         begin = found.index(b"\n", at) + 1
         head = json.loads(found[at:begin])
         if "problem" in head:
             at = begin
-            error = from_problem(head["problem"])
-            if not isinstance(error, (NotFound, VersionGone)):
-                if error.retry == "never" or not done:
-                    raise error
-                yield from _load_some(db, wanted[done:])  # which waits and asks other nodes if this is refused
-                return
-            done += 1
+            yield head, b""
             continue
-        done += 1
         at = begin + (head.get("delta") or head["size"])
         state = _delta.apply(state, found[begin:at]) if "delta" in head else found[begin:at]
-        if hashlib.sha256(state).hexdigest() != head["sha256"]:
-            if "delta" in head:  # nobody has compared it before; of whole states the node looks for a sound copy
-                for _, _, state in _load_some(db, [(head["agent"], head["version"])]):
-                    yield head["agent"], head["version"], state
-                continue
-            raise Corrupt(f"version {head['version']} of {head['agent']!r} has another SHA-256 than when it was saved")
-        yield head["agent"], head["version"], state
+        yield head, state
+
+
+def _hashed(parts: Iterator[tuple[Any, bytes]]) -> Iterator[tuple[Any, bytes, str]]:
+    """Yield heads and states in their order, each with the SHA-256 of its state."""
+    while some := list(itertools.islice(parts, HASHERS)):
+        states = [state for _, state in some]
+        if sum(len(state) >= LARGE for state in states) > 1:
+            with ThreadPoolExecutor(HASHERS) as pool:
+                digests = list(pool.map(hashlib.sha256, states))
+        else:
+            digests = list(map(hashlib.sha256, states))
+        yield from ((head, state, digest.hexdigest()) for (head, state), digest in zip(some, digests, strict=True))
 
 
 class Transaction(MutableMapping[str, Any]):

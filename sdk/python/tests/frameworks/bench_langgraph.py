@@ -20,6 +20,7 @@ import tempfile
 import time
 from collections.abc import Callable
 from typing import Any
+from unittest import mock
 
 from databases import postgres
 from langchain_core.messages import AIMessage, HumanMessage, ToolMessage
@@ -76,13 +77,26 @@ def count_sent(hawser: testing.Server) -> Callable[[], int]:
 
 
 def timed(work: Callable[[], list[Any]]) -> float:
-    """Return the milliseconds that reading 10 checkpoints takes, the least of three times."""
+    """Return the milliseconds that listing 10 things takes, the least of three times."""
     times = []
     for _ in range(3):
         began = time.perf_counter()
         assert len(work()) == 10
         times.append(time.perf_counter() - began)
     return 1e3 * min(times)
+
+
+def list_conversations(hawser: testing.Server) -> None:
+    """Print what it costs to list the 10 conversations of one user among 200."""
+    saver, call, paths = HawserSaver(hawser, prefix="users"), hawser._transport.call, []
+    graph = agent(saver)
+    for number in range(200):
+        config = {"configurable": {"thread_id": number, "user_id": f"user {number % 20}"}}
+        graph.invoke({"messages": [HumanMessage("hello")]}, config, durability="exit")
+    with mock.patch.object(hawser._transport, "call", lambda *args, **more: paths.append(args[1]) or call(*args, **more)):
+        took = timed(lambda: list(saver.threads(filter={"user_id": "user 7"})))
+    reads = sum(path.startswith("state") for path in paths)
+    print(f"10 of 200 conversations were listed in {took:.1f} ms, with {reads} reads of checkpoints")
 
 
 def main(turns: int) -> None:
@@ -121,6 +135,9 @@ def main(turns: int) -> None:
             read = timed(lambda graph=graph: list(graph.get_state_history(CONFIG, limit=10)))  # type: ignore[misc]
             median, last = (1e3 * statistics.median(found) for found in (times[name], times[name][-50:]))
             print(f"{name:16}  {median:8.1f} ms  {last:10.1f} ms  {sizes[name] / 1e6:10.2f}  {listed:11.1f} ms  {read:10.1f} ms")
+        ratio = statistics.median(times["Hawser, 3 nodes"]) / statistics.median(times["SQLite"])
+        print(f"the median turn with 3 nodes takes {ratio:.2f} times as long as with SQLite")
+        list_conversations(three)
         for name in ("PostgreSQL", "SQLite"):
             target, began = HawserSaver(one, prefix=f"from-{name}"), time.perf_counter()
             copied = copy_threads(savers[name], target).checkpoints

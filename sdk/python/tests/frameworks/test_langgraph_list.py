@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import copy
+import itertools
 import pathlib
 import pickle
 from typing import Any
@@ -17,7 +18,7 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 from langgraph.graph import START, MessagesState, StateGraph
 
-from hawserdb import testing
+from hawserdb import _delta, testing
 from hawserdb.langgraph import HawserSaver
 from hawserdb.langgraph.listed import Listed
 
@@ -76,6 +77,20 @@ def test_lists_what_single_reads_return(hawser: testing.Server, secret: bool) ->
     assert found == [saver().get_tuple(one.config) for one in found]
     assert list(saver().list(where, limit=10)) == found[:10]
     assert len({one.parent_config["configurable"]["checkpoint_id"] for one in found if one.parent_config}) < len(found) - 1
+
+
+def test_lists_large_checkpoints_although_a_delta_is_damaged(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    where: Any = {"configurable": {"thread_id": "large"}}
+    saver = HawserSaver(hawser, prefix="list")
+    for said in ("question " * 30_000, "and?"):
+        talk(saver).invoke({"messages": [HumanMessage(said)]}, where)
+    sound, apply, applied = list(saver.list(where)), _delta.apply, itertools.count()
+    assert sound == [saver.get_tuple(one.config) for one in sound]
+    monkeypatch.setattr(
+        _delta, "apply", lambda base, delta: apply(base, delta).replace(b"question", b"QUESTION", not next(applied))
+    )
+    assert list(saver.list(where)) == sound
+    assert next(applied) > 1
 
 
 def test_a_listed_checkpoint_is_a_tuple_like_others() -> None:
