@@ -203,6 +203,7 @@ export class HawserStore extends BaseStore {
 
   /** Returns the namespaces that match, cut to a depth. */
   async #list({ matchConditions = [], maxDepth, limit = 100, offset = 0 }: ListNamespacesOperation): Promise<string[][]> {
+    for (const { path } of matchConditions) segmentsOf(path);
     const found = new Map<string, string[]>();
     for (const { namespace } of await this.#namespaces()) {
       if (!matchConditions.every((condition) => fits(condition, namespace))) continue;

@@ -128,7 +128,7 @@ class HawserStore(BaseStore):
     def batch(self, ops: Iterable[Op]) -> list[Result]:
         """Do what LangGraph asks for: first all that reads, then all that writes, one save for each namespace."""
         results: list[Result] = []
-        puts: dict[tuple[str, ...], dict[str, Any]] = {}
+        puts: dict[str, tuple[tuple[str, ...], dict[str, Any]]] = {}  # by name: a bad namespace fails before any write
         for op in ops:
             if isinstance(op, GetOp):
                 found = self._shelves[self._name(op.namespace)].read().get(_tame(op.key))
@@ -142,12 +142,12 @@ class HawserStore(BaseStore):
                     raise NotImplementedError("HawserStore has no TTL for items: leave out ttl")
                 if op.index:
                     _warn("put() ignores index")
-                puts.setdefault(op.namespace, {})[op.key] = op.value
+                puts.setdefault(self._name(op.namespace), (op.namespace, {}))[1][op.key] = op.value
                 results.append(None)
             else:
                 raise TypeError(f"the store knows no operation {type(op).__name__}")
-        for namespace, values in puts.items():
-            name, labels = self._name(namespace), {}
+        for name, (namespace, values) in puts.items():
+            labels: dict[str, str] = {}
             if f"/{HASHED}" in name[len(self._prefix) :] and not (labels := labels_of(PATH, _path(namespace))):
                 raise InvalidNamespaceError("the namespace has more than 4,096 bytes when it is percent-encoded: shorten it")
             self._shelves[name].write(values, labels)
@@ -185,6 +185,8 @@ class HawserStore(BaseStore):
     def _list(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
         """Return the namespaces that match, cut to a depth."""
         conditions = op.match_conditions or ()
+        for condition in conditions:
+            _segments(condition.path)
         every = self._namespaces().values()
         found = {namespace[: op.max_depth] for namespace in every if all(_fits(c, namespace) for c in conditions)}
         return sorted(found)[op.offset : op.offset + op.limit]
