@@ -16,7 +16,7 @@ import {
 } from "@anthropic-ai/claude-agent-sdk";
 import { Hawser, type Version } from "hawserdb";
 import { Recent } from "hawserdb/adapter";
-import { Lines, segment } from "./lines.js";
+import { Lines, nameOf } from "./lines.js";
 
 const summaryLabel = "claude.summary-"; // with a number: the labels with the summary of a session, in JSON
 const part = 512; // bytes of a label
@@ -28,6 +28,8 @@ export interface HawserSessionStoreOptions {
   hawser?: Hawser;
   /** What the names of agents begin with; `claude`. */
   prefix?: string;
+  /** Replaces the project key, which the SDK makes from the working folder, so that a session continues in any folder. */
+  project?: string;
 }
 
 /**
@@ -38,30 +40,37 @@ export interface HawserSessionStoreOptions {
 export class HawserSessionStore implements SessionStore {
   readonly #hawser: Hawser;
   readonly #prefix: string;
+  readonly #project: string | undefined;
   readonly #open: Recent<Transcript>;
 
   /** Names a place for transcripts. */
-  constructor({ hawser = new Hawser(), prefix = "claude" }: HawserSessionStoreOptions = {}) {
+  constructor({ hawser = new Hawser(), prefix = "claude", project }: HawserSessionStoreOptions = {}) {
     this.#hawser = hawser;
     this.#prefix = prefix;
-    this.#open = new Recent((name) => new Transcript(hawser.agent(name)));
+    this.#project = project;
+    this.#open = new Recent((name) => new Transcript(hawser, name));
   }
 
   /** Returns the name of an agent, or the prefix of a project's agents. */
-  #name(project: string, session?: string, subpath?: string): string {
-    const rest = [...(session === undefined ? [] : [session]), ...(subpath?.split("/").filter(Boolean) ?? [])];
-    return [this.#prefix, segment(project), ...rest.map(segment)].join("/");
+  #name(project: string, ...ids: string[]): string {
+    return nameOf(this.#prefix, this.#project || project, ...ids);
+  }
+
+  #nameOf({ projectKey, sessionId, subpath }: SessionKey): string {
+    const below = subpath?.split("/").filter(Boolean) ?? [];
+    if (subpath && below.length === 0) throw new TypeError(`the subpath ${subpath} names no subagent`);
+    return this.#name(projectKey, sessionId, ...below);
   }
 
   #transcript(key: SessionKey): Transcript {
-    return this.#open.get(this.#name(key.projectKey, key.sessionId, key.subpath));
+    return this.#open.get(this.#nameOf(key));
   }
 
   /** Yields the transcripts below a name: what follows it in theirs, and the newest version. */
   async *#below(name: string): AsyncGenerator<{ rest: string[]; version: Version }> {
     for await (const { agent, version } of this.#hawser.agents({ prefix: name })) {
       const rest = agent.slice(name.length + 1);
-      if (version) yield { rest: rest ? rest.split("/").map(decodeURIComponent) : [], version };
+      if (version) yield { rest: rest ? rest.split("/").map(textOf) : [], version };
     }
   }
 
@@ -73,6 +82,10 @@ export class HawserSessionStore implements SessionStore {
   /** Returns a transcript, `null` if there is none. */
   async load(key: SessionKey): Promise<SessionStoreEntry[] | null> {
     const lines = await this.#transcript(key).read();
+    if (!lines && !this.#project && !key.subpath) {
+      const hint = "if it began in another folder, give HawserSessionStore the project key of that folder as project";
+      process.emitWarning(`project ${key.projectKey} has no session ${key.sessionId}; ${hint}`);
+    }
     return lines ? lines.map((line) => JSON.parse(line)) : null;
   }
 
@@ -99,7 +112,8 @@ export class HawserSessionStore implements SessionStore {
 
   /** Deletes a transcript with all of its versions; that of a session with those of its subagents. */
   async delete(key: SessionKey): Promise<void> {
-    const name = this.#name(key.projectKey, key.sessionId, key.subpath);
+    if (key.subpath === "") return; // it names no subagent, and must not mean all of them
+    const name = this.#nameOf(key);
     const names = [name];
     if (!key.subpath) for await (const { version } of this.#below(name)) names.push(version.agent);
     for (const name of names) await this.#open.get(name).delete();
@@ -114,6 +128,9 @@ export class HawserSessionStore implements SessionStore {
     return subpaths;
   }
 }
+
+/** Returns the id that a segment stands for. A hash stays as it is. */
+const textOf = (segment: string): string => (/^%(-|$)/.test(segment) ? segment : decodeURIComponent(segment));
 
 /** The transcript of a session or a subagent, and what follows from it. */
 class Transcript extends Lines {
@@ -132,6 +149,7 @@ class Transcript extends Lines {
           lines.map((line) => JSON.parse(line)),
         );
       }
+      this.#of = undefined; // in case an entry has no JSON form
       const added = this.#take(key, entries);
       this.#of = added.length > 0 ? [...lines, ...added.map((entry) => JSON.stringify(entry))] : lines;
       return added.length > 0 ? this.#of : undefined;

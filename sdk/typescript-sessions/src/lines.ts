@@ -3,20 +3,29 @@
 
 // Lists that grow, as lines of JSON in the state of an agent. Python has the same format.
 
-import { type Agent, hasCode } from "hawserdb";
+import { createHash } from "node:crypto";
+import { type Agent, type Hawser, hasCode } from "hawserdb";
 import { Remembered, segmentOf } from "hawserdb/adapter";
 
 const contentType = "application/jsonl";
+const mostName = 512; // bytes of an agent's name
 
-/** Returns the id of a session as one segment of an agent's name. */
-export function segment(text: string): string {
-  if (!text) throw new TypeError("an id of a session cannot be empty");
-  return segmentOf(text);
+/** Returns the name of an agent with one segment for each id. A hash stands for an id that does not fit into a name. */
+export function nameOf(prefix: string, ...ids: string[]): string {
+  return ids.reduce((name, id) => {
+    if (!id) throw new TypeError("an id of a session cannot be empty");
+    const isWhole = !/\p{Surrogate}/u.test(id);
+    const plain = isWhole && `${name}/${segmentOf(id)}`;
+    if (plain && Buffer.byteLength(plain) <= mostName) return plain;
+    const hash = createHash("sha256").update(id, isWhole ? "utf8" : "utf16le");
+    return `${name}/%-${hash.digest("hex").slice(0, 32)}`;
+  }, prefix);
 }
 
 /** The lines of an agent. What others add meanwhile is kept. */
 export class Lines extends Remembered {
-  readonly #agent: Agent;
+  readonly #hawser: Hawser;
+  #agent: Agent;
   readonly #beginsEmpty: boolean;
   #lines: readonly string[] = []; // of the version that the handle is at
 
@@ -24,9 +33,10 @@ export class Lines extends Remembered {
    * With `beginsEmpty`, a new agent gets a first version without lines. If its answer is lost, that
    * save may still happen after somebody deletes the agent, and does no harm.
    */
-  constructor(agent: Agent, { beginsEmpty = false } = {}) {
+  constructor(hawser: Hawser, name: string, { beginsEmpty = false } = {}) {
     super();
-    this.#agent = agent;
+    this.#hawser = hawser;
+    this.#agent = hawser.agent(name);
     this.#beginsEmpty = beginsEmpty;
   }
 
@@ -40,6 +50,11 @@ export class Lines extends Remembered {
       if (!hasCode(error, "not_found")) throw error;
       this.#lines = [];
       this.size = 0;
+      if (this.#agent.name.endsWith(" ")) {
+        // The cluster creates no name that ends in a space.
+        this.#agent = this.#hawser.agent(`${this.#agent.name.slice(0, -1)}%20`);
+        await this.#refresh();
+      }
     }
   }
 

@@ -19,7 +19,7 @@ import {
   UserError,
 } from "@openai/agents";
 import { Hawser } from "hawserdb";
-import { Lines, segment } from "./lines.js";
+import { Lines, nameOf } from "./lines.js";
 
 // Labels of the version that a transaction has made, by which a repetition is recognised.
 const operationLabel = "openai.operation";
@@ -45,7 +45,7 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
   /** Names a session, which need not exist. */
   constructor(sessionId: string, { hawser = new Hawser(), prefix = "sessions" }: HawserSessionOptions = {}) {
     this.#id = sessionId;
-    this.#lines = new Lines(hawser.agent(`${prefix}/${segment(sessionId)}`), { beginsEmpty: true });
+    this.#lines = new Lines(hawser, nameOf(prefix, sessionId), { beginsEmpty: true });
   }
 
   /** Returns the id that the session was made with. */

@@ -67,3 +67,19 @@ test("deletes no session whose id begins alike", async () => {
   await other.delete(key);
   assert.deepEqual([await store.load(key), await store.load({ ...key, sessionId: "ab" })], [null, [entry("1")]]);
 });
+
+test("an empty id deletes nothing", async () => {
+  const [store] = pair();
+  await store.append(key, [entry("1")]);
+  await store.delete({ ...key, subpath: "" });
+  for (const empty of [{ sessionId: undefined }, { sessionId: "" }, { projectKey: "" }, { subpath: "/" }]) {
+    await assert.rejects(store.delete({ ...key, ...empty } as typeof key), TypeError);
+  }
+  assert.deepEqual(await store.load(key), [entry("1")]);
+});
+
+test("a session continues in another folder", async () => {
+  const store = new HawserSessionStore({ hawser, project: "shop" });
+  await store.append(key, [entry("1")]);
+  assert.deepEqual(await store.load({ ...key, projectKey: "-srv-shop" }), [entry("1")]);
+});

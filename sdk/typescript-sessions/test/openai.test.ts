@@ -128,3 +128,11 @@ test("the example remembers", () => {
     assert.equal(execFileSync(process.execPath, [example], { env, encoding: "utf8" }), `You have asked ${count} times.\n`);
   }
 });
+
+test("takes any id and any text", async () => {
+  for (const id of ["ends in a space ", "繩".repeat(200), "half \ud83d", "half \ud83e"]) {
+    const items = [{ role: "user" as const, content: `cut \ud83d ${id}` }];
+    await new HawserSession(id, { hawser }).addItems(items);
+    assert.deepEqual(await new HawserSession(id, { hawser }).getItems(), items);
+  }
+});

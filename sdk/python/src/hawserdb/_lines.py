@@ -5,22 +5,56 @@
 
 from __future__ import annotations
 
+import hashlib
+import json
 import threading
 from collections.abc import Callable, Mapping, Sequence
+from typing import Any
 
+from . import _state
 from ._segment import segment_of
 from .agent import Agent, Unchanged
 from .errors import Conflict, Invalid, NotFound
 from .several import Saving, save_all
 
 CONTENT_TYPE = "application/jsonl"
+MOST_NAME = 512  # bytes of an agent's name
+EMPTY, HASHED = "%", "%-"  # stand for an empty id, and before the hash of an id; segment_of makes them of no text
 
 
-def segment(text: str) -> str:
-    """Return the id of a session as one segment of an agent's name."""
-    if not text:
-        raise Invalid("an id of a session cannot be empty")
-    return segment_of(text)
+def name_of(prefix: str, *ids: str) -> str:
+    """Return the name of an agent with one segment for each id. A hash stands for an id that does not fit into a name."""
+    name = prefix
+    for text in ids:
+        try:
+            segment, data = (segment_of(text), text.encode()) if text else (EMPTY, b"")
+        except UnicodeEncodeError:  # half of a character; TypeScript makes the same hash
+            segment, data = "", text.encode("utf-16-le", "surrogatepass")
+        if not segment or len(f"{name}/{segment}".encode()) > MOST_NAME:
+            segment = HASHED + hashlib.sha256(data).hexdigest()[:32]
+        name += "/" + segment
+    return name
+
+
+def savable(agent: Agent) -> Agent:
+    """Return an agent, or the agent that stands for it if the cluster would refuse to create its name."""
+    if agent.name.endswith(" "):
+        try:
+            agent.show()
+        except NotFound:
+            return agent._db.agent(agent.name[:-1] + "%20")
+    return agent
+
+
+def line_of(value: Any) -> bytes:
+    """Return a value as a line of JSON. Half of a character becomes an escape, and NaN is written as Python reads it."""
+    try:
+        return _state.encode(value)[0]
+    except Invalid:
+        text = json.dumps(
+            value, ensure_ascii=False, separators=(",", ":"), default=lambda part: json.loads(_state.encode([part])[0])[0]
+        )
+        return text.encode(errors="backslashreplace")
 
 
 class Lines:
@@ -30,8 +64,8 @@ class Lines:
     begin it at once during an outage, and each learns what became of its own lines.
     """
 
-    def __init__(self, agent: Agent, *, begins_empty: bool = False) -> None:
-        self._agent = agent
+    def __init__(self, agent: Agent, *, begins_empty: bool = False, content_type: str = CONTENT_TYPE) -> None:
+        self._agent, self._content_type = agent, content_type
         self._begins_empty = begins_empty
         self.turn = threading.RLock()
         """Held during each call. Hold it to make several without other threads between them."""
@@ -56,6 +90,8 @@ class Lines:
             return self._lines, self._agent.head
 
     def _refresh(self) -> None:
+        if not self._agent.head:
+            self._agent = savable(self._agent)
         try:
             self._lines, self.size = self._agent._load(lambda state, _: (state.splitlines(), len(state)), unless=self._agent.head)
         except Unchanged:
@@ -71,7 +107,12 @@ class Lines:
         and a repetition is told at once that the agent exists.
         """
         agent = self._agent
-        headers = {"Content-Type": CONTENT_TYPE, "If-None-Match": "*", "Hawser-Instance": agent._db.instance, **agent._fence()}
+        headers = {
+            "Content-Type": self._content_type,
+            "If-None-Match": "*",
+            "Hawser-Instance": agent._db.instance,
+            **agent._fence(),
+        }
         agent._made(agent._db.call("PUT", "state/" + agent.name, headers=headers, body=b""))
 
     def change(
@@ -101,9 +142,9 @@ class Lines:
                         self._begin()
                     data, others = b"".join(line + b"\n" for line in lines), beside()
                     if others:
-                        save_all(self._agent._db, [Saving(self._agent, data, CONTENT_TYPE, labels()), *others])
+                        save_all(self._agent._db, [Saving(self._agent, data, self._content_type, labels()), *others])
                     else:
-                        self._agent._save_encoded(data, CONTENT_TYPE, labels=labels())
+                        self._agent._save_encoded(data, self._content_type, labels=labels())
                 except (Conflict, NotFound):
                     self._refresh()
                 else:

@@ -1,70 +1,89 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The store of the A2A SDK for the tasks of a server."""
+"""The stores of the A2A SDK for the tasks of servers, and for their push configurations."""
 
 from __future__ import annotations
 
 import hashlib
+import re
+from collections.abc import Callable
 
+from . import _state
 from ._extra import extra
-from ._lines import Lines, segment
+from ._lines import Lines, line_of, name_of
+from ._recent import Recent
 from ._segment import text_of
+from .agent import Agent
 from .aio import _call
 from .client import Hawser, client_of
-from .errors import NotFound
 from .several import MOST_LOADED, load_all
 
 with extra("a2a"):
+    from a2a.server.cluster import ConcurrentTaskModificationError, StoredTask, TaskVersion, VersionedTaskStore
     from a2a.server.context import ServerCallContext
+    from a2a.server.events import Event
     from a2a.server.owner_resolver import OwnerResolver, resolve_user_scope
-    from a2a.server.tasks import TaskStore
-    from a2a.types.a2a_pb2 import ListTasksRequest, ListTasksResponse, Task
-    from a2a.utils.constants import DEFAULT_LIST_TASKS_PAGE_SIZE
+    from a2a.server.tasks import PushNotificationConfigStore, TaskStore
+    from a2a.server.tasks.push_notification_config_store import normalize_push_notification_config
+    from a2a.types.a2a_pb2 import ListTasksRequest, ListTasksResponse, Task, TaskPushNotificationConfig, TaskState
+    from a2a.utils.constants import DEFAULT_LIST_TASKS_PAGE_SIZE, TERMINAL_TASK_STATES
     from a2a.utils.errors import InvalidParamsError
     from google.protobuf.json_format import MessageToDict, Parse  # type: ignore[import-untyped]
 
 CONTEXT, STATE, UPDATED = "a2a.context", "a2a.state", "a2a.updated"  # labels, by which tasks are listed
-NOBODY = "%"  # stands for callers without a name; segment makes it of no name
+CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
 
 Place = tuple[int, str]  # of a task in a list: when it changed, in nanoseconds, and its id
 
 
-class HawserTaskStore(TaskStore):
-    """A store whose tasks are agents of Hawser, ``a2a/<owner>/<task id>``. Nobody sees those of another owner."""
+class _Task(Lines):
+    """The agent of a task, whose state is one line."""
+
+    def __init__(self, agent: Agent) -> None:
+        super().__init__(agent, content_type=_state.JSON)
+        self.seen = self.saved = 0  # the last versions that this store has returned or saved, and that it has saved
+
+    def get(self) -> StoredTask | None:
+        """Return the task with its version, None if there is none."""
+        with self.turn:
+            lines, self.seen = self.read_version()
+            return StoredTask(Parse(b"".join(lines), Task()), TaskVersion(self.seen)) if self.seen else None
+
+    def save(self, task: Task, may_replace: Callable[[Task | None], bool]) -> TaskVersion:
+        """Save a task if ``may_replace`` accepts the stored task, whose number is ``version`` during that call."""
+        line, labels = line_of(MessageToDict(task)), {STATE: str(task.status.state), CONTEXT: _short(task.context_id)}
+        if task.status.HasField("timestamp"):
+            labels[UPDATED] = str(task.status.timestamp.ToNanoseconds())
+
+        def replace(lines: list[bytes]) -> list[bytes]:
+            if not may_replace(Parse(b"".join(lines), Task()) if lines else None):
+                raise ConcurrentTaskModificationError(task.id)
+            return [line]
+
+        with self.turn:
+            self.read()
+            self.change(replace, lambda: labels)
+            self.seen = self.saved = self.version
+            return TaskVersion(self.version)
+
+
+class _Tasks:
+    """What both stores of tasks do alike."""
 
     def __init__(
         self, hawser: Hawser | None = None, *, prefix: str = "a2a", owner_resolver: OwnerResolver = resolve_user_scope
     ) -> None:
         self._db = client_of(hawser)
         self._prefix, self._owner_of = prefix, owner_resolver
+        self._open = Recent(lambda name: _Task(self._db.agent(name)))
 
-    def _folder(self, context: ServerCallContext) -> str:
-        """Return the prefix of the caller's tasks."""
-        owner = self._owner_of(context)
-        return f"{self._prefix}/{segment(owner) if owner else NOBODY}"
-
-    async def save(self, task: Task, context: ServerCallContext) -> None:
-        """Save a task, or what has become of it."""
-        labels = {STATE: str(task.status.state), CONTEXT: _short(task.context_id)}
-        if task.status.HasField("timestamp"):
-            labels[UPDATED] = str(task.status.timestamp.ToNanoseconds())
-        agent = self._db.agent(f"{self._folder(context)}/{segment(task.id)}")
-        state = MessageToDict(task)
-        await _call(lambda: agent.save(state, labels=labels, overwrite=True))
-
-    async def get(self, task_id: str, context: ServerCallContext) -> Task | None:
-        """Return a task, None if the caller has none with this id."""
-        agent = self._db.agent(f"{self._folder(context)}/{segment(task_id)}")
-        try:
-            task: Task = Parse(await _call(lambda: agent.load(as_=bytes)), Task())
-        except NotFound:
-            return None
-        return task
+    def _task(self, task_id: str, context: ServerCallContext) -> _Task:
+        return self._open[name_of(self._prefix, self._owner_of(context), task_id)]
 
     async def list(self, params: ListTasksRequest, context: ServerCallContext) -> ListTasksResponse:
         """Return a page of the caller's tasks, those first that have changed last."""
-        return await _call(self._list, params, self._folder(context))
+        return await _call(self._list, params, name_of(self._prefix, self._owner_of(context)))
 
     def _list(self, params: ListTasksRequest, folder: str) -> ListTasksResponse:
         wanted: dict[str, str] = {}
@@ -93,12 +112,123 @@ class HawserTaskStore(TaskStore):
 
     async def delete(self, task_id: str, context: ServerCallContext) -> None:
         """Delete a task with all of its versions."""
-        await _call(Lines(self._db.agent(f"{self._folder(context)}/{segment(task_id)}")).delete)
+        await _call(self._task(task_id, context).delete)
+
+
+class HawserVersionedTaskStore(_Tasks, VersionedTaskStore):
+    """A store for several servers, whose tasks are agents of Hawser, ``a2a/<owner>/<task id>``.
+
+    No server overwrites what another server has saved. Nobody sees the tasks of another owner.
+    """
+
+    async def save(
+        self,
+        task: Task,
+        *,
+        event: Event | None = None,
+        prev: Task | None = None,
+        prev_version: TaskVersion,
+        context: ServerCallContext,
+    ) -> TaskVersion:
+        """Save a task on top of ``prev_version``, or raise ConcurrentTaskModificationError.
+
+        A cancellation replaces any version of a task that has not ended.
+        """
+        kept = self._task(task.id, context)
+
+        def may_replace(stored: Task | None) -> bool:
+            if task.status.state == TaskState.TASK_STATE_CANCELED:
+                return stored is not None and stored.status.state not in TERMINAL_TASK_STATES
+            return prev_version == TaskVersion(kept.version)
+
+        return await _call(kept.save, task, may_replace)
+
+    async def get(self, task_id: str, context: ServerCallContext) -> StoredTask | None:
+        """Return a task with its version, None if the caller has none with this id."""
+        return await _call(self._task(task_id, context).get)
+
+
+class HawserTaskStore(_Tasks, TaskStore):
+    """The tasks of HawserVersionedTaskStore behind the interface without versions.
+
+    The caller of ``save`` names no version, so the store compares with the version that it has seen last.
+    """
+
+    async def save(self, task: Task, context: ServerCallContext) -> None:
+        """Save a task. Raise ConcurrentTaskModificationError if it is cancelled, or another server has changed or ended it."""
+        kept = self._task(task.id, context)
+
+        def may_replace(stored: Task | None) -> bool:
+            if stored is None:
+                return True
+            state = stored.status.state
+            if state in TERMINAL_TASK_STATES and state != task.status.state:
+                return kept.saved == kept.version and state != TaskState.TASK_STATE_CANCELED
+            return kept.seen in (0, kept.version) or task.status.state == TaskState.TASK_STATE_CANCELED
+
+        await _call(kept.save, task, may_replace)
+
+    async def get(self, task_id: str, context: ServerCallContext) -> Task | None:
+        """Return a task, None if the caller has none with this id."""
+        stored = await _call(self._task(task_id, context).get)
+        return stored.task if stored else None
+
+
+class HawserPushNotificationConfigStore(PushNotificationConfigStore):
+    """A store whose push configurations are the lines of agents of Hawser, ``a2a-push/<task id>/<owner>``."""
+
+    def __init__(
+        self, hawser: Hawser | None = None, *, prefix: str = "a2a-push", owner_resolver: OwnerResolver = resolve_user_scope
+    ) -> None:
+        self._db = client_of(hawser)
+        self._prefix, self._owner_of = prefix, owner_resolver
+
+    def _lines(self, task_id: str, context: ServerCallContext) -> Lines:
+        return Lines(self._db.agent(name_of(self._prefix, task_id, self._owner_of(context))), begins_empty=True)
+
+    async def set_info(
+        self, task_id: str, notification_config: TaskPushNotificationConfig, context: ServerCallContext
+    ) -> TaskPushNotificationConfig:
+        """Add a configuration of the caller, or replace the configuration with the same id."""
+        config: TaskPushNotificationConfig = normalize_push_notification_config(task_id, notification_config)
+        line = line_of(MessageToDict(config))
+        await _call(self._lines(task_id, context).change, lambda lines: [*_without(lines, config.id), line])
+        return config
+
+    async def get_info(self, task_id: str, context: ServerCallContext) -> list[TaskPushNotificationConfig]:
+        """Return the caller's configurations for a task."""
+        return [_config(line) for line in await _call(self._lines(task_id, context).read) or []]
+
+    async def get_info_for_dispatch(self, task_id: str) -> list[TaskPushNotificationConfig]:
+        """Return the configurations of all owners for a task."""
+
+        def load() -> list[TaskPushNotificationConfig]:
+            agents = [(agent.name, 0) for agent in self._db.agents(name_of(self._prefix, task_id))]
+            return [_config(line) for _, _, state in load_all(self._db, agents) for line in state.splitlines()]
+
+        return await _call(load)
+
+    async def delete_info(self, task_id: str, context: ServerCallContext, config_id: str | None = None) -> None:
+        """Delete a configuration of the caller. For None delete all of the caller's configurations, with their versions."""
+        kept = self._lines(task_id, context)
+        if config_id is None:
+            await _call(kept.delete)
+        else:
+            await _call(kept.change, lambda lines: None if (rest := _without(lines, config_id)) == lines else rest)
+
+
+def _config(line: bytes) -> TaskPushNotificationConfig:
+    config: TaskPushNotificationConfig = Parse(line, TaskPushNotificationConfig())
+    return config
+
+
+def _without(lines: list[bytes], config_id: str) -> list[bytes]:
+    return [line for line in lines if _config(line).id != config_id]
 
 
 def _short(text: str) -> str:
-    """Return a text as the value of a label, or its hash if it is too long."""
-    return text if len(text.encode()) <= 500 else "sha256-" + hashlib.sha256(text.encode()).hexdigest()
+    """Return a text as the value of a label, or its hash if a label cannot hold it."""
+    return text if len(text.encode()) <= 500 and not CONTROL.search(text) else "sha256-" + hashlib.sha256(text.encode()).hexdigest()
 
 
 def _place_of(token: str) -> Place:

@@ -12,12 +12,13 @@ from typing import Any
 from . import _state
 from ._extra import extra
 from ._label import labels_of, text_in
-from ._lines import Lines
+from ._lines import EMPTY, HASHED, Lines, line_of, name_of, savable
 from ._recent import Recent
-from ._segment import segment_of, text_of
+from ._segment import text_of
+from .agent import Agent
 from .aio import _call
 from .client import Hawser, client_of
-from .errors import TooLarge
+from .errors import Invalid, TooLarge
 from .several import Saving, load_all
 
 with extra("adk"):
@@ -30,9 +31,8 @@ with extra("adk"):
     from google.adk.sessions.base_session_service import GetSessionConfig, ListSessionsResponse
 
 HEAD = "adk.session"  # the first line of a session, in labels, for lists
-EMPTY = "%"  # stands for an empty name; segment_of makes it of no name
 
-Head = dict[str, Any]  # of a session: its state, when it was updated, and how many events it has
+Head = dict[str, Any]  # of a session: its state, when it was updated, and how many events it has; its ids if its name has a hash
 Values = dict[str, Any]
 
 
@@ -41,15 +41,22 @@ class HawserSessionService(BaseSessionService):
 
     What the sessions of a user share is the state of ``adk/<app_name>/<user_id>``, and what all
     sessions share that of ``adk/<app_name>``.
+
+    ADK's servers pass ``uri`` and ``agents_dir`` to a service of ``services.yaml``. The URI is
+    ``hawser://`` for ``$HAWSER_URL``, ``hawser://HOST:PORT,...``, or ``hawsers://HOST:PORT,...`` for TLS.
     """
 
-    def __init__(self, hawser: Hawser | None = None, *, prefix: str = "adk") -> None:
-        self._db = client_of(hawser)
+    def __init__(self, hawser: Hawser | None = None, *, prefix: str = "adk", uri: str = "", agents_dir: str | None = None) -> None:
+        self._db = _client_at(uri) if uri and hawser is None else client_of(hawser)
         self._prefix = prefix
         self._open = Recent(lambda name: Lines(self._db.agent(name)))
 
     def _name(self, *parts: str) -> str:
-        return "/".join([self._prefix, *(segment_of(part) if part else EMPTY for part in parts)])
+        return name_of(self._prefix, *parts)
+
+    def _shared_agent(self, name: str) -> Agent:
+        """Return the agent with the state of an app or a user."""
+        return savable(self._db.agent(name))
 
     def _lines(self, app_name: str, user_id: str, session_id: str) -> Lines:
         return self._open[self._name(app_name, user_id, session_id)]
@@ -61,12 +68,14 @@ class HawserSessionService(BaseSessionService):
         name = (session_id or "").strip() or uuid.new_uuid()
         values = EventActions(state_delta=state or {}).model_dump(mode="json")["state_delta"]
         head = {"state": _without_prefix(values, ""), "updated": time.get_time(), "events": 0}
+        if "/" + HASHED in self._name(app_name, user_id, name):
+            head["ids"] = [user_id, name]
         lines = self._lines(app_name, user_id, name)
 
         def create(found: list[bytes]) -> list[bytes]:
             if found:
                 raise AlreadyExistsError(f"Session with id {name} already exists.")
-            return [_state.encode(head)[0]]
+            return [line_of(head)]
 
         beside = self._shared(app_name, user_id, values)
         await _call(lines.change, create, lambda: labels_of(HEAD, json.dumps(head)), beside)
@@ -84,7 +93,7 @@ class HawserSessionService(BaseSessionService):
         if not version:
             return None
         head = json.loads(lines[0])
-        events = [Event.model_validate_json(line) for line in _wanted(lines[1 : 1 + head["events"]], config)]
+        events = [_event(line) for line in _wanted(lines[1 : 1 + head["events"]], config)]
         names = [self._name(app_name), self._name(app_name, user_id)]
         session = _session(app_name, user_id, session_id, head, await _call(self._load, names), names)
         session.events = events
@@ -111,14 +120,17 @@ class HawserSessionService(BaseSessionService):
             if text:  # else it was deleted meanwhile
                 id_of_user = user.rpartition("/")[2]
                 who = "" if id_of_user == EMPTY else text_of(id_of_user)
-                found = _session(app_name, who, text_of(session), json.loads(text), states, [app, user])
+                about = json.loads(text)
+                who, session = about.get("ids", (who, text_of(session)))
+                found = _session(app_name, who, session, about, states, [app, user])
                 found._storage_update_marker = str(versions[name])
                 sessions.append(found)
         return sorted(sessions, key=lambda found: (found.last_update_time, found.user_id, found.id))
 
     def _load(self, names: Iterable[str]) -> dict[str, bytes]:
         """Return the states of those agents that exist."""
-        return {name: state for name, _, state in load_all(self._db, [(name, 0) for name in names])}
+        wanted = {self._shared_agent(name).name: name for name in names}
+        return {wanted[name]: state for name, _, state in load_all(self._db, [(name, 0) for name in wanted])}
 
     async def delete_session(self, *, app_name: str, user_id: str, session_id: str) -> None:
         """Delete a session with all of its versions."""
@@ -126,7 +138,7 @@ class HawserSessionService(BaseSessionService):
 
     async def get_user_state(self, *, app_name: str, user_id: str) -> Values:
         """Return what the sessions of a user share, by keys without ``user:``."""
-        found: Values = await _call(lambda: self._db.agent(self._name(app_name, user_id)).load(default={}))
+        found: Values = await _call(lambda: self._shared_agent(self._name(app_name, user_id)).load(default={}))
         return found
 
     async def append_event(self, session: Session, event: Event) -> Event:
@@ -152,7 +164,7 @@ class HawserSessionService(BaseSessionService):
     def _append(self, session: Session, events: Sequence[Event]) -> None:
         """Save events, and note in the session on which version it stands."""
         dumped = [event.model_dump(mode="json", exclude_none=True) for event in events]
-        new = [_state.encode(event, "the event")[0] for event in dumped]
+        new = [line_of(event) for event in dumped]
         values: Values = {}
         for event in dumped:
             values |= event["actions"]["state_delta"]
@@ -177,7 +189,7 @@ class HawserSessionService(BaseSessionService):
             if placed:
                 head["state"] |= _without_prefix(values, "")
                 head.update(updated=events[-1].timestamp, events=len(placed) - 1)
-                placed[0] = _state.encode(head)[0]
+                placed[0] = line_of(head)
             return placed
 
         labels, beside = (lambda: labels_of(HEAD, json.dumps(head))), self._shared(session.app_name, session.user_id, values)
@@ -201,12 +213,27 @@ class HawserSessionService(BaseSessionService):
             savings = []
             for name, prefix in scopes:
                 if changed := _without_prefix(values, prefix):
-                    agent = self._db.agent(name)
+                    agent = self._shared_agent(name)
                     state = agent.load(default={}) | changed
-                    savings.append(Saving(agent, *_state.encode(state)))
+                    savings.append(Saving(agent, line_of(state), _state.JSON))
             return savings
 
         return beside
+
+
+def _client_at(uri: str) -> Hawser:
+    """Return a client for the nodes that a URI of ADK names. Its path is the namespace."""
+    scheme, found, rest = uri.partition("://")
+    hosts, _, namespace = rest.partition("/")
+    if not found or "@" in rest or "?" in rest:
+        raise Invalid("the URI of the session service must be hawser://HOST:PORT/NAMESPACE; set a token in $HAWSER_TOKEN")
+    protocol = "https" if scheme in ("hawsers", "https") else "http"
+    return Hawser(",".join(f"{protocol}://{host}" for host in hosts.split(",") if host), namespace=namespace.strip("/"))
+
+
+def _event(line: bytes) -> Event:
+    """Return a stored event. The JSON parser of pydantic refuses half of a character."""
+    return Event.model_validate(json.loads(line)) if b"\\ud" in line else Event.model_validate_json(line)
 
 
 def _without_prefix(values: Values, prefix: str) -> Values:

@@ -6,13 +6,13 @@
 from __future__ import annotations
 
 import json
+import logging
 from collections.abc import Iterator
 from typing import Any
 
-from . import _state
 from ._extra import extra
 from ._label import labels_of, text_in
-from ._lines import Lines, segment
+from ._lines import Lines, line_of, name_of
 from ._recent import Recent
 from ._segment import text_of
 from .agent import Agent
@@ -33,24 +33,32 @@ with extra("claude"):
 
 SUMMARY = "claude.summary"  # in labels, as JSON; one that is too long is left out, and the SDK reads the transcript
 
+log = logging.getLogger("hawserdb")
+
 
 class HawserSessionStore(SessionStore):
     """A store whose transcripts are agents of Hawser, ``claude/<project_key>/<session_id>``.
 
-    Entries that come again are recognised by their uuid.
+    Entries that come again are recognised by their uuid. The SDK makes the project key from the
+    working folder; ``project`` replaces that key, so that a session continues in any folder.
     """
 
-    def __init__(self, hawser: Hawser | None = None, *, prefix: str = "claude") -> None:
+    def __init__(self, hawser: Hawser | None = None, *, prefix: str = "claude", project: str | None = None) -> None:
         self._db = client_of(hawser)
-        self._prefix = prefix
+        self._prefix, self._project = prefix, project
         self._open = Recent(lambda name: _Transcript(self._db.agent(name)))
 
-    def _name(self, project: str, session: str = "", subpath: str = "") -> str:
+    def _name(self, project: str, *ids: str) -> str:
         """Return the name of an agent, or the prefix of a project's agents."""
-        return "/".join([self._prefix, *(segment(part) for part in (project, session, *subpath.split("/")) if part)])
+        return name_of(self._prefix, self._project or project, *ids)
+
+    def _name_of(self, key: SessionKey) -> str:
+        subpath = key.get("subpath")
+        below = ([part for part in subpath.split("/") if part] or [""]) if subpath else []
+        return self._name(key["project_key"], key["session_id"], *below)
 
     def _transcript(self, key: SessionKey) -> _Transcript:
-        return self._open[self._name(key["project_key"], key["session_id"], key.get("subpath", ""))]
+        return self._open[self._name_of(key)]
 
     def _below(self, name: str) -> Iterator[tuple[list[str], Version]]:
         """Yield the transcripts below a name: what follows it in theirs, and the newest version."""
@@ -66,6 +74,9 @@ class HawserSessionStore(SessionStore):
     async def load(self, key: SessionKey) -> list[SessionStoreEntry] | None:
         """Return a transcript, None if there is none."""
         lines = await _call(self._transcript(key).read)
+        if lines is None and not self._project and not key.get("subpath"):
+            hint = "if it began in another folder, give HawserSessionStore the project key of that folder as project="
+            log.warning("project %r has no session %r; %s", key["project_key"], key["session_id"], hint)
         return None if lines is None else [json.loads(line) for line in lines]
 
     async def list_sessions(self, project_key: str) -> list[SessionStoreListEntry]:
@@ -88,7 +99,9 @@ class HawserSessionStore(SessionStore):
         await _call(self._delete, key)
 
     def _delete(self, key: SessionKey) -> None:
-        names = [self._name(key["project_key"], key["session_id"], key.get("subpath", ""))]
+        if key.get("subpath") == "":
+            return  # it names no subagent, and must not mean all of them
+        names = [self._name_of(key)]
         if not key.get("subpath"):
             names += [version.agent for _, version in self._below(names[0])]
         for name in names:
@@ -116,8 +129,9 @@ class _Transcript(Lines):
             if lines is not self._of:
                 self._ids, self._summary = set(), None
                 self._take(key, [json.loads(line) for line in lines])
+            self._of = None  # in case an entry has no JSON form
             new = self._take(key, entries)
-            self._of = lines + [_state.encode(entry)[0] for entry in new] if new else lines
+            self._of = lines + [line_of(entry) for entry in new] if new else lines
             return self._of if new else None
 
         self.change(add, self._labels)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import math
 import os
 import pathlib
 import random
@@ -15,6 +16,8 @@ import sys
 from typing import Any
 
 import pytest
+import yaml
+from google.adk.cli.service_registry import ServiceRegistry, _register_services_from_yaml_config
 from google.adk.errors._stale_session_error import StaleSessionError
 from google.adk.errors.already_exists_error import AlreadyExistsError
 from google.adk.errors.session_not_found_error import SessionNotFoundError
@@ -26,7 +29,7 @@ from google.genai.types import Blob, Content, Part
 from outages import Outages
 from seed import chosen_seed
 
-from hawserdb import testing
+from hawserdb import Hawser, testing
 from hawserdb.adk import HawserSessionService
 
 numbers = itertools.count(1)
@@ -313,3 +316,34 @@ def test_the_example_remembers(hawser: testing.Server) -> None:
         environment = {**os.environ, "HAWSER_URL": hawser.url}
         output = subprocess.run([sys.executable, EXAMPLE], env=environment, capture_output=True, text=True, check=True).stdout
         assert output == f"You have asked {count} times.\n"
+
+
+def test_the_services_file_of_the_guide_works(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    registry, guide = ServiceRegistry(), (EXAMPLE.parents[3] / "docs/sessions.md").read_text()
+    _register_services_from_yaml_config(yaml.safe_load(guide.partition("```yaml")[2].partition("```")[0]), registry)
+    monkeypatch.setenv("HAWSER_URL", hawser.url)
+    for uri, namespace in ("hawser://", "default"), (hawser.url.replace("http", "hawser") + "/web", "web"):
+        service = registry.create_session_service(uri, agents_dir=".")
+        asyncio.run(service.create_session(app_name="web", user_id="me", session_id=namespace))
+        assert Hawser(hawser.url, namespace=namespace).agent(f"adk/web/me/{namespace}").show().head
+
+
+@pytest.mark.parametrize("user", ["ends in a space ", "繩" * 200], ids=["space", "long"])
+def test_keeps_any_id_and_any_value(hawser: testing.Server, user: str) -> None:
+    async def run() -> None:
+        one, two = (HawserSessionService(hawser, prefix="adk-odd") for _ in range(2))
+        state = {"score": math.nan, "user:best": 1, "app:text": "half \ud83d"}
+        session = await one.create_session(app_name="a", user_id=user, session_id="s" * 600, state={"first": -math.inf})
+        odd = event(1, state=state, avg_logprobs=-math.inf, custom_metadata={"score": math.nan})
+        odd.content = Content(parts=[Part(text="half \ud83d"), Part(inline_data=Blob(data=b"\xff\x00", mime_type="image/png"))])
+        await one.append_event(session, odd)
+        found = await two.get_session(app_name="a", user_id=user, session_id=session.id)
+        assert found
+        assert found.events[0].content == odd.content
+        assert found.events[0].avg_logprobs == -math.inf
+        assert found.state == {**state, "score": None, "first": None}  # as ADK writes a state
+        assert await two.get_user_state(app_name="a", user_id=user) == {"best": 1}
+        [listed] = (await two.list_sessions(app_name="a", user_id=user)).sessions
+        assert (listed.user_id, listed.id, listed.state["user:best"]) == (user, session.id, 1)
+
+    asyncio.run(run())

@@ -7,6 +7,7 @@ import asyncio
 import itertools
 from typing import Any
 
+import pytest
 from claude_agent_sdk import SessionKey, list_sessions_from_store, project_key_for_directory
 from claude_agent_sdk.testing import run_session_store_conformance
 from outages import Outages
@@ -80,5 +81,32 @@ def test_lists_sessions_by_their_summaries(hawser: testing.Server) -> None:
         found = await list_sessions_from_store(store, "/")
         assert [s.summary.strip()[:10] for s in found] == ["long long ", "question 1", "question 0"]
         assert loaded == [sessions[2]]
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize(
+    "empty", [{"session_id": ""}, {"session_id": None}, {"project_key": "", "session_id": "p"}, {"subpath": ""}, {"subpath": "/"}]
+)
+def test_an_empty_id_deletes_nothing(hawser: testing.Server, empty: Any) -> None:
+    async def run() -> None:
+        store, odd = HawserSessionStore(hawser, prefix=f"claude-{next(numbers)}"), [entry(1, "half \ud83d")]
+        key: Any = {"project_key": "p", "session_id": "s"}
+        await store.append(key, odd)
+        await store.delete(key | empty)
+        assert await store.load(key) == odd
+        assert [await store.list_sessions(""), await store.list_subkeys(key | {"session_id": ""})] == [[], []]
+
+    asyncio.run(run())
+
+
+def test_a_session_continues_in_another_folder(hawser: testing.Server, caplog: pytest.LogCaptureFixture) -> None:
+    async def run() -> None:
+        here, there = ({"project_key": project_key_for_directory(folder), "session_id": "moved"} for folder in ("/here", "/there"))
+        await HawserSessionStore(hawser).append(here, [entry(1)])
+        assert await HawserSessionStore(hawser).load(there) is None
+        assert "another folder" in caplog.text
+        await HawserSessionStore(hawser, project=here["project_key"]).append(there, [entry(2)])
+        assert await HawserSessionStore(hawser, project=here["project_key"]).load(there) == [entry(1), entry(2)]
 
     asyncio.run(run())

@@ -6,6 +6,7 @@ from __future__ import annotations
 import asyncio
 import os
 import pathlib
+import re
 import subprocess
 import sys
 from typing import Any
@@ -14,6 +15,7 @@ import pytest
 from agents.memory import OpenAIResponsesCompactionSession, Session, SessionSettings
 from outages import check_in_outages
 from relay import Relay
+from upstream import source
 
 from hawserdb import AsyncHawser, Hawser, testing
 from hawserdb.openai import HawserSession
@@ -127,3 +129,28 @@ def test_the_example_remembers(hawser: testing.Server) -> None:
             command, env={**os.environ, "HAWSER_URL": hawser.url}, capture_output=True, text=True, check=True
         ).stdout
         assert output == f"You have asked {count} times.\n"
+
+
+def test_passes_the_session_tests_of_the_sdk(hawser: testing.Server) -> None:
+    """openai_suite.py says which tests are about SQLite itself."""
+    files = [f"tests/memory/test_session{name}.py" for name in ("", "_limit", "_pending_async_calls")]
+    command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "-p", "openai_suite", "-p", "no:cacheprovider", *files]
+    environment = {
+        **os.environ,
+        "HAWSER_URL": hawser.url,
+        "PYTHONPATH": os.pathsep.join(str(pathlib.Path(p).resolve()) for p in sys.path),
+    }
+    done = subprocess.run(command, cwd=source("openai-agents"), env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    counts = {kind: int(count) for count, kind in re.findall(r"(\d+) (\w+)", done.stdout.splitlines()[-1])}
+    assert counts["passed"] == 111, counts
+    assert counts["deselected"] == 28
+    assert not counts.keys() & {"skipped", "xfailed"}
+
+
+@pytest.mark.parametrize("name", ["ends in a space ", "繩" * 200, "half \ud83d"], ids=["space", "long", "half"])
+def test_takes_any_id_and_any_text(hawser: testing.Server, name: str) -> None:
+    odd: list[Any] = [{"role": "user", "content": "cut \ud83d \\\x00", "score": float("inf")}]
+    asyncio.run(HawserSession(name, hawser).add_items(items(1) + odd))
+    assert asyncio.run(HawserSession(name, hawser, session_settings={"limit": 1}).get_items()) == odd
+    assert asyncio.run(HawserSession(name + " ", hawser).get_items()) == []

@@ -5,20 +5,18 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
-from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from agents.items import TResponseInputItem
 from agents.memory import SessionSettings
+from agents.memory.session import _await_mutation
+from agents.memory.session_settings import coerce_session_settings
 
-from .. import _state
-from .._lines import Lines, segment
+from .._lines import Lines, line_of, name_of
 from ..aio import _call
 from ..client import Hawser, client_of
-
-T = TypeVar("T")
+from ..errors import Invalid
 
 
 class HawserSession:
@@ -36,11 +34,13 @@ class HawserSession:
         hawser: Hawser | None = None,
         *,
         prefix: str = "sessions",
-        session_settings: SessionSettings | None = None,
+        session_settings: SessionSettings | dict[str, Any] | None = None,
     ) -> None:
+        if not session_id:
+            raise Invalid("an id of a session cannot be empty")
         self.session_id = session_id
-        self.session_settings = session_settings
-        self._lines = Lines(client_of(hawser).agent(f"{prefix}/{segment(session_id)}"), begins_empty=True)
+        self.session_settings = coerce_session_settings(session_settings or {})
+        self._lines = Lines(client_of(hawser).agent(name_of(prefix, session_id)), begins_empty=True)
 
     async def get_items(self, limit: int | None = None) -> list[TResponseInputItem]:
         """Return the history, or the newest items of it, the oldest first."""
@@ -53,9 +53,9 @@ class HawserSession:
 
     async def add_items(self, items: list[TResponseInputItem]) -> None:
         """Add items to the history: all or none."""
-        new = [_state.encode(item)[0] for item in items]
+        new = [line_of(item) for item in items]
         if new:
-            await _whole(self._lines.change, lambda lines: lines + new)
+            await _await_mutation(_call(self._lines.change, lambda lines: lines + new))
 
     async def pop_item(self) -> TResponseInputItem | None:
         """Remove the newest item, and return it; None if there is none."""
@@ -65,20 +65,9 @@ class HawserSession:
             popped[:] = lines[-1:]
             return lines[:-1] if lines else None
 
-        await _whole(self._lines.change, pop)
+        await _await_mutation(_call(self._lines.change, pop))
         return json.loads(popped[0]) if popped else None
 
     async def clear_session(self) -> None:
         """Delete the history, with all of its versions."""
-        await _whole(self._lines.delete)
-
-
-async def _whole(function: Callable[..., T], *args: Any) -> T:
-    """Await a change, which happens even if the task is cancelled meanwhile. The next one comes after it."""
-    change = asyncio.ensure_future(_call(function, *args))
-    try:
-        return await asyncio.shield(change)
-    except asyncio.CancelledError:
-        await asyncio.wait([change])
-        change.exception()  # of no interest any more
-        raise
+        await _await_mutation(_call(self._lines.delete))
