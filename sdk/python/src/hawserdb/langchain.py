@@ -6,41 +6,60 @@
 from __future__ import annotations
 
 import base64
+import collections
+import functools
 import json
+import secrets
+import weakref
 from collections.abc import Awaitable, Callable, Collection
-from typing import Any
+from typing import Annotated, Any
 
 from . import _state
 from ._extra import extra
 from .durable import AsyncRun, Run
+from .durable.execution import inside
 
 with extra("langchain"):
     from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
-    from langchain.agents.middleware.types import ToolCallRequest
+    from langchain.agents.middleware.types import PrivateStateAttr, ToolCallRequest
+    from langchain_core.language_models import BaseChatModel
     from langchain_core.messages import BaseMessage, ToolMessage, messages_from_dict, messages_to_dict
+    from langchain_core.outputs import ChatGeneration, LLMResult
+    from langchain_core.runnables.config import var_child_runnable_config
+    from langgraph._internal._constants import CONFIG_KEY_READ
     from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
+    from langgraph.managed.base import ManagedValue
     from langgraph.types import Command
+    from typing_extensions import NotRequired, TypedDict
 
 COMMANDS = JsonPlusSerializer()
+FIELD = "hawser_middleware"  # of an agent's state; it has the token of the middleware, and is in no input, output or checkpoint
 
 Result = ToolMessage | Command[Any]
+
+_by_token: weakref.WeakValueDictionary[str, HawserMiddleware] = weakref.WeakValueDictionary()
 
 
 class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
     """Makes each answer of the model and each result of a tool a step of a durable run.
 
     Put it last in the list of an agent that is invoked within the run. ``ask`` names tools that
-    a person has to allow, and ``key`` tells two agents of a run apart.
+    a person has to allow, and ``key`` tells two agents of a run apart. The calls that other
+    middleware makes to chat models, such as summaries, are steps too.
     """
 
     def __init__(self, run: Run | AsyncRun, *, ask: Collection[str] = (), key: str = "agent") -> None:
         self._run, self._ask, self._key = run, ask, key
-        self._answers = 0
+        self._counts: collections.Counter[str] = collections.Counter()
+        self._attempt = inside.get()  # of the step around the agent, if there is one
+        token = secrets.token_hex(8)
+        _by_token[token] = self
+        self.state_schema = _schema_with(token)
+        _record_other_calls()
 
     def wrap_model_call(self, request: ModelRequest[Any], handler: Callable[..., ModelResponse[Any]]) -> ModelResponse[Any]:
         """Return the recorded answer, or ask the model."""
-        found = self._sync.step(self._next(), lambda _: _dump(handler(request)), _steady(request))
-        return self._answer(request, found)
+        return _answer(request, self._sync.step(self._next("answer"), lambda _: _dump(handler(request)), _asked(request)))
 
     async def awrap_model_call(
         self, request: ModelRequest[Any], handler: Callable[..., Awaitable[ModelResponse[Any]]]
@@ -50,7 +69,7 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         async def ask(_: Any) -> Any:
             return _dump(await handler(request))
 
-        return self._answer(request, await self._async.step(self._next(), ask, _steady(request)))
+        return _answer(request, await self._async.step(self._next("answer"), ask, _asked(request)))
 
     def wrap_tool_call(self, request: ToolCallRequest, handler: Callable[..., Result]) -> Result:
         """Return the recorded result, or call the tool."""
@@ -69,6 +88,10 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         return _result(await self._async.step(_key(request), call, request.tool_call["args"]))
 
     @property
+    def _blocking(self) -> Run:
+        return self._run.sync if isinstance(self._run, AsyncRun) else self._run
+
+    @property
     def _sync(self) -> Run:
         if not isinstance(self._run, Run):
             raise TypeError("the workflow is a coroutine function; await agent.ainvoke(...) in it")
@@ -80,25 +103,89 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
             raise TypeError("the workflow is no coroutine function; call agent.invoke(...) in it")
         return self._run
 
-    def _next(self) -> str:
-        return f"{self._key}: answer {self._answers + 1}"
+    def _next(self, kind: str) -> str:
+        self._counts[kind] += 1
+        return f"{self._key}: {kind} {self._counts[kind]}"
 
-    def _answer(self, request: ModelRequest[Any], found: Any) -> ModelResponse[Any]:
-        """Return a recorded answer as the model gave it."""
-        self._answers += 1
-        value, wanted = found["structured"], request.response_format
-        if isinstance(value, dict) and wanted is not None:  # runs of commit bc06c10a keep it as JSON
-            value = _state.convert(value, wanted.schema)
-        return ModelResponse(messages_from_dict(found["messages"]), value)
+
+def _schema_with(token: str) -> Any:
+    """Return a part of an agent's state by which each node of that agent finds the middleware."""
+
+    class Token(ManagedValue[str]):
+        @staticmethod
+        def get(scratchpad: Any) -> str:
+            return token
+
+    make: Any = TypedDict
+    return make("HawserState", {FIELD: NotRequired[Annotated[str, PrivateStateAttr, Token]]})
+
+
+def _other_call() -> tuple[HawserMiddleware, str] | None:
+    """Return the middleware and the key for a call of a model that an agent makes outside of any step of its own."""
+    config = var_child_runnable_config.get() or {}
+    read = config.get("configurable", {}).get(CONFIG_KEY_READ)
+    middleware = _by_token.get(read([FIELD]).get(FIELD, "")) if read else None
+    if middleware is None or inside.get() is not middleware._attempt:
+        return None
+    key = middleware._next(config.get("metadata", {}).get("langgraph_node", "model"))
+    return None if middleware._blocking._is_in_old_part() else (middleware, key)
+
+
+@functools.cache
+def _record_other_calls() -> None:
+    """Wrap the calls of all chat models, because no hook of LangChain surrounds other middleware's hooks.
+
+    A call outside of an agent with HawserMiddleware passes through.
+    """
+    generate, agenerate = BaseChatModel.generate, BaseChatModel.agenerate
+
+    def dump(result: LLMResult) -> Any:
+        return [messages_to_dict([one.message for one in some if isinstance(one, ChatGeneration)]) for some in result.generations]
+
+    def load(found: Any) -> LLMResult:
+        return LLMResult(generations=[[ChatGeneration(message=one) for one in messages_from_dict(some)] for some in found])
+
+    @functools.wraps(generate)
+    def recorded(self: BaseChatModel, messages: list[list[BaseMessage]], *args: Any, **more: Any) -> LLMResult:
+        call = functools.partial(generate, self, messages, *args, **more)
+        if not (found := _other_call()):
+            return call()
+        middleware, key = found
+        return load(middleware._blocking.step(key, lambda _: dump(call()), [_steady(some) for some in messages]))
+
+    @functools.wraps(agenerate)
+    async def arecorded(self: BaseChatModel, messages: list[list[BaseMessage]], *args: Any, **more: Any) -> LLMResult:
+        call = functools.partial(agenerate, self, messages, *args, **more)
+        if not (found := _other_call()) or not isinstance(found[0]._run, AsyncRun):
+            return await call()
+        middleware, key = found
+
+        async def ask(_: Any) -> Any:
+            return dump(await call())
+
+        return load(await middleware._async.step(key, ask, [_steady(some) for some in messages]))
+
+    BaseChatModel.generate, BaseChatModel.agenerate = recorded, arecorded  # type: ignore[method-assign]
+
+
+def _answer(request: ModelRequest[Any], found: Any) -> ModelResponse[Any]:
+    """Return a recorded answer as the model gave it."""
+    value, wanted = found["structured"], request.response_format
+    if isinstance(value, dict) and wanted is not None and not isinstance(wanted.schema, dict):
+        value = _state.convert(value, wanted.schema)  # runs of commit bc06c10a keep it as JSON
+    return ModelResponse(messages_from_dict(found["messages"]), value)
 
 
 def _dump(response: ModelResponse[Any]) -> dict[str, Any]:
     return {"messages": messages_to_dict(response.result), "structured": response.structured_response}
 
 
-def _steady(request: ModelRequest[Any]) -> list[Any]:
-    """Return what the model is asked, without the ids of messages, which are new in each process."""
-    messages: list[BaseMessage] = [*([request.system_message] if request.system_message else []), *request.messages]
+def _asked(request: ModelRequest[Any]) -> list[Any]:
+    return _steady([*([request.system_message] if request.system_message else []), *request.messages])
+
+
+def _steady(messages: list[BaseMessage]) -> list[Any]:
+    """Return messages without their ids, which are new in each process."""
     return [{**found, "data": {**found["data"], "id": None}} for found in messages_to_dict(messages)]
 
 

@@ -3,15 +3,19 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable
 from typing import Any
 
 import pytest
+from continuing import finish
 from langchain.agents import AgentState, create_agent
+from langchain.agents.middleware import SummarizationMiddleware, wrap_model_call
 from langchain.tools import ToolRuntime, tool
 from langchain_core.language_models import BaseChatModel
 from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
 from langchain_core.outputs import ChatGeneration, ChatResult
+from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.types import Command
 from pydantic import BaseModel
 
@@ -88,3 +92,75 @@ def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
     with hawser.agent("runs/harbour").claim() as own:
         assert sail._continue(own) == ["port", 7, "yes"]
     assert made == ["answer []", "answer []", "move", "answer ['moved', 'A person has refused this call.']"]
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_summaries_are_recorded(hawser: testing.Server, is_async: bool) -> None:
+    """Each summary has other words. Two agents that do the same beside each other keep their own summaries."""
+    made: list[str] = []
+
+    def summarize(messages: list[BaseMessage]) -> AIMessage:
+        made.append("summary")
+        return AIMessage(f"wording {len(made)}")
+
+    @tool
+    def look() -> str:
+        """Look."""
+        return Scripted(answer=lambda _: AIMessage("a rope")).invoke("What is there?").text
+
+    def agent(run: Any, key: str) -> Any:
+        answers = iter(
+            [*(AIMessage("", tool_calls=[{"name": "look", "args": {}, "id": f"{key}{n}"}]) for n in range(2)), AIMessage("done")]
+        )
+        summaries = SummarizationMiddleware(Scripted(answer=summarize), trigger=("messages", 3), keep=("messages", 2))
+        middleware: list[Any] = [summaries, HawserMiddleware(run, key=key)]
+        return create_agent(Scripted(answer=lambda _: next(answers)), [look], middleware=middleware, checkpointer=InMemorySaver())
+
+    given = ({"messages": ["Go!"]}, {"configurable": {"thread_id": "1"}})
+
+    def work(run: durable.Run) -> Any:
+        return [[list(agent(run, key).invoke(*given)) for key in "ab"], run.ask("Good?")]
+
+    async def awork(run: durable.AsyncRun) -> Any:
+        return [list(map(list, await asyncio.gather(*(agent(run, key).ainvoke(*given) for key in "ab")))), await run.ask("Good?")]
+
+    assert finish(hawser, durable.workflow(awork if is_async else work), ("Good?", "yes")) == [[["messages"]] * 2, "yes"]
+    assert made == ["summary"] * 4
+
+
+def test_takes_a_json_schema_and_records_the_models_of_other_middleware(hawser: testing.Server) -> None:
+    made: list[str] = []
+    schema = {"title": "Rope", "description": "A rope.", "type": "object", "properties": {"length": {"type": "integer"}}}
+
+    @wrap_model_call
+    def route(request: Any, handler: Any) -> Any:
+        Scripted(answer=lambda _: (made.append("route"), AIMessage("small"))[1]).invoke("Which model?")
+        return handler(request)
+
+    @durable.workflow
+    def work(run: durable.Run) -> Any:
+        model = Scripted(answer=lambda _: calls(Rope={"length": 7}))
+        agent: Any = create_agent(model, [], response_format=schema, middleware=[route, HawserMiddleware(run)])
+        return [agent.invoke({"messages": ["Go!"]})["structured_response"], run.ask("Good?")]
+
+    assert finish(hawser, work, ("Good?", "yes")) == [{"length": 7}, "yes"]
+    assert made == ["route"]
+
+
+def test_a_step_of_other_middleware_is_retried_as_a_whole(hawser: testing.Server) -> None:
+    verdicts = iter(["?", "fine"])
+
+    def judge() -> None:
+        assert Scripted(answer=lambda _: AIMessage(next(verdicts))).invoke("Is it fine?").text == "fine"
+
+    @durable.workflow
+    def work(run: durable.Run) -> Any:
+        @wrap_model_call
+        def check(request: Any, handler: Any) -> Any:
+            run.step("judge", judge, retries=1, pause=0)
+            return handler(request)
+
+        agent: Any = create_agent(Scripted(answer=lambda _: AIMessage("done")), [], middleware=[check, HawserMiddleware(run)])
+        return agent.invoke({"messages": ["Go!"]})["messages"][-1].text
+
+    assert finish(hawser, work) == "done"

@@ -7,13 +7,16 @@ import asyncio
 from typing import Any
 
 import pytest
+from continuing import finish
 from pydantic import BaseModel
 from pydantic_ai import (
     Agent,
     ApprovalRequired,
     BinaryContent,
+    FunctionToolset,
     ModelHTTPError,
     ModelMessage,
+    ModelRequest,
     ModelResponse,
     ModelRetry,
     RunContext,
@@ -21,8 +24,11 @@ from pydantic_ai import (
     ToolCallPart,
     ToolFailed,
     ToolReturn,
+    UserPromptPart,
 )
+from pydantic_ai.capabilities import Hooks, ModelFallback, ProcessHistory
 from pydantic_ai.models.function import AgentInfo, FunctionModel
+from pydantic_ai.models.test import TestModel
 
 from hawserdb import Invalid, durable, testing
 from hawserdb.durable.run import Stopped
@@ -174,3 +180,59 @@ def test_errors_are_outcomes(hawser: testing.Server) -> None:
         durable.answer("buy", "yes", question=question, hawser=hawser)
     assert buy.run("buy", hawser=hawser) == ["yes"]
     assert made == ["answer", "answer", "pay False", "pay True", "answer", "ship"]
+
+
+@pytest.mark.parametrize("kind", [ProcessHistory, lambda process: Hooks(process_history=process)], ids=["capability", "hook"])
+def test_summaries_and_queued_context_are_recorded(hawser: testing.Server, kind: Any) -> None:
+    """Each summary has other words, and a tool queues a note. The agent has no name, and gets model and tools for one run."""
+    made: list[str] = []
+    seen: list[str] = []
+
+    async def summarize(context: RunContext[None], messages: list[ModelMessage]) -> list[ModelMessage]:
+        made.append("summary")
+        return [ModelRequest([UserPromptPart(f"wording {len(made)}")]), *messages[1:]]
+
+    def answer(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
+        seen[:] = [str(part.content) for message in messages for part in message.parts if part.part_kind == "user-prompt"]
+        made.append("answer")
+        return ModelResponse([TextPart("done") if len(made) > 6 else ToolCallPart("look", {}, str(len(made)))])
+
+    def look(context: RunContext[None]) -> str:
+        made.append("look")
+        context.enqueue(f"note {len(made)}")
+        return "half \ud83d"
+
+    agent: Agent[None, str] = Agent(capabilities=[kind(summarize)])
+
+    @durable.workflow
+    async def work(run: durable.AsyncRun) -> list[str]:
+        more: Any = {"model": FunctionModel(answer), "toolsets": [FunctionToolset([look])], "capabilities": [HawserDurability(run)]}
+        messages = (await agent.run("Go!", **more)).all_messages()
+        await run.ask("Good?")
+        return [str(part.content) for message in messages for part in message.parts if part.part_kind == "user-prompt"]
+
+    assert finish(hawser, work, ("Good?", "yes")) == seen == ["wording 7", "note 3", "note 6"]
+    assert made == ["summary", "answer", "look"] * 2 + ["summary", "answer"]
+
+
+def test_an_agent_has_the_capability(hawser: testing.Server) -> None:
+    """It runs outside of a workflow, twice at once within, and streamed. A fallback does not wait for retries."""
+    made: list[str] = []
+
+    def away(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
+        made.append("away")
+        raise ModelHTTPError(503, "small")
+
+    agent = Agent(FunctionModel(away), capabilities=[ModelFallback(TestModel(custom_output_text="done")), HawserDurability()])
+    writer = Agent(TestModel(custom_output_text="a long poem"), name="writer", capabilities=[HawserDurability()])
+
+    @durable.workflow
+    async def work(run: durable.AsyncRun) -> list[str]:
+        outputs = [result.output for result in await asyncio.gather(agent.run("One"), agent.run("Two"))]
+        async with writer.run_stream("Write!") as stream:
+            outputs.append("".join([text async for text in stream.stream_text(delta=True)]))
+        return [*outputs, await run.ask("Good?")]
+
+    assert asyncio.run(agent.run("Outside")).output == "done"
+    assert finish(hawser, work, ("Good?", "yes")) == ["done", "done", "a long poem", "yes"]
+    assert made == ["away"] * 3

@@ -19,7 +19,7 @@ from .claim import fire, log
 from .execution import CHANGED, FAILED, TICK, Execution, Stopped
 from .failure import describe
 from .journal import DONE, OPEN, WAITING, Journal
-from .run import AsyncRun, Run
+from .run import AsyncRun, Run, current
 from .step import FAILURES, Policy
 
 MOST_REASON = 500  # characters of an error in a question
@@ -156,6 +156,7 @@ async def _await(function: Callable[..., Any], run: AsyncRun, args: list[Any]) -
     """Await the workflow. It is cancelled when the run is lost."""
     loop, task, execution = asyncio.get_running_loop(), asyncio.current_task(), run.sync._execution
     awaited = [task] if task else []
+    current.set(run)
 
     def cancel(_: object) -> None:
         with contextlib.suppress(RuntimeError):  # the loop is closed

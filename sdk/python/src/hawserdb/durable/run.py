@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import inspect
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, TypeVar, cast
@@ -16,6 +17,9 @@ from .step import PAUSE, AsyncStep, Policy, Step
 __all__ = ["AsyncRun", "Run", "Stopped"]
 
 T = TypeVar("T")
+
+current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar("hawserdb run", default=None)
+"""The run of the coroutine workflow in which the caller is, for adapters that are made before their run."""
 
 
 class Run:
@@ -81,6 +85,10 @@ class Run:
     def _allows(self, question: str) -> bool:
         """Report whether a person allows the call of a tool. The question names the call, so a repeat gets the same answer."""
         return bool(self._execution.ask(question, ["yes", "no"]) == "yes")
+
+    def _is_in_old_part(self) -> bool:
+        """Report whether steps of commit bc06c10a are still to come. Until then adapters record only what that commit did."""
+        return self._execution.scope()[0].is_in_old_part()
 
 
 def _complete(coroutine: Coroutine[Any, Any, T]) -> T:

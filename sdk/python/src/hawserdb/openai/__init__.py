@@ -6,7 +6,7 @@
 from .._extra import extra
 
 with extra("openai"):
-    from .runs import run_agent
+    from .runs import StreamedRun, run_agent, run_agent_streamed
     from .session import HawserSession
 
-__all__ = ["HawserSession", "run_agent"]
+__all__ = ["HawserSession", "StreamedRun", "run_agent", "run_agent_streamed"]

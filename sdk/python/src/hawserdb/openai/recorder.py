@@ -1,0 +1,125 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Copies of agents whose models, tools and sessions make steps."""
+
+from __future__ import annotations
+
+import contextvars
+import dataclasses
+from collections.abc import Callable
+from typing import Any
+
+from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig, Tool
+from agents.run import get_default_agent_runner, set_default_agent_runner
+from agents.tool_context import ToolContext
+
+from . import tools
+from .steps import RecordedSession, Steps, recorded_model
+
+Prepare = Callable[[dict[str, Any]], tuple[Agent[Any], dict[str, Any]]]  # returns the agent and the options that are run
+
+_agent_tool: contextvars.ContextVar[tuple[Agent[Any], Prepare] | None] = contextvars.ContextVar("hawserdb tool", default=None)
+
+
+class Recorder:
+    """Makes the copies for one call of an agent."""
+
+    def __init__(self, steps: Steps, config: RunConfig) -> None:
+        self._steps = steps
+        self._agents: dict[int, tuple[Agent[Any], Agent[Any]]] = {}  # with the original, which keeps its id taken
+        self._inner: dict[str, Recorder] = {}  # of the calls of agents that are tools
+        self._config = dataclasses.replace(config, model=self._model(config.model), model_provider=_Provider(steps, config))
+
+    def options(self, given: dict[str, Any]) -> dict[str, Any]:
+        """Return the keywords for the SDK's runner."""
+        session = given.get("session")
+        return {**given, "run_config": self._config, "session": None if session is None else RecordedSession(self._steps, session)}
+
+    def agent(self, agent: Agent[Any]) -> Agent[Any]:
+        """Return the copy of an agent, and of those to which it can hand over."""
+
+        async def get_mcp_tools(run_context: Any) -> list[Tool]:
+            found = await agent.get_mcp_tools(run_context)
+            return [tools.function_tool(self._steps, one, is_mcp=True) if isinstance(one, FunctionTool) else one for one in found]
+
+        if id(agent) not in self._agents:
+            made = agent.clone(tools=[self._tool(tool) for tool in agent.tools])
+            self._agents[id(agent)] = self._agents[id(made)] = agent, made
+            made.model = self._model(agent.model)
+            made.handoffs = [self._handoff(to) if isinstance(to, Handoff) else self.agent(to) for to in agent.handoffs]
+            vars(made)["get_mcp_tools"] = get_mcp_tools
+        return self._agents[id(agent)][1]
+
+    def _handoff(self, handoff: Handoff[Any, Any]) -> Handoff[Any, Any]:
+        async def invoke(context: Any, arguments: str) -> Agent[Any]:
+            return self.agent(await handoff.on_invoke_handoff(context, arguments))
+
+        return dataclasses.replace(handoff, on_invoke_handoff=invoke)
+
+    def _model(self, model: str | Model | None) -> str | Model | None:
+        """Return a recorded model. A name stays a name, from which the SDK takes default settings."""
+        return recorded_model(self._steps, model) if isinstance(model, Model) else model
+
+    def _tool(self, tool: Tool) -> Tool:
+        if not isinstance(tool, FunctionTool):
+            return tools.native_tool(self._steps, tool)
+        return self._agent_tool(tool) if tool._agent_instance else tools.function_tool(self._steps, tool)
+
+    def _agent_tool(self, tool: FunctionTool) -> FunctionTool:
+        """Return the copy of an agent that is a tool. It is no step: the SDK calls it again after each approval."""
+        run, as_one_step = self._steps.run, tools.function_tool(self._steps, tool)
+
+        async def invoke(context: ToolContext[Any], arguments: str) -> Any:
+            key = f"{self._steps.outer}{tool.name} {context.tool_call_id}"
+            if key not in self._inner and "result" in (run.sync._execution.journal.step(key) or {}):  # of commit bc06c10a
+                found = await as_one_step.on_invoke_tool(context, arguments)
+                if found is not None or run.sync._is_in_old_part():  # else the agent had stopped for an approval
+                    return found
+
+            def prepare(given: dict[str, Any]) -> tuple[Agent[Any], dict[str, Any]]:
+                if key not in self._inner:
+                    config = given.get("run_config") or RunConfig()
+                    if isinstance(config.model_provider, _Provider):
+                        config = config.model_provider.config
+                    self._inner[key] = Recorder(Steps(run, tool._agent_instance.name, f"{key} / "), config)
+                return self._inner[key].agent(tool._agent_instance), self._inner[key].options(given)
+
+            runner: Any = get_default_agent_runner()
+            if not isinstance(runner, _Runner):
+                set_default_agent_runner(_Runner(runner))  # type: ignore[arg-type]
+            token = _agent_tool.set((tool._agent_instance, prepare))
+            try:
+                return await tool.on_invoke_tool(context, arguments)
+            finally:
+                _agent_tool.reset(token)
+
+        return tools.with_invoker(tool, invoke)
+
+
+class _Provider(ModelProvider):
+    """Returns the models of a configuration, recorded."""
+
+    def __init__(self, steps: Steps, config: RunConfig) -> None:
+        self._steps, self.config = steps, config
+
+    def get_model(self, model_name: str | None) -> Model:
+        return recorded_model(self._steps, self.config.model_provider.get_model(model_name))
+
+
+class _Runner:
+    """The SDK's default runner, the only way to the agent inside of ``as_tool()``. Other runs pass through."""
+
+    def __init__(self, runner: Any) -> None:
+        self._runner = runner
+
+    def __getattr__(self, name: str) -> Any:
+        found = getattr(self._runner, name)
+
+        def run(starting_agent: Agent[Any], input: Any, **options: Any) -> Any:  # noqa: A002
+            if (tool := _agent_tool.get()) and tool[0] is starting_agent:
+                _agent_tool.set(None)  # runs that the agent's own tools start are theirs
+                starting_agent, options = tool[1](options)
+            return found(starting_agent, input, **options)
+
+        return run if name in ("run", "run_streamed") else found

@@ -1,0 +1,171 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The steps of one call of an agent, and the models and sessions that make them."""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import copy
+import inspect
+from collections.abc import AsyncIterator, Callable
+from typing import Any
+
+from agents import Model, ModelResponse, TResponseInputItem
+from agents.items import TResponseOutputItem, TResponseStreamEvent
+from agents.memory.session import _call_session_method, _get_session_wrapper
+from openai._models import construct_type
+from pydantic import TypeAdapter
+
+from ..durable import AsyncRun
+
+ANSWER = TypeAdapter(ModelResponse)
+ALL = 2**31 - 1  # as a limit of items, because None means the limit of the session's settings
+PARTS = ("delta", "logprobs", "sequence_number", "obfuscation")  # in which two deltas of one text differ
+
+
+class Steps:
+    """Names the steps of one call of an agent. ``outer`` begins the keys of the tools of an agent that is a tool itself."""
+
+    def __init__(self, run: AsyncRun, key: str, outer: str = "") -> None:
+        self.run, self.outer, self._key = run, outer, outer + key
+        self._counts: collections.Counter[str] = collections.Counter()
+
+    def next(self, kind: str) -> str:
+        """Return the key of the next step of a kind."""
+        self._counts[kind] += 1
+        return f"{self._key}: {kind} {self._counts[kind]}"
+
+    async def added(self, key: str, call: Callable[[], Any], *args: Any, **policy: Any) -> Any:
+        """Return the result of a step that commit bc06c10a did not record. A plain function runs on the loop, as in the SDK."""
+
+        async def work(*_: Any) -> Any:
+            result = call()
+            return await result if inspect.isawaitable(result) else result
+
+        return await work() if self.run.sync._is_in_old_part() else await self.run.step(key, work, *args, **policy)
+
+
+def recorded_model(steps: Steps, model: Model) -> Model:
+    """Return a copy of a model whose answers are steps."""
+
+    async def get_response(system_instructions: str | None, input: Any, *args: Any, **more: Any) -> ModelResponse:  # noqa: A002
+        async def ask(*_: Any) -> Any:
+            answer = await model.get_response(system_instructions, input, *args, **more)
+            rest = ANSWER.dump_python(answer, mode="json", exclude={"output"})
+            return {"output": [_plain(item) for item in answer.output], **rest}
+
+        found = await steps.run.step(steps.next("answer"), ask, system_instructions, input)
+        answer = ANSWER.validate_python({**found, "output": []})
+        answer.output = [_restored(TResponseOutputItem, item) for item in found["output"]]
+        return answer
+
+    async def stream_response(system_instructions: str | None, input: Any, *args: Any, **more: Any) -> AsyncIterator[Any]:  # noqa: A002
+        live: asyncio.Queue[Any] = asyncio.Queue()  # of one answer; None follows the last event
+        is_live = False
+
+        async def ask(*_: Any) -> list[Any]:
+            nonlocal is_live
+            is_live = True
+            events: list[Any] = []
+            async for event in model.stream_response(system_instructions, input, *args, **more):
+                _join(events, _plain(event))
+                if event.type != "response.completed":  # the agent acts on that event, so it has to be recorded first
+                    live.put_nowait(event)
+            return events
+
+        step = asyncio.ensure_future(steps.run.step(steps.next("streamed answer"), ask, system_instructions, input))
+        step.add_done_callback(lambda _: live.put_nowait(None))
+        step.add_done_callback(lambda _: step.cancelled() or step.exception())  # the reader may have left
+        try:
+            while (event := await live.get()) is not None:
+                yield event
+            for event in step.result():
+                if not is_live or event["type"] == "response.completed":
+                    yield _restored(TResponseStreamEvent, event)
+        finally:
+            step.cancel()
+
+    recorded = copy.copy(model)  # it keeps its class, by which the SDK chooses settings
+    vars(recorded).update(get_response=get_response, stream_response=stream_response)
+    return recorded
+
+
+def _plain(part: Any) -> Any:
+    """Return an item or an event as the API sends it."""
+    return part if isinstance(part, dict) else part.model_dump(mode="json", by_alias=True, exclude_unset=True, warnings=False)
+
+
+def _restored(kind: Any, plain: Any) -> Any:
+    """Return an item or an event as OpenAI's client makes it, which refuses no unknown field or type."""
+    return construct_type(type_=kind, value=plain)
+
+
+def _join(events: list[Any], event: dict[str, Any]) -> None:
+    """Add an event, or add its delta to the last event if both belong to one text."""
+    last = events[-1] if events else {}
+    is_same = all(last.get(name) == part for name, part in event.items() if name not in PARTS)
+    if is_same and isinstance(event.get("delta"), str) and "audio" not in event["type"]:
+        last["delta"] += event["delta"]
+    else:
+        events.append(event)
+
+
+class RecordedSession:
+    """A session whose reads and changes are steps. A continued run sees the history as it was, and adds nothing twice."""
+
+    _get_items_with_generation = _add_items_with_generation = None  # by these the SDK would pass by the steps
+
+    def __init__(self, steps: Steps, session: Any) -> None:
+        self._steps, self._session = steps, session
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> Any:  # the SDK writes other items to conversations that OpenAI keeps
+        return type(self._session)
+
+    def __getattr__(self, name: str) -> Any:
+        found = getattr(self._session, name)
+        return self._run_compaction if name == "run_compaction" else found
+
+    async def _call(self, method: str, *args: Any, wrapper: Any) -> Any:
+        wrapper = _get_session_wrapper(self._session, wrapper)
+        return await _call_session_method(getattr(self._session, method), *args, wrapper=wrapper)
+
+    async def _step(self, method: str, *args: Any, wrapper: Any, once: bool = False) -> Any:
+        key = self._steps.next(f"session {method}")
+        return await self._steps.added(key, lambda: self._call(method, *args, wrapper=wrapper), once=once)
+
+    async def get_items(self, limit: int | None = None, *, wrapper: Any = None) -> Any:
+        """Return the history as the first execution saw it."""
+        return await self._step("get_items", limit, wrapper=wrapper)
+
+    async def add_items(self, items: list[TResponseInputItem], *, wrapper: Any = None) -> None:
+        """Add items, unless an attempt whose end was not recorded has added them."""
+
+        async def add() -> None:
+            is_first = False
+
+            async def count() -> int:
+                nonlocal is_first
+                is_first = True
+                return len(await self._call("get_items", ALL, wrapper=wrapper))
+
+            length = await self._steps.added("length", count)
+            since = [] if is_first else (await self._call("get_items", ALL, wrapper=wrapper))[length:]
+            if not any(since[i : i + len(items)] == items for i in range(len(since))):
+                await self._call("add_items", items, wrapper=wrapper)
+
+        if items:
+            await self._steps.added(self._steps.next("session add_items"), add, items)
+
+    async def pop_item(self, *, wrapper: Any = None) -> Any:
+        """Remove the newest item. A second attempt would remove another item, so a person decides about that."""
+        return await self._step("pop_item", wrapper=wrapper, once=True)
+
+    async def clear_session(self, *, wrapper: Any = None) -> None:
+        """Remove all items."""
+        await self._step("clear_session", wrapper=wrapper)
+
+    async def _run_compaction(self, args: Any = None, *, wrapper: Any = None) -> None:
+        await self._step("run_compaction", args, wrapper=wrapper)

@@ -1,0 +1,173 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Copies of the tools that run in this process, whose results are steps."""
+
+from __future__ import annotations
+
+import copy
+import dataclasses
+import functools
+import inspect
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from agents import (
+    ApplyPatchTool,
+    AsyncComputer,
+    Computer,
+    ComputerProvider,
+    ComputerTool,
+    CustomTool,
+    FunctionTool,
+    LocalShellTool,
+    ShellTool,
+    Tool,
+)
+from agents.tool import _DEFAULT_FAILURE_HANDLED_ATTR, _FailureHandlingFunctionToolInvoker, _invoke_function_tool_with_metadata
+from agents.tool_context import ToolContext
+
+from .. import _state
+from ..errors import Invalid
+from .steps import Steps
+
+FAILED = "hawser.failed"  # the only key of a result that is the SDK's text for an error, which no output schema applies to
+
+Invoke = Callable[[ToolContext[Any], str], Awaitable[Any]]
+
+
+class _Invoker(_FailureHandlingFunctionToolInvoker):
+    """Calls a function in place of the SDK's invoker. An approval policy inspects the arguments through that invoker."""
+
+    def __init__(self, original: _FailureHandlingFunctionToolInvoker, invoke: Invoke) -> None:
+        vars(self).update(vars(original))
+        self._invoke = invoke
+
+    def __agents_bind_function_tool__(self, function_tool: FunctionTool) -> _Invoker:
+        return self
+
+    async def __call__(self, ctx: ToolContext[Any], input: str) -> Any:  # noqa: A002
+        return await self._invoke(ctx, input)
+
+
+def with_invoker(tool: FunctionTool, invoke: Invoke) -> FunctionTool:
+    """Return a copy of a tool that calls a function."""
+    made, original = copy.copy(tool), tool.on_invoke_tool
+    made.on_invoke_tool = _Invoker(original, invoke) if isinstance(original, _FailureHandlingFunctionToolInvoker) else invoke
+    return made
+
+
+def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> FunctionTool:
+    """Return the copy of a function tool. The timeout is part of the step, so that a continued run times out alike."""
+
+    async def invoke(context: ToolContext[Any], arguments: str) -> Any:
+        async def call(*_: Any) -> Any:
+            result = await _invoke_function_tool_with_metadata(function_tool=tool, context=context, arguments=arguments)
+            if result.is_sdk_generated_error and tool.output_json_schema is not None:
+                return {FAILED: result.output}
+            return result.output if tool.output_json_schema is not None else _kept(result.output)
+
+        key = f"{steps.outer}{tool.name} {context.tool_call_id}"
+        retries = None if tool.timeout_seconds is None else 0
+        found = await (steps.added if is_mcp else steps.run.step)(key, call, arguments, retries=retries)
+        if isinstance(found, dict) and FAILED in found:
+            setattr(context, _DEFAULT_FAILURE_HANDLED_ATTR, True)
+            return found[FAILED]
+        return found
+
+    made = with_invoker(tool, invoke)
+    made.timeout_seconds = None
+    return made
+
+
+def _kept(result: Any) -> Any:
+    """Return a result, or the text that the model would see of it if it has no JSON form."""
+    try:
+        _state.encode(result)
+    except Invalid:
+        return str(result)
+    return result
+
+
+def native_tool(steps: Steps, tool: Tool) -> Tool:
+    """Return the copy of a tool that is no function tool, or the tool itself if OpenAI runs it.
+
+    No error of these tools is retried: the SDK tells the model, or ends the run.
+    """
+
+    def step(call: Callable[..., Any], *args: Any, call_id: str, asked: Any) -> Awaitable[Any]:
+        return steps.added(f"{steps.outer}{tool.name} {call_id}", lambda: call(*args), asked, retries=0)
+
+    if isinstance(tool, ComputerTool):
+        return dataclasses.replace(tool, computer=_provider(steps, tool.computer))
+    made: Any = copy.copy(tool)
+    if isinstance(tool, (ShellTool, LocalShellTool)) and (execute := tool.executor):
+        made.executor = lambda request: step(execute, request, call_id=request.data.call_id, asked=request.data.action)
+    elif isinstance(tool, CustomTool):
+        invoke = tool.on_invoke_tool
+        made.on_invoke_tool = lambda context, text: step(invoke, context, text, call_id=context.tool_call_id, asked=text)
+    elif isinstance(tool, ApplyPatchTool):
+        made.editor = _Editor(steps, tool.editor)
+    else:
+        return tool
+    return made  # type: ignore[no-any-return]
+
+
+class _Editor:
+    """An editor whose operations are steps."""
+
+    def __init__(self, steps: Steps, editor: Any) -> None:
+        self._steps, self._editor = steps, editor
+
+    def __getattr__(self, name: str) -> Any:
+        found = getattr(self._editor, name)
+
+        def edit(operation: Any) -> Awaitable[Any]:
+            key = self._steps.next(f"{name} {operation.path}")
+            return self._steps.added(key, lambda: found(operation), operation.diff, operation.move_to, retries=0)
+
+        return edit if name in ("create_file", "update_file", "delete_file") else found
+
+
+class _Computer:
+    """A computer whose actions and screenshots are steps."""
+
+    def __init__(self, steps: Steps, computer: Any) -> None:
+        self._steps, self.original = steps, computer
+
+    def __getattr__(self, name: str) -> Any:
+        found = getattr(self.original, name)
+        if name not in AsyncComputer.__abstractmethods__:
+            return found
+
+        @functools.wraps(found)  # the SDK passes only the keywords that the method takes
+        def act(*args: Any, **more: Any) -> Awaitable[Any]:
+            async def call() -> Any:
+                result = await _awaited(found(*args, **more))
+                return result if name == "screenshot" else None
+
+            return self._steps.added(self._steps.next(f"computer {name}"), call, args, more, retries=0)
+
+        return act
+
+
+AsyncComputer.register(_Computer)
+
+
+def _provider(steps: Steps, given: Any) -> Any:
+    """Return a recorded computer for a computer, and a provider of recorded computers for a provider or a function."""
+    if isinstance(given, (Computer, AsyncComputer)):
+        return _Computer(steps, given)
+
+    async def create(*, run_context: Any) -> Any:
+        return _Computer(steps, await _awaited(getattr(given, "create", given)(run_context=run_context)))
+
+    async def dispose(*, run_context: Any, computer: Any) -> None:
+        if end := getattr(given, "dispose", None):
+            await _awaited(end(run_context=run_context, computer=computer.original))
+
+    return ComputerProvider(create, dispose)
+
+
+async def _awaited(result: Any) -> Any:
+    return await result if inspect.isawaitable(result) else result
