@@ -9,7 +9,7 @@ PROMETHEUS ?= prometheus
 RELEASED ?= bc06c10a
 
 .PHONY: demo jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
-.PHONY: bench bench-peers frameworks-bench neighbours growth console-large
+.PHONY: bench bench-peers frameworks-bench frameworks-newest neighbours growth console-large
 
 demo: ## three nodes, kill -9 of the leader, every version verified (STATES=dir for real states)
 	$(GO) run ./cmd/hawser demo $(if $(STATES),--states '$(STATES)')
@@ -76,6 +76,9 @@ bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; 
 
 frameworks-bench: ## compare LangGraph's checkpointers for TURNS (500) of an agent (needs a PostgreSQL)
 	bash .ci/frameworks '$(PYTHON_DIR)' bench $(or $(TURNS),500)
+
+frameworks-newest: ## test the adapters with the newest release of each framework for Python and JavaScript
+	NEWEST=1 bash .ci/frameworks '$(PYTHON_DIR)' -k 'not leader and not 200'
 
 neighbours: ## small saves of CLIENTS (1) alone and beside large saves, archives and other work: how much slower they are
 	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./cmd/hawser -args -neighbours.clients=$(or $(CLIENTS),1) \
