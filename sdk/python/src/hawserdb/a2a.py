@@ -27,11 +27,13 @@ with extra("a2a"):
     from a2a.server.tasks import PushNotificationConfigStore, TaskStore
     from a2a.server.tasks.push_notification_config_store import normalize_push_notification_config
     from a2a.types.a2a_pb2 import ListTasksRequest, ListTasksResponse, Task, TaskPushNotificationConfig, TaskState
-    from a2a.utils.constants import DEFAULT_LIST_TASKS_PAGE_SIZE, TERMINAL_TASK_STATES
+    from a2a.utils.constants import DEFAULT_LIST_TASKS_PAGE_SIZE
     from a2a.utils.errors import InvalidParamsError
+    from a2a.utils.task import ListTasksCursor, decode_list_tasks_cursor, decode_page_token, encode_list_tasks_cursor
     from google.protobuf.json_format import MessageToDict, Parse  # type: ignore[import-untyped]
 
 CONTEXT, STATE, UPDATED = "a2a.context", "a2a.state", "a2a.updated"  # labels, by which tasks are listed
+ENDED = {TaskState.Value(f"TASK_STATE_{name}") for name in ("COMPLETED", "CANCELED", "FAILED", "REJECTED")}
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
 
 Place = tuple[int, str]  # of a task in a list: when it changed, in nanoseconds, and its id
@@ -99,13 +101,13 @@ class _Tasks:
                 if updated >= since:
                     found.append(((updated, text_of(agent.name.rpartition("/")[2])), agent.name, agent.head))
         found.sort(reverse=True)
-        rest = [one for one in found if one[0] < _place_of(params.page_token)] if params.page_token else found
+        rest = found[_begin_of(params.page_token, [place for place, _, _ in found]) :]
         size = min(params.page_size or DEFAULT_LIST_TASKS_PAGE_SIZE, MOST_LOADED)
         page = rest[:size]
         states = {name: state for name, _, state in load_all(self._db, [(name, number) for _, name, number in page])}
         return ListTasksResponse(
             tasks=[Parse(states[name], Task()) for _, name, _ in page if name in states],
-            next_page_token=f"{page[-1][0][0]} {page[-1][0][1]}" if len(rest) > size else "",
+            next_page_token=_token_after(page[-1][0]) if len(rest) > size else "",
             total_size=len(found),
             page_size=size,
         )
@@ -138,7 +140,7 @@ class HawserVersionedTaskStore(_Tasks, VersionedTaskStore):
 
         def may_replace(stored: Task | None) -> bool:
             if task.status.state == TaskState.TASK_STATE_CANCELED:
-                return stored is not None and stored.status.state not in TERMINAL_TASK_STATES
+                return stored is not None and stored.status.state not in ENDED
             return prev_version == TaskVersion(kept.version)
 
         return await _call(kept.save, task, may_replace)
@@ -162,7 +164,7 @@ class HawserTaskStore(_Tasks, TaskStore):
             if stored is None:
                 return True
             state = stored.status.state
-            if state in TERMINAL_TASK_STATES and state != task.status.state:
+            if state in ENDED and state != task.status.state:
                 return kept.saved == kept.version and state != TaskState.TASK_STATE_CANCELED
             return kept.seen in (0, kept.version) or task.status.state == TaskState.TASK_STATE_CANCELED
 
@@ -231,10 +233,19 @@ def _short(text: str) -> str:
     return text if len(text.encode()) <= 500 and not CONTROL.search(text) else "sha256-" + hashlib.sha256(text.encode()).hexdigest()
 
 
-def _place_of(token: str) -> Place:
-    """Return where a page begins."""
-    updated, _, name = token.partition(" ")
+def _token_after(place: Place) -> str:
+    return encode_list_tasks_cursor(ListTasksCursor(place[0] if place[0] >= 0 else None, place[1]))
+
+
+def _begin_of(token: str, places: list[Place]) -> int:
+    """Return where a page begins. A token is the SDK's cursor, a place as commit bc06c10a wrote it, or the SDK's encoded id."""
+    if not token:
+        return 0
+    if old := re.fullmatch(r"(?s)(-?[0-9]{1,30}) (.*)", token):
+        return sum(place >= (int(old[1]), old[2]) for place in places)
+    if cursor := decode_list_tasks_cursor(token):
+        return sum(place >= (-1 if cursor.timestamp_ns is None else cursor.timestamp_ns, cursor.task_id) for place in places)
     try:
-        return int(updated), name
+        return [name for _, name in places].index(decode_page_token(token))
     except ValueError:
         raise InvalidParamsError(message=f"Invalid page token: {token}") from None

@@ -60,7 +60,9 @@ async def pages(store: TaskStore, caller: ServerCallContext, **params: Any) -> l
     token = ""
     while not found or token:
         page = await store.list(ListTasksRequest(page_token=token, page_size=3, **params), caller)
-        found.append(([t.SerializeToString(deterministic=True) for t in page.tasks], page.total_size, page.page_size))
+        found.append(
+            ([t.SerializeToString(deterministic=True) for t in page.tasks], page.total_size, page.page_size, page.next_page_token)
+        )
         token = page.next_page_token
     return found
 
@@ -90,6 +92,7 @@ def test_tells_what_the_store_in_memory_tells(hawser: testing.Server) -> None:
                 {"status_timestamp_after": {"seconds": 2}},
             ):
                 assert await pages(mine, caller, **params) == await pages(reference, caller, **params)
+        assert not (await mine.list(ListTasksRequest(page_token="-1 "), CALLERS[0])).tasks  # a token of commit bc06c10a
         with pytest.raises(InvalidParamsError):
             await mine.list(ListTasksRequest(page_token="?"), CALLERS[0])
 
