@@ -109,6 +109,7 @@ def signature(node: Function) -> str:
         if argument:
             argument.annotation = None
     found.args = [argument for argument in found.args if argument.arg != "self"]
+    found.posonlyargs = [argument for argument in found.posonlyargs if argument.arg != "self"]
     result = f" -> {ast.unparse(node.returns)}" if node.returns and node.name != "__init__" else ""
     return f"({ast.unparse(found)}){result}"
 

@@ -437,7 +437,7 @@ class Agent:
         """Return a block for a call whose outcome nobody would know after a takeover."""
         return contextlib.nullcontext()
 
-    def observe(self, **metrics: float) -> str:
+    def observe(self, /, **metrics: float) -> str:
         """Have the cluster judge metrics by the agent's earlier ones. Return what is odd, or "" for nothing.
 
         The cluster keeps the newest 500 sets of metrics, and judges from the 51st on.
