@@ -79,13 +79,17 @@ func TestReader_SurvivesKills(t *testing.T) {
 	stale := running[frozen]
 	freeze(t, stale, syscall.SIGSTOP) // and its script goes on
 	owner(ctx, t, c, frozen)
-	for !strings.Contains(stale.Output(), "fenced") {
-		if ctx.Err() != nil {
-			t.Fatalf("the stale script was not refused:\n%s", stale.Output())
+	refused := func(sign func() bool) {
+		for !sign() {
+			if ctx.Err() != nil {
+				t.Fatalf("the stale script was not refused:\n%s", stale.Output())
+			}
+			time.Sleep(10 * time.Millisecond)
 		}
-		time.Sleep(10 * time.Millisecond)
 	}
-	freeze(t, stale, syscall.SIGCONT)
+	refused(func() bool { return stale.Child(path) == 0 })
+	freeze(t, stale, syscall.SIGCONT) // it passes on the script's last words
+	refused(func() bool { return strings.Contains(stale.Output(), "fenced") })
 
 	want, reports := strings.Join(report, "")+fmt.Sprintf("in all: %d words\n", lines/7*21+3), 0
 	for name, p := range running {
