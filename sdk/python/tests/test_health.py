@@ -65,6 +65,8 @@ def test_the_limit_follows_the_habit(monkeypatch: pytest.MonkeyPatch) -> None:
             clock[0] += 1000
         pulse.progress(300)
         assert limit() == 300
+    pulse.is_owner = lambda: False  # a hang that ends after the takeover is no habit
+    assert [step(1000), step(1)] == [120, 120]
 
 
 def test_an_effect_in_doubt_gets_patience_and_off_is_off(hawser: testing.Server, agent: Agent) -> None:

@@ -120,6 +120,7 @@ export class Vitals {
     this.#hold = held;
     held.pulse = this.pulse;
     this.pulse.changed = () => this.#agent.db.keeper.report(held);
+    this.pulse.isOwner = () => !held.signal.aborted;
   }
 
   /** Runs the checks, and answers probes, while `work` runs. */

@@ -41,6 +41,8 @@ export class Pulse {
   silence: Silence | undefined;
   /** Called when the time of a hang has moved by more than a second. */
   changed = () => {};
+  /** A silence that ends after the loss of the claim has not ended well. */
+  isOwner = () => true;
   readonly #limit: number | undefined;
   #longest = 0;
   #patience = rule.patient;
@@ -85,7 +87,7 @@ export class Pulse {
   /** Ends a silence well. The next one may take the ms that are announced. */
   progress(announced = 0): void {
     const [at] = now();
-    if (this.silence && !this.#announced) this.#longest = Math.max(this.#longest, at - this.silence[0]);
+    if (this.silence && !this.#announced && this.isOwner()) this.#longest = Math.max(this.#longest, at - this.silence[0]);
     this.#announced = announced;
     this.silence = undefined;
     if (!this.#isStepping || this.#during.wait > 0) return;

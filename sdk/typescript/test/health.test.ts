@@ -45,7 +45,9 @@ test("the limit of a silence follows the habit, and is patient where a takeover 
     assert.equal(await pulse.during("wait", async () => limit()), undefined);
     clock += 121_000;
     assert.equal(hang(pulse.silence), "a step shows no progress for 121s");
+    pulse.isOwner = () => false; // a hang that ends after the takeover is no habit
   });
+  assert.equal(await step(1), 120);
 });
 
 test("a step that hangs fails the probes, stays visible without its claim, and loses the agent", async (t) => {

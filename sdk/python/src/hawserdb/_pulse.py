@@ -33,6 +33,8 @@ class Pulse:
         """Since when the step is silent, and when that is a hang. None while no progress is expected."""
         self.changed: Callable[[], object] = lambda: None
         """Called when the time of a hang has moved by more than a second."""
+        self.is_owner: Callable[[], bool] = lambda: True
+        """A silence that ends after the loss of the claim has not ended well."""
         self._limit = limit
         self._longest = 0.0
         self._patience = PATIENT
@@ -66,7 +68,7 @@ class Pulse:
     def progress(self, announced: float | None = None) -> None:
         """End a silence well. The next one may take the seconds that are announced."""
         at, before = now(), self.silence
-        if before and not self._announced:
+        if before and not self._announced and self.is_owner():
             self._longest = max(self._longest, at - before[0])
         self._announced = announced or 0
         if not self._is_stepping or self._waits:

@@ -126,6 +126,7 @@ class Vitals:
     def attend(self, hold: Hold) -> None:
         """Watch the steps under a claim."""
         self._hold, hold._pulse, self.pulse.changed = hold, self.pulse, hold._tell
+        self.pulse.is_owner = lambda: not hold._reason
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
