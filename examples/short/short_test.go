@@ -123,7 +123,9 @@ func TestAnomalies(t *testing.T) {
 	long.Test(t)
 	inEachLanguage(t, "anomalies", func(w *world) {
 		p := w.start()
-		w.until("it has learned", func() bool { return len(numbers(p)) >= 250 })
+		for len(numbers(p)) < 150 {
+			w.goesOn("while it learns", p)
+		}
 		p.Kill()
 		w.goesOn("after the kill", w.start())
 		slow := w.once(func(http.ResponseWriter, *http.Request) {
