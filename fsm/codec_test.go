@@ -110,7 +110,7 @@ var (
 		&trail.Record{Members: []trail.Member{{Node: "n1", Voter: true}, {Node: "n2"}}},
 		&quota.SetLimits{Limited: quota.Limited{Namespace: "n", Limits: hawser.Limits{Bytes: 300, Agents: 301, Versions: 302, Requests: 303, Traffic: 304, Streams: 305}}},
 		&quota.Count{Namespace: "n"},
-		&metric.Observe{Agent: sampleSave.Agent, Why: "w", Sets: []metric.Set{{Odd: true, Values: map[string]float64{"a": -1.5, "b": 300}}}},
+		&metric.Observe{Agent: sampleSave.Agent, Why: "w", Far: 300, Sets: []metric.Set{{Odd: true, Values: map[string]float64{"a": -1.5, "b": 300}}}},
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Keep: true},
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Purge: true},
 		&history.Undelete{Agent: sampleSave.Agent},

@@ -34,7 +34,7 @@ func teach(t *testing.T, agent *client.Agent, count int, latency float64) (odd i
 	return odd
 }
 
-// Claim: usual sets are not odd, each outlier is, and a change that lasts becomes usual. An agent
+// Claim: usual sets are not odd, each outlier is, also after a slow first call, and a change that lasts becomes usual. An agent
 // with odd sets is listed although it has no version. Bad sets are refused.
 func TestMetrics_AreJudged(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1)
@@ -52,22 +52,23 @@ func TestMetrics_AreJudged(t *testing.T) {
 		a.call("GET", "/v1/anomalies"+query, "").want(t, 200, "").decode(t, &out)
 		return fmt.Sprint(out.Anomalies)
 	}
-	if v := observe(200); v.Judged {
+	if v := observe(9000); v.Judged {
 		t.Errorf("the first set: %+v", v)
 	}
 	a.call("PUT", "/v1/state/crew/a", "1").want(t, 201, "")
 	agent := cluster.Client().Agent("crew/b")
-	if odd := teach(t, agent, 600, 200); odd > 0 || list("") != "[]" {
+	if odd := teach(t, agent, 300, 200); odd > 0 || list("") != "[]" {
 		t.Errorf("%d usual sets are odd: %s", odd, list(""))
 	}
-	for range 2 {
-		if v := observe(4000); !v.Judged || !strings.HasPrefix(v.Odd, "latency is 4000, its median ") {
+	for _, latency := range []float64{4000, 700} {
+		if v := observe(latency); !v.Judged || !strings.HasPrefix(v.Odd, fmt.Sprintf("latency is %v, its median ", latency)) {
 			t.Errorf("an outlier: %+v", v)
 		}
 		teach(t, agent, 50, 200)
 	}
 	for _, query := range []string{"", "?only_metrics=true", "?agent=crew/b", "?prefix=crew"} {
-		if got := list(query); !strings.HasPrefix(got, "[{crew/b metrics 2 sets of metrics were odd, the last one: latency is 4000") {
+		if got := list(query); !strings.HasPrefix(got, "[{crew/b metrics 2 sets of metrics were odd, the last one: latency is 700") ||
+			!strings.Contains(got, "the oddest one: latency is 4000") {
 			t.Errorf("%q lists %s", query, got)
 		}
 	}

@@ -4,7 +4,10 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
+	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,6 +26,9 @@ const (
 	contamination = 0.001
 	// lasting: odd sets are learned from when one set in so many is odd.
 	lasting = 10
+	// The bulk of a metric leaves out one value in tail at each end. A value is extreme if it lies
+	// so many times the width of the bulk outside of it.
+	tail, extreme = 20, 5
 )
 
 // Forests judges sets of metrics by the sets that the machine keeps. It holds only what can be made
@@ -48,15 +54,27 @@ func (f *Forests) Judge(view *stored.Tx, agent hawser.AgentID, sets []map[string
 	}
 	verdicts, c := make([]hawser.MetricVerdict, len(sets)), &metric.Observe{Agent: agent}
 	for i, set := range sets {
+		var v forest.Verdict
 		if judge != nil {
-			verdicts[i] = hawser.MetricVerdict{Judged: true, Odd: judge.Judge(forest.AppendVector(nil, judge.Metrics(), set)).Why()}
+			v = judge.Judge(forest.AppendVector(nil, judge.Metrics(), set))
 		}
-		if verdicts[i].Odd != "" {
-			c.Why = verdicts[i].Odd
+		verdicts[i] = hawser.MetricVerdict{Judged: judge != nil, Odd: v.Why()}
+		if v.Anomaly && far(v) >= c.Far {
+			c.Why, c.Far = v.Why(), far(v)
 		}
-		c.Sets = append(c.Sets, metric.Set{Odd: verdicts[i].Odd != "", Values: set})
+		c.Sets = append(c.Sets, metric.Set{Odd: v.Anomaly, Values: set})
 	}
 	return verdicts, c, nil
+}
+
+// far says how odd a set is, by how many times its median the first cause is off. The bits of
+// positive numbers have the order of the numbers.
+func far(v forest.Verdict) uint64 {
+	if len(v.Causes) == 0 {
+		return 0
+	}
+	c := v.Causes[0]
+	return math.Float64bits(math.Abs((c.Value - c.Median) / cmp.Or(c.Median, 1)))
 }
 
 // of returns the forest of an agent, nil if the agent has too few sets.
@@ -107,8 +125,9 @@ func (f *Forests) keep(agent hawser.AgentID, m made) {
 func Usual(view *stored.Tx, agent hawser.AgentID) ([]map[string]float64, error) {
 	sets, err := metric.Sets(view, agent)
 	var all, usual []map[string]float64
+	isExtreme := extremes(sets)
 	for _, set := range sets {
-		if all = append(all, set.Values); !set.Odd {
+		if all = append(all, set.Values); !set.Odd && !isExtreme(set) {
 			usual = append(usual, set.Values)
 		}
 	}
@@ -116,6 +135,29 @@ func Usual(view *stored.Tx, agent hawser.AgentID) ([]map[string]float64, error) 
 		return all, err
 	}
 	return usual, err
+}
+
+// extremes returns what finds outliers that nobody has judged, such as a slow first call.
+func extremes(sets []metric.Set) func(metric.Set) bool {
+	sorted := map[string][]float64{}
+	for _, set := range sets {
+		for name, value := range set.Values {
+			sorted[name] = append(sorted[name], value)
+		}
+	}
+	for _, values := range sorted {
+		slices.Sort(values)
+	}
+	return func(set metric.Set) bool {
+		for name, value := range set.Values {
+			values := sorted[name]
+			low, high := values[len(values)/tail], values[len(values)-1-len(values)/tail]
+			if margin := extreme * (high - low); value < low-margin || value > high+margin {
+				return true
+			}
+		}
+		return false
+	}
 }
 
 // odd is an agent that has had an odd set of metrics within the last hour.
@@ -127,6 +169,9 @@ func odd(h History) (hawser.Finding, bool) {
 	what := s.Why
 	if s.Odd > 1 {
 		what = fmt.Sprintf("%d sets of metrics were odd, the last one: %s", s.Odd, s.Why)
+	}
+	if s.Worst != s.Why {
+		what += "; the oddest one: " + s.Worst
 	}
 	return hawser.Finding{Detector: hawser.DetectorMetrics, Since: time.Unix(0, s.OddSince), What: what}, true
 }

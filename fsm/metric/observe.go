@@ -27,8 +27,9 @@ const (
 type Observe struct {
 	Agent hawser.AgentID
 	Sets  []Set
-	// Why says what makes the last odd set odd.
+	// Why says what makes the oddest set odd, and Far how odd it is: more is odder.
 	Why string
+	Far uint64
 }
 
 // minSet is the fewest bytes that a set takes.
@@ -41,6 +42,7 @@ func (o *Observe) Fields(f *table.Fields) {
 		o.Sets[i].Fields(f)
 	}
 	f.String(&o.Why)
+	f.Uint(&o.Far)
 }
 
 // Apply adds the sets, and makes room for them.
@@ -64,7 +66,7 @@ func (o *Observe) Apply(tx *table.Tx) (table.Result, error) {
 			return table.Result{}, err
 		}
 		if o.Sets[i].Odd {
-			s.noteOdd(tx.State.Time, o.Why)
+			s.noteOdd(tx.State.Time, o)
 		}
 	}
 	tx.Put(seriesKey(o.Agent), table.Encode(nil, &s))
@@ -106,11 +108,14 @@ func (s *Series) add(tx *table.Tx, id hawser.AgentID, value []byte) error {
 	return nil
 }
 
-func (s *Series) noteOdd(now int64, why string) {
+func (s *Series) noteOdd(now int64, o *Observe) {
 	if !s.IsOdd(now) {
-		s.Odd, s.OddSince = 0, now
+		s.Odd, s.OddSince, s.far = 0, now, 0
 	}
-	s.Odd, s.OddAt, s.Why = s.Odd+1, now, why
+	if o.Far >= s.far {
+		s.Worst, s.far = o.Why, o.Far
+	}
+	s.Odd, s.OddAt, s.Why = s.Odd+1, now, o.Why
 }
 
 // count notes that a part of a namespace has another size, and returns what the namespace takes.

@@ -47,10 +47,11 @@ type Series struct {
 	Count uint64
 	Begun int64
 	// Odd counts the odd sets from OddSince to OddAt, between which there was never an hour
-	// without one. Why says what made the last one odd.
+	// without one. Why says what made the last one odd, and Worst the oddest one, whose [Observe.Far] was far.
 	Odd             uint64
 	OddSince, OddAt int64
-	Why             string
+	Why, Worst      string
+	far             uint64
 	// used is the time under which the agent is listed, bytes its part of the namespace's count.
 	used  int64
 	bytes uint64
@@ -59,9 +60,9 @@ type Series struct {
 // Fields implements [table.Record].
 func (s *Series) Fields(f *table.Fields) {
 	f.Format()
-	f.Uint(&s.Count, &s.Odd, &s.bytes)
+	f.Uint(&s.Count, &s.Odd, &s.far, &s.bytes)
 	f.Int(&s.Begun, &s.OddSince, &s.OddAt, &s.used)
-	f.String(&s.Why)
+	f.String(&s.Why, &s.Worst)
 }
 
 // IsOdd reports whether a set was odd within the hour before a time.
