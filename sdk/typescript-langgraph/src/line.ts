@@ -4,7 +4,7 @@
 // The agent that holds the checkpoints of one place, and the turns of those who change it.
 
 import { type Agent, type ClaimOptions, hasCode, type Version } from "hawserdb";
-import { checkOwner, Remembered } from "hawserdb/adapter";
+import { checkOwner, patiently, Remembered } from "hawserdb/adapter";
 import { asksLabel, labelled } from "./asking.js";
 import { mostConflicts } from "./kept.js";
 import { idLabel, newestFirst, recordsOf } from "./list.js";
@@ -140,7 +140,9 @@ export class Line extends Remembered {
   /** Learns what other processes have saved. */
   async #refresh(): Promise<void> {
     try {
-      const state = await (this.#isKnown ? this.#agent.loadNewer<Uint8Array>() : this.#agent.load<Uint8Array>());
+      const state = await patiently(this.#agent, (agent) =>
+        this.#isKnown ? agent.loadNewer<Uint8Array>() : agent.load<Uint8Array>(),
+      );
       if (!state) return;
       const found = unpack(state);
       this.place = found.place;
@@ -165,7 +167,7 @@ export class Line extends Remembered {
     const known = this.#records.get(id);
     if (known) return known;
     try {
-      const { record } = unpack(await this.#agent.load<Uint8Array>({ labels: { [idLabel]: id } }));
+      const { record } = unpack(await patiently(this.#agent, (agent) => agent.load<Uint8Array>({ labels: { [idLabel]: id } })));
       this.#remember(record);
       return record;
     } catch (error) {

@@ -5,6 +5,7 @@
 
 import { Annotation, Command, DeltaChannel, interrupt, START, StateGraph } from "@langchain/langgraph";
 import { type BaseCheckpointSaver, emptyCheckpoint, MemorySaver } from "@langchain/langgraph-checkpoint";
+import { Hawser, HawserError } from "hawserdb";
 import { type Server, startServer } from "hawserdb/testing";
 import { CheckpointGone, ConcurrentRun, HawserSaver, type HawserSaverOptions } from "../src/index.js";
 
@@ -150,6 +151,17 @@ it("starts the next run after an error, a question or an abort, and 30 s after a
   expect(await one.getTuple(at())).toEqual(before);
   now.mockReturnValue(ended + 30_000);
   await next();
+});
+
+it("gives a node the time that a large thread needs", async () => {
+  const [patient, call] = [saver({ hawser: new Hawser({ url: hawser.url, timeout: 120_000 }) }), Hawser.prototype.call];
+  const checkpoint = { ...emptyCheckpoint(), channel_values: { log: "x".repeat(5_100_000) }, channel_versions: { log: 1 } };
+  await patient.put(at(), checkpoint, { source: "loop", step: 0, parents: {} }, { log: 1 });
+  vi.spyOn(hawser, "call").mockImplementation(async (method, path, more) => {
+    if (!path.startsWith("state/") || more?.wait) return call.call(patient.hawser, method, path, more);
+    throw new (HawserError as never as new (problem: object) => Error)({ code: "unavailable", detail: "no answer within 2 s" });
+  });
+  expect((await saver().getTuple(at()))?.checkpoint.id).toBe(checkpoint.id);
 });
 
 it("gives the subgraphs of a thread to its owner", async () => {

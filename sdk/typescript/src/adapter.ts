@@ -8,7 +8,8 @@
  */
 
 import type { Agent } from "./agent.js";
-import { HawserError } from "./errors.js";
+import { HawserError, hasCode } from "./errors.js";
+import { timeFor } from "./http.js";
 
 const plain = /%(20|24|26|2B|2C|3A|3B|3D|40|7C)/g; // " $&+,:;=@|" stay as they are
 const most = 256;
@@ -28,6 +29,19 @@ export async function checkOwner(agent: Agent): Promise<void> {
   if (fenced && !holders.some(({ fence, ending }) => fence === mine && !ending)) {
     const detail = `${JSON.stringify(agent.name)} is fenced: what belongs to it takes writes of its owner only`;
     throw new HawserError({ code: "fenced", retry: "never", detail });
+  }
+}
+
+/** Loads a state by a handle. After a timeout it asks for the size, and tries again if a state so large needs more time. */
+export async function patiently<T>(agent: Agent, load: (agent: Agent) => Promise<T>): Promise<T> {
+  try {
+    return await load(agent);
+  } catch (error) {
+    if (!hasCode(error, "unavailable") || !error.detail.includes("no answer within")) throw error;
+    const needed = timeFor((await agent.show()).version?.size ?? 0);
+    if (needed <= agent.loadTime) throw error;
+    agent.loadTime = needed;
+    return load(agent);
   }
 }
 

@@ -7,7 +7,7 @@ import { deltaType, difference } from "./delta.js";
 import { type EffectOptions, runOnce } from "./effect.js";
 import { corrupt, HawserError, hasCode, invalid } from "./errors.js";
 import { type ClaimOptions, type Hold, hold, longPoll } from "./hold.js";
-import { type Answer, bytesPerMs, type Call } from "./http.js";
+import { type Answer, type Call, timeFor } from "./http.js";
 import { Message } from "./message.js";
 import { answers } from "./question.js";
 import { type Saving, type Sending, saveAll } from "./several.js";
@@ -62,6 +62,8 @@ export class Agent {
   readonly name: string;
   /** @internal */
   readonly db: Hawser;
+  /** @internal ms that a node may take to restore the state. */
+  loadTime = 0;
   #head = 0;
   #seen: string | undefined;
   /** A save whose answer was lost. The next one finds out whether it was executed. */
@@ -162,9 +164,15 @@ export class Agent {
     const key = { "Idempotency-Key": random(16) };
     const types = { "Content-Type": deltaType, "Hawser-Content-Type": headers["Content-Type"] as string };
     try {
-      // The node rebuilds the whole state, so it gets the time that the whole state would get.
-      const wait = 1000 * Math.floor((2 * data.length) / bytesPerMs / 1000);
-      return await this.#change("PUT", "state", delta, { ...headers, ...types, ...key }, condition, wait);
+      // However short the delta is, the node restores the base and rebuilds the whole state.
+      return await this.#change(
+        "PUT",
+        "state",
+        delta,
+        { ...headers, ...types, ...key },
+        condition,
+        timeFor((this.#base?.length ?? 0) + data.length),
+      );
     } catch (error) {
       if (!hasCode(error, "keyframe_needed")) throw error;
     }
@@ -247,7 +255,7 @@ export class Agent {
     const headers: Record<string, string> = unless > 0 ? { "If-None-Match": `"${unless}"` } : {};
     let answer: Answer;
     try {
-      answer = await this.db.call("GET", `state/${this.name}`, { query: { version, label }, headers });
+      answer = await this.db.call("GET", `state/${this.name}`, { query: { version, label }, headers, wait: this.loadTime });
     } catch (error) {
       if (isNewest && hasCode(error, "not_found")) this.stand(0);
       throw error;

@@ -12,8 +12,7 @@ import { parse } from "./state.js";
 export const defaultUrl = "http://127.0.0.1:7480";
 const firstAttempt = 2000; // ms for the first attempt where there are other nodes to go to
 const leastAttempt = 100; // ms, so that the last one does not end before it has begun
-/** @internal A slow network, for the time that a large state gets. */
-export const bytesPerMs = 10_000;
+const bytesPerMs = 10_000; // a slow network, for the time that a large state gets
 const slices = 4; // of a time limit; a blocked event loop uses up one
 const firstPause = 50;
 const lastPause = 1000;
@@ -155,6 +154,11 @@ export class Transport {
     const detail = `${error.detail}. Is a node there? $HAWSER_URL names others; tried ${this.#urls.join(", ")}`;
     return new HawserError({ code: "unavailable", retry: "backoff", detail }, { cause: error.cause });
   }
+}
+
+/** @internal Returns the ms, in whole seconds, that a node may work on a state of that size before it answers. */
+export function timeFor(size: number): number {
+  return 1000 * Math.floor((2 * size) / bytesPerMs / 1000);
 }
 
 function origin(text: string): string {

@@ -38,6 +38,11 @@ log = logging.getLogger("hawserdb")
 LEAST_DELTA, MOST_DELTA = 64 << 10, 64 << 20
 
 
+def time_for(size: int) -> float:
+    """Return the whole seconds that a node may work on a state of that size before it answers."""
+    return 2 * size // BYTES_PER_SECOND
+
+
 class Unchanged(Exception):
     """The newest version is still the one that the caller has."""
 
@@ -177,8 +182,8 @@ class Agent:
         headers = {**headers, "Idempotency-Key": secrets.token_hex(16)}
         try:
             kinds = {"Content-Type": _delta.CONTENT_TYPE, "Hawser-Content-Type": headers["Content-Type"]}
-            # The node rebuilds the whole state, so it gets the time that the whole state would get.
-            return self._write("PUT", delta, {**headers, **kinds}, wait=2 * len(data) // BYTES_PER_SECOND)
+            # However short the delta is, the node restores the base and rebuilds the whole state.
+            return self._write("PUT", delta, {**headers, **kinds}, wait=time_for(len(base) + len(data)))
         except HawserError as error:
             if error.code != "keyframe_needed":
                 raise
@@ -268,6 +273,7 @@ class Agent:
         version: int | None = None,
         label: Mapping[str, str] | None = None,
         unless: int = 0,
+        wait: float = 0,
     ) -> T:
         """Return what ``read`` makes of a state and its content type, or raise Unchanged if version ``unless`` is the newest."""
         query: dict[str, Any] = {}
@@ -277,7 +283,7 @@ class Agent:
             query["label"] = [f"{key}={value}" for key, value in label.items()]
         headers = {"If-None-Match": f'"{unless}"'} if unless else None
         try:
-            answer = self._db.call("GET", "state/" + self.name, query=query, headers=headers)
+            answer = self._db.call("GET", "state/" + self.name, query=query, headers=headers, wait=wait)
         except NotFound:
             if not query:
                 self.head, self._seen, self._lost = 0, None, None

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import itertools
 import json
@@ -68,30 +69,32 @@ def save_all(db: Hawser, savings: Sequence[Saving]) -> list[Version]:
     return versions
 
 
-def load_all(db: Hawser, wanted: Sequence[tuple[str, int]]) -> Iterator[tuple[str, int, bytes]]:
+def load_all(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float = 0) -> Iterator[tuple[str, int, bytes]]:
     """Yield states with their agents and versions, in their order. What is not there is left out.
 
     Versions of one agent take least time together, the oldest first: then only what differs is made and sent.
+    ``wait`` is the time that a node may take for a large state.
     """
     for i in range(0, len(wanted), MOST_LOADED):
-        yield from _load_some(db, wanted[i : i + MOST_LOADED])
+        yield from _load_some(db, wanted[i : i + MOST_LOADED], wait)
 
 
-def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]]) -> Iterator[tuple[str, int, bytes]]:
+def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float) -> Iterator[tuple[str, int, bytes]]:
     body = json.dumps({"get": [{"agent": agent, "version": version} for agent, version in wanted], "deltas": True}).encode()
-    for done, (head, state, digest) in enumerate(_hashed(_parts(db.call("POST", "states", body=body).body))):
+    call = functools.partial(db.call, wait=wait) if wait else db.call
+    for done, (head, state, digest) in enumerate(_hashed(_parts(call("POST", "states", body=body).body))):
         if "problem" in head:
             error = from_problem(head["problem"])
             if isinstance(error, (NotFound, VersionGone)):
                 continue
             if error.retry == "never" or not done:
                 raise error
-            yield from _load_some(db, wanted[done:])  # which waits and asks other nodes if this is refused
+            yield from _load_some(db, wanted[done:], wait)  # which waits and asks other nodes if this is refused
             return
         if digest == head["sha256"]:
             yield head["agent"], head["version"], state
         elif "delta" in head:  # nobody has compared it before; of whole states the node looks for a sound copy
-            yield from _load_some(db, [(head["agent"], head["version"])])
+            yield from _load_some(db, [(head["agent"], head["version"])], wait)
         else:
             raise Corrupt(f"version {head['version']} of {head['agent']!r} has another SHA-256 than when it was saved")
 

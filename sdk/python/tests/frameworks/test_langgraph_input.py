@@ -13,7 +13,7 @@ from graphs import at, echo, remembering
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.types import Command, interrupt
 
-from hawserdb import Invalid, testing
+from hawserdb import Invalid, Unavailable, testing
 from hawserdb.langgraph import HawserSaver
 from hawserdb.langgraph import saver as module
 
@@ -90,7 +90,7 @@ def test_lists_the_threads_of_a_user_without_reading_others(saver: HawserSaver, 
     for number in range(6):
         echo(saver).invoke({"messages": ["hello"]}, at(f"t{number}", user=f"u{number % 3}", team=number % 2, share=number / 2))
     read, load_all, call = set(), module.load_all, saver.hawser.call  # type: ignore[attr-defined]
-    monkeypatch.setattr(module, "load_all", lambda db, wanted: read.update(name for name, _ in wanted) or load_all(db, wanted))
+    monkeypatch.setattr(module, "load_all", lambda db, wanted, _: read.update(name for name, _ in wanted) or load_all(db, wanted))
     assert len(list(saver.list(None, filter={"user": "u1"}))) == 6
     assert read == {f"{saver._prefix}/t1", f"{saver._prefix}/t4"}
     paths: list[str] = []
@@ -112,17 +112,18 @@ def test_labels_tell_nothing_of_encrypted_metadata(saver: HawserSaver) -> None:
     assert len(list(secret.list(None, filter={"user": "bob"}))) == 3
 
 
-def test_a_small_step_of_a_large_thread_gets_the_time_of_a_large_one(saver: HawserSaver, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A node needs seconds to rebuild 40 MB from a delta of some bytes. Here the scale is a thousandth."""
-    graph, call, saves = echo(saver), saver.hawser.call, []
-    graph.invoke({"messages": ["x" * 40_000]}, at())
+def test_a_large_thread_gets_the_time_that_it_needs(saver: HawserSaver, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A node needs seconds for a state of 40 MB, however short the request is. Here the scale is a thousandth."""
+    echo(saver).invoke({"messages": ["x" * 40_000]}, at())
+    call = saver.hawser.call
 
-    def watched(method: str, path: str, **more: Any) -> Any:
-        if method == "PUT" and len(more["body"]) < 10_000:
-            saves.append(more["wait"])
+    def slow(method: str, path: str, **more: Any) -> Any:
+        if path.startswith("state") and len(more.get("body") or b"") < 10_000 and more.get("wait", 0) < 8:
+            raise Unavailable("timed out") from TimeoutError()
         return call(method, path, **more)
 
     monkeypatch.setattr("hawserdb.agent.BYTES_PER_SECOND", 10e3)
-    monkeypatch.setattr(saver.hawser, "call", watched)
-    graph.invoke({"messages": ["hello"]}, at())
-    assert min(saves) >= 8
+    monkeypatch.setattr(saver.hawser, "call", slow)
+    graph = echo(HawserSaver(saver.hawser, prefix=saver._prefix))
+    assert graph.invoke({"messages": ["hello"]}, at())["messages"][1:] == ["answer", "hello", "answer"]
+    assert len(list(graph.get_state_history(at()))) == 6

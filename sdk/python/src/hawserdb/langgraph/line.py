@@ -11,12 +11,12 @@ import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ..agent import Agent, Unchanged
+from ..agent import Agent, Unchanged, time_for
 from ..client import Hawser
-from ..errors import Conflict, Fenced, NotFound, OutcomeUnknown
+from ..errors import Conflict, Fenced, NotFound, OutcomeUnknown, Unavailable
 from .asking import ASKS, without_question
 from .place import Place
-from .record import CONTENT_TYPE, Record, Value, pack, unpack
+from .record import CONTENT_TYPE, Record, Unpacked, Value, pack, unpack
 
 ID = "checkpoint"  # the label of a version that says which record it is
 KEPT = 4  # records that a line remembers
@@ -183,7 +183,7 @@ class Line:
         """Learn what other processes have saved."""
         with self._turn:
             try:
-                found = self.agent._load(unpack, unless=self.agent.head if self._is_known else 0)
+                found = self._load(unless=self.agent.head if self._is_known else 0)
             except Unchanged:
                 return
             except NotFound:
@@ -196,6 +196,16 @@ class Line:
                 self._records = {found.record.id: found.record}
             self._is_known, self._is_covered = True, False
 
+    def _load(self, **which: Any) -> Unpacked:
+        """Load a state. After a timeout it asks for the size, and tries again if a state so large needs more time."""
+        try:
+            return self.agent._load(unpack, wait=time_for(self.size), **which)
+        except Unavailable as error:
+            newest = self.agent.show().version if isinstance(error.__cause__, TimeoutError) else None
+            if not newest or time_for(newest.size) <= time_for(self.size):
+                raise
+            return self.agent._load(unpack, wait=time_for(newest.size), **which)
+
     def find(self, id: str) -> Record | None:  # noqa: A002
         """Return a record, as of the version that is known."""
         with self._turn:
@@ -203,7 +213,7 @@ class Line:
                 if not id or id > self.last:
                     return None
                 try:
-                    found = self.agent._load(unpack, label={ID: id})
+                    found = self._load(label={ID: id})
                 except NotFound:
                     return None
                 self._remember(found.record)
@@ -318,6 +328,7 @@ class Found(NamedTuple):
     id: str
     agent: str
     version: int
+    size: int
     labels: Mapping[str, str]
 
 
@@ -333,7 +344,7 @@ def newest_first(hawser: Hawser, name: str, id: str | None = None) -> Iterator[F
         found = version["labels"][ID]
         if found not in seen:
             seen.add(found)
-            bisect.insort(ahead, Found(found, name, version["version"], version["labels"]))
+            bisect.insort(ahead, Found(found, name, version["version"], version["size"], version["labels"]))
         if len(ahead) > AHEAD:
             yield ahead.pop()
     yield from reversed(ahead)

@@ -34,7 +34,7 @@ from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.checkpoint.serde.jsonplus import JsonPlusSerializer
 
 from .._recent import Recent
-from ..agent import Owned
+from ..agent import Owned, time_for
 from ..aio import _call, _wait
 from ..client import Hawser, client_of
 from ..errors import Busy, HawserError, Invalid, NotFound, VersionGone
@@ -344,8 +344,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def _states(self, wanted: Sequence[Found]) -> Sequence[bytes]:
         """Return the states of those versions of agents that are there."""
         versions = [(one.agent, one.version) for one in wanted]
+        wait = time_for(max((one.size for one in wanted), default=0))
         # A node makes a version from an earlier one that it has just sent.
-        found = {(name, version): state for name, version, state in load_all(self.hawser, sorted(versions))}
+        found = {(name, version): state for name, version, state in load_all(self.hawser, sorted(versions), wait)}
         return [found[one] for one in versions if one in found]
 
     def _names(self, config: RunnableConfig | None) -> Iterator[str]:
