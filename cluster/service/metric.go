@@ -5,7 +5,6 @@ package service
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -26,7 +25,7 @@ func (s *Service) ObserveMetrics(ctx context.Context, r *hawserv1.ObserveMetrics
 		return nil, err
 	}
 	if n := len(r.GetSets()); n == 0 || n > hawser.MaxMetricSets {
-		return nil, invalid("observe", agent, fmt.Sprintf("%d sets of metrics; send 1 to %d", n, hawser.MaxMetricSets))
+		return nil, invalid("observe", agent, "%d sets of metrics; send 1 to %d", n, hawser.MaxMetricSets)
 	}
 	var sets []map[string]float64
 	for _, set := range r.GetSets() {
@@ -42,7 +41,7 @@ func (s *Service) ObserveMetrics(ctx context.Context, r *hawserv1.ObserveMetrics
 	return route(ctx, b, call[*hawserv1.ObserveMetricsResponse]{
 		request: r,
 		local: func(ctx context.Context, _ uint32) (*hawserv1.ObserveMetricsResponse, error) {
-			return b.observeMetrics(ctx, agent, sets)
+			return s.observeMetrics(ctx, b, agent, sets)
 		},
 		unknown: func(cause error) error {
 			return &hawser.Error{
@@ -53,7 +52,7 @@ func (s *Service) ObserveMetrics(ctx context.Context, r *hawserv1.ObserveMetrics
 }
 
 // observeMetrics judges and keeps sets at this node, which believes that it leads.
-func (b *Backend) observeMetrics(ctx context.Context, agent hawser.AgentID, sets []map[string]float64) (*hawserv1.ObserveMetricsResponse, error) {
+func (s *Service) observeMetrics(ctx context.Context, b *Backend, agent hawser.AgentID, sets []map[string]float64) (*hawserv1.ObserveMetricsResponse, error) {
 	if err := b.Reads.Wait(ctx); err != nil { // a new leader may not have applied the earlier sets yet
 		return nil, err
 	}
@@ -69,7 +68,7 @@ func (b *Backend) observeMetrics(ctx context.Context, agent hawser.AgentID, sets
 	if err != nil {
 		return nil, err
 	}
-	verdicts, c, err := b.forests.Judge(view.Tx(), agent, sets)
+	verdicts, c, err := s.forests.Judge(view.Tx(), agent, sets)
 	closeView(view)
 	if err != nil {
 		return nil, err

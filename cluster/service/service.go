@@ -59,8 +59,6 @@ type Backend struct {
 	Leases *lease.Manager
 	Health *health.Manager
 	Hub    *watch.Hub
-	// forests judge metrics.
-	forests health.Forests
 	// Leader returns the leader and its client address as far as known.
 	Leader func() wire.Leader
 	// Now returns the cluster's clock as far as the node knows it: one that does
@@ -108,6 +106,7 @@ type Service struct {
 	hawserv1.UnimplementedAccessServer
 
 	backend atomic.Pointer[Backend]
+	forests health.Forests
 	stopped atomic.Bool
 	waiting func() string
 	// These hold a token each for a save in parts, for a big state of a save
