@@ -20,4 +20,4 @@ def step(turn: Turn[Notebook]) -> None:
     print("notes", len(turn.state["notes"]))
 
 
-Hawser().run("short/state", step, start={"notes": []}, check=check)
+Hawser().run("short/state", step, start=Notebook(notes=[]), check=check)

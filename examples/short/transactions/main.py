@@ -12,7 +12,7 @@ from hawserdb import Hawser, HawserError, TxnRequest, VoteNo
 
 
 def vote(balance: int, request: TxnRequest) -> int:
-    balance += request.json()
+    balance += int(request.json())
     if balance < 0:
         raise VoteNo("no funds")
     return balance
