@@ -47,6 +47,8 @@ def test_lists_who_is_registered(hawser: testing.Server, agent: Agent) -> None:
     assert failed.value.attempts == 2
     with pytest.raises(Invalid), hawser.register("no//name", "x"):
         pass
+    with pytest.raises(TypeError, match="AsyncHawser"), hawser.register(agent.name, "x", check=asyncio.Event().wait):
+        pass
 
 
 def test_a_key_stays_with_its_instance_until_that_fails(hawser: testing.Server, agent: Agent) -> None:

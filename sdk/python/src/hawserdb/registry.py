@@ -11,6 +11,7 @@ import dataclasses
 import datetime
 import functools
 import hashlib
+import inspect
 import logging
 import math
 import os
@@ -72,6 +73,8 @@ class Registration:
     ) -> None:
         if not all(isinstance(text, str) for text in (address, *labels, *labels.values())):
             raise TypeError('the address and the labels of an instance are strings, such as "10.0.0.7:8080"')
+        if inspect.iscoroutinefunction(check):  # which would never fail
+            raise TypeError("check is a coroutine function; call it with AsyncHawser.register")
         if not 0 < len(address.encode()) <= MOST_ADDRESS or len("".join((*labels, *labels.values())).encode()) > MOST_LABELS:
             raise Invalid(f"an instance needs an address of at most {MOST_ADDRESS} bytes, and labels of at most {MOST_LABELS}")
         self._db, self._service, self._load, self._check, self._ttl = db, service.removesuffix("/"), load, check, ttl
