@@ -131,6 +131,25 @@ def test_a_step_that_changes_its_state_within_wait_runs_again(hawser: testing.Se
     assert hawser.run(agent.name, step, start={"credits": 0}, prepare=pay, ttl=30) == {"credits": 5}
 
 
+@pytest.mark.parametrize(("start", "end"), [(0, 10), ({"credits": 0}, {"credits": 12})])
+def test_a_step_that_overwrites_a_transaction_runs_again(hawser: testing.Server, agent: Agent, start: Any, end: Any) -> None:
+    payments = [{agent.name: 5}]
+
+    def earn() -> int:
+        if payments:
+            hawser.transact(payments.pop(), timeout=LONG)
+        return 7 if start else 5
+
+    def step(turn: Turn[Any]) -> None:
+        if start:
+            turn.state["credits"] += turn.wait(earn)
+        else:
+            turn.state += turn.wait(earn)
+        raise Done
+
+    assert hawser.run(agent.name, step, start=start, prepare=pay if start else lambda n, asked: n + asked.json(), ttl=30) == end
+
+
 def test_a_question_is_not_asked_again_after_a_transaction(hawser: testing.Server, agent: Agent) -> None:
     expert = hawser.agent(agent.name + "/expert")
     expert.save({})
@@ -212,6 +231,7 @@ def test_asyncio(hawser: testing.Server, agent: Agent) -> None:
         state = turn.state
         state.log.append(await turn.wait(asyncio.sleep(0, "thought")))
         await turn.transact({alice: -30, bob: 30}, timeout=LONG)
+        state.credits += 1  # after its own transaction, which must not happen again
         state.log.append(f"has {state.credits}")
         raise Done
 
@@ -227,12 +247,15 @@ def test_asyncio(hawser: testing.Server, agent: Agent) -> None:
                 *(db.run(name, step, start=Wallet(n, []), prepare=prepare, ttl=30) for name, step, n in runs)
             )
 
-    assert asyncio.run(main()) == [Wallet(70, ["thought", "has 70"]), Wallet(30, [])]
+    assert asyncio.run(main()) == [Wallet(71, ["thought", "has 71"]), Wallet(30, [])]
 
 
 def test_mistakes_are_named(hawser: testing.Server, agent: Agent) -> None:
     with pytest.raises(Invalid, match="prepare="):
         hawser.run(agent.name, lambda turn: turn.wait(), start={})
+    mixed_up: dict[str, Any] = {"start": {}, "check": {"disk": print}}  # instead of checks=
+    with pytest.raises(TypeError, match="check= takes one function"):
+        hawser.run(agent.name, lambda _: Done, **mixed_up)
     with wallet(hawser, agent.name, prepare=lambda *_: True), pytest.raises(Aborted, match="TypeError"):
         hawser.transact({agent.name: 1}, timeout=LONG)
     assert credits_of(hawser, agent.name) == [100]

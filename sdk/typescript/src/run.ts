@@ -82,14 +82,13 @@ class Moved extends Error {}
 
 /** What a step works with. Use it until the step returns. */
 export class Turn<S> {
-  /** What the step changes. It is saved when the step returns; if the step fails, it never was. */
-  state: S;
   /** The agent under the claim of this process. */
   readonly agent: Owned;
   /** Aborts when the agent belongs to another process. Pass it to whatever the step calls. */
   readonly signal: AbortSignal;
   /** @internal Votes while the step waits. */
   voter: Voter | undefined;
+  #state: S;
   readonly #save: (turn: Turn<S>) => Promise<void>;
   readonly #limit: number | undefined;
   readonly #questions: Questions;
@@ -105,12 +104,24 @@ export class Turn<S> {
     found?: () => Promise<void>,
   ) {
     this.agent = own;
-    this.state = state;
+    this.#state = state;
     this.signal = own.signal;
     this.#save = save;
     this.#limit = limit;
     this.#questions = new Questions(own, found);
     this.progress();
+  }
+
+  /** What the step changes. It is saved when the step returns; if the step fails, it never was. */
+  get state(): S {
+    this.voter?.read(this.#state);
+    return this.#state;
+  }
+
+  /** Replaces the state. */
+  set state(state: S) {
+    this.voter?.assign();
+    this.#state = state;
   }
 
   /** Says that the step gets on, and may take `ms` until it does so again; by default `stepLimit`. */
@@ -177,7 +188,7 @@ export class Turn<S> {
     const { voter } = this;
     if (call) return this.#aside(call);
     if (!voter) throw invalid("no transaction can change this agent: give run a function prepare, or wait a call");
-    return this.#aside(() => this.#wait("a transaction", () => voter.change()));
+    return this.#aside(() => this.#wait("a transaction", () => voter.change()), false);
   }
 
   /**
@@ -185,12 +196,12 @@ export class Turn<S> {
    * if the step fails: let `prepare` note it in the state.
    */
   async transact(payloads: Record<string, unknown>, options?: TransactOptions): Promise<Record<string, number>> {
-    return this.#aside(() => this.#wait("a transaction", () => this.agent.db.transact(payloads, options)));
+    return this.#aside(() => this.#wait("a transaction", () => this.agent.db.transact(payloads, options)), false);
   }
 
-  /** Lets transactions in during some work. */
-  async #aside<T>(work: () => Promise<T> | T): Promise<T> {
-    this.voter?.open(this.state);
+  /** Lets transactions in during some work, whose result may be the operand of a `+=`. */
+  async #aside<T>(work: () => Promise<T> | T, isOperand = true): Promise<T> {
+    this.voter?.open(this.state, isOperand);
     try {
       return await work();
     } finally {
@@ -262,6 +273,10 @@ export class Runner<S> {
   #aborted: unknown;
 
   constructor(agent: Agent, step: Step<S>, options: RunOptions<S>) {
+    for (const name of ["check", "prepare"] as const) {
+      // Such a check would refuse every version, but only after a restart.
+      if (options[name] && typeof options[name] !== "function") throw new TypeError(`${name} takes one function`);
+    }
     this.#agent = agent;
     this.#step = step;
     this.#options = options;

@@ -11,7 +11,7 @@ import { HawserError, hasCode, invalid } from "./errors.js";
 import { longPoll } from "./hold.js";
 import { sleep } from "./http.js";
 import { partOf } from "./message.js";
-import { decodeJson, type Encoded, encode } from "./state.js";
+import { decode, decodeJson, type Encoded, encode } from "./state.js";
 import { isTransient } from "./transient.js";
 import { type AgentInfo, labelHeader, lastSave } from "./version.js";
 
@@ -123,6 +123,10 @@ export class Voter {
   #unsaved: Encoded;
   /** That state when the step began to wait. */
   #before: Encoded | undefined;
+  /** The wait returns what a step may add to a value that it has read before. */
+  #isOperand = false;
+  /** The state before and after such a wait, until the step reads it. */
+  #unread: [Encoded, Encoded] | undefined;
   #isOpen = false;
   /** A transaction waits for the states, or has them. */
   #isWanted = false;
@@ -137,8 +141,9 @@ export class Voter {
   }
 
   /** Lets transactions in while a step with this state waits. */
-  open(state: unknown): void {
+  open(state: unknown, isOperand = false): void {
     if (!this.#before) this.#before = this.#unsaved = encode(state);
+    this.#isOperand = isOperand;
     this.#isOpen = true;
     this.#notify();
   }
@@ -155,18 +160,34 @@ export class Voter {
   async resume(step: { state: unknown }): Promise<void> {
     do await this.#close();
     while (this.#isOpen); // by another wait of the step
+    const { state } = step;
     if (this.#before && !isSame(this.#unsaved, this.#before)) {
       const detail = "the step changed its state while it waited, and so did a transaction";
       // A step that catches this gets it again before any save.
-      if (!isSame(encode(step.state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
-      step.state = patch(step.state, this.#run.decode(this.#unsaved));
+      if (!isSame(encode(state), this.#before)) throw new HawserError({ code: "conflict", retry: "backoff", detail });
+      step.state = patch(state, this.#run.decode(this.#unsaved));
+      if (this.#isOperand) this.#unread = [this.#before, this.#unsaved];
     }
     this.#before = undefined;
+  }
+
+  /** Fails a step that has changed a transaction's value without reading it, as `turn.state.n += await turn.wait(f)` does. */
+  read(state: unknown): void {
+    if (!this.#unread) return;
+    const [before, after, now] = [...this.#unread, encode(state)].map(({ data, type }) => decode(data, type));
+    if (overwrites(before, after, now)) throw overwritten();
+    this.#unread = undefined;
+  }
+
+  /** Fails a step that replaces a state which it has not read since a transaction, as `turn.state += await turn.wait(f)` does. */
+  assign(): void {
+    if (this.#unread) throw overwritten();
   }
 
   /** Lets transactions in while no step runs, and returns the saved state. */
   async betweenSteps(rest: () => Promise<void>): Promise<Encoded> {
     await this.#close();
+    this.#unread = undefined;
     this.#before = this.#unsaved = this.saved;
     this.open(undefined);
     await rest();
@@ -337,6 +358,17 @@ function patch(old: unknown, next: unknown): unknown {
     Object.defineProperty(old, key, { value, enumerable: true, writable: true, configurable: true }); // also for "__proto__"
   }
   return old;
+}
+
+/** Reports whether a number or text that a transaction has changed was changed again. Arrays are changed in place. */
+function overwrites(before: unknown, after: unknown, now: unknown): boolean {
+  if (!(isRecord(before) && isRecord(after) && isRecord(now))) return typeof after !== "object" && before !== after && after !== now;
+  return Object.keys(before).some((key) => key in after && key in now && overwrites(before[key], after[key], now[key]));
+}
+
+function overwritten(): HawserError {
+  const detail = "the step overwrote the change of a transaction; wait first, and read turn.state in the next statement";
+  return new HawserError({ code: "conflict", retry: "backoff", detail });
 }
 
 const isRecord = (value: unknown): value is Record<string, unknown> =>

@@ -105,6 +105,24 @@ test("a step that changes its state within wait runs again", async () => {
   assert.deepEqual([await hawser.run("careless", step, options), attempts], [{ credits: 105, log: [] }, 2]);
 });
 
+test("a step that overwrites a transaction runs again", async () => {
+  const unpaid = new Set(["adder", "number"]);
+  const earn = (name: string, credits: number) => async () => {
+    if (unpaid.delete(name)) await hawser.transact({ [name]: 5 }, long);
+    return credits;
+  };
+  const adder = async (turn: Turn<Wallet>) => {
+    turn.state.credits += await turn.wait(earn("adder", 7));
+    return done;
+  };
+  const number = async (turn: Turn<number>) => {
+    turn.state += await turn.wait(earn("number", 5));
+    return done;
+  };
+  assert.equal((await hawser.run("adder", adder, options)).credits, 112);
+  assert.equal(await hawser.run("number", number, { ...options, start: 0, prepare: (n, asked) => n + asked.json<number>() }), 10);
+});
+
 test("a question is not asked again after a transaction", async () => {
   await hawser.agent("expert").save({});
   const step = async (turn: Turn<Wallet>) => {
@@ -150,4 +168,5 @@ test("run goes back to a version that the check accepts", async () => {
     hawser.run("notes", () => done, { start, check: () => false }),
     { code: "corrupt" },
   );
+  await assert.rejects(async () => hawser.run("notes", () => done, { start, check: { disk() {} } as never }), /takes one function/);
 });

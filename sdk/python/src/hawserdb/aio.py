@@ -28,7 +28,7 @@ from .hold import TTL, Hold
 from .message import Message
 from .question import Questions
 from .registry import AsyncService, Registration
-from .run import Runner, Turn, is_transient
+from .run import Runner, Turn, is_transient, require_functions
 from .several import Transaction
 from .version import Version
 from .votes import TIMEOUT, TxnRequest
@@ -267,10 +267,10 @@ class AsyncTurn(Generic[S]):
         self.sync.state = state
 
     @contextlib.asynccontextmanager
-    async def _aside(self) -> AsyncIterator[None]:
-        """Let transactions in for the time of a block."""
+    async def _aside(self, *, is_operand: bool = True) -> AsyncIterator[None]:
+        """Let transactions in for the time of a block, whose result may be the operand of a ``+=``."""
         if self.sync._voter:
-            self.sync._voter.open(self.state)
+            self.sync._voter.open(self.state, is_operand=is_operand)
         try:
             yield
         finally:
@@ -289,13 +289,13 @@ class AsyncTurn(Generic[S]):
                 return await (call(*args) if callable(call) else call)
         stopped = threading.Event()
         change = functools.partial(self.sync._voting().await_change, self.agent.head, stopped.is_set)
-        async with self._aside():
+        async with self._aside(is_operand=False):
             with self.sync._waiting("a transaction"):
                 return await _wait(change, stopped.set, leave=True)
 
     async def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
         """Begin a transaction in which this agent may take part. See :meth:`Turn.transact`."""
-        async with self._aside():
+        async with self._aside(is_operand=False):
             with self.sync._waiting("a transaction"):
                 return await _wait(lambda: self.sync.agent._db.transact(payloads, timeout=timeout), lambda: None, leave=True)
 
@@ -516,6 +516,7 @@ class AsyncHawser:
 
         When the claim is lost, the step is cancelled. Checks may be coroutine functions.
         """
+        require_functions(check=check, prepare=prepare)
         back, beside = _Back(), _Back()
 
         def on_thread(turn: Turn[S]) -> object:

@@ -43,14 +43,20 @@ class _Moved(Exception):
     """This process may not own the agent any more."""
 
 
+def require_functions(**functions: object) -> None:
+    """Refuse what cannot be called. Such a check would refuse every version, but only after a restart."""
+    for name, function in functions.items():
+        if function is not None and not callable(function):
+            raise TypeError(f"{name}= takes one function, not {function!r}")
+
+
 class Turn(Generic[S]):
     """What a step works with. Use it until the step returns."""
 
     def __init__(
         self, own: Owned, state: S, save: Callable[[Turn[S]], None], limit: float | None, found: Callable[[], None] = lambda: None
     ) -> None:
-        self.state = state
-        """The agent's state, for the step to change."""
+        self._state = state
         self.agent = own
         """The agent under the claim of this process."""
         self._save = save
@@ -61,6 +67,19 @@ class Turn(Generic[S]):
         own._taken = 0  # what no save has consumed comes again
         self._limit = limit
         self.progress()
+
+    @property
+    def state(self) -> S:
+        """The agent's state, for the step to change."""
+        if self._voter:
+            self._voter.read(self._state)
+        return self._state
+
+    @state.setter
+    def state(self, state: S) -> None:
+        if self._voter:
+            self._voter.assign()
+        self._state = state
 
     def progress(self, limit: float | None = None) -> None:
         """Say that the step gets on, and may take ``limit`` seconds until it does so again."""
@@ -100,7 +119,7 @@ class Turn(Generic[S]):
             with self._aside():
                 return call(*args)
         voter, head = self._voting(), self.agent.head
-        with self._aside(), self._waiting("a transaction"):
+        with self._aside(is_operand=False), self._waiting("a transaction"):
             return voter.await_change(head)
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
@@ -108,7 +127,7 @@ class Turn(Generic[S]):
 
         A committed transaction stays if the step fails: let ``prepare`` note it in the state.
         """
-        with self._aside(), self._waiting("a transaction"):
+        with self._aside(is_operand=False), self._waiting("a transaction"):
             return self.agent._db.transact(payloads, timeout=timeout)
 
     def _voting(self) -> Voter:
@@ -117,10 +136,10 @@ class Turn(Generic[S]):
         return self._voter
 
     @contextlib.contextmanager
-    def _aside(self) -> Iterator[None]:
-        """Let transactions in for the time of a block."""
+    def _aside(self, *, is_operand: bool = True) -> Iterator[None]:
+        """Let transactions in for the time of a block, whose result may be the operand of a ``+=``."""
         if self._voter:
-            self._voter.open(self.state)
+            self._voter.open(self.state, is_operand=is_operand)
         try:
             yield
         finally:
@@ -130,7 +149,7 @@ class Turn(Generic[S]):
         """Wait for a decision that is due, and have the state be the step's again."""
         if voter := self._voter:
             with self._waiting("a transaction"):
-                self.state = voter.resume(self.state)
+                self._state = voter.resume(self.state)
 
     def _consume(self, message: Message) -> None:
         """Have the save after this step consume a message that was received in another way."""
@@ -216,6 +235,7 @@ class Runner(Generic[S]):
         prepare: Prepare | None = None,
         vitals: Vitals | None = None,
     ) -> None:
+        require_functions(check=check, prepare=prepare)
         for what, function in (("the step", step), ("check", check), ("prepare", prepare)):
             if inspect.iscoroutinefunction(function):
                 raise TypeError(f"{what} is a coroutine function; call it with AsyncHawser.run")

@@ -35,6 +35,7 @@ TIMEOUT, MOST_TIMEOUT, SLACK = 10.0, 600.0, 5.0  # seconds
 PREPARE_TIME = 30.0  # seconds; a prepare that hangs must not keep the steps from the state
 IN_STEP = "it is in the middle of a step"  # begins the no of a Go agent that is only busy
 MOST_REASON = 256  # bytes
+OVERWRITTEN = "the step overwrote the change of a transaction; wait first, and read turn.state in the next statement"
 FIRST_LOOK, LAST_LOOK = 0.005, 0.25  # seconds between two looks for a decision
 
 
@@ -103,16 +104,19 @@ class Voter:
         """The state of the newest version."""
         self._unsaved = saved  # the state of the step that waits, with what transactions have made of it
         self._before: bytes | None = None  # that state when the step began to wait
+        self._is_operand = False  # the wait returns what a step may add to a value that it has read before
+        self._unread: tuple[bytes, bytes] | None = None  # the state before and after such a wait, until the step reads it
         self._changed = threading.Condition()  # guards what follows
         self._is_open = False
         self._is_wanted = False  # a transaction waits for the states, or has them
         self._failure: Exception | None = None
         threading.Thread(target=self._run, name="hawserdb votes", daemon=True).start()
 
-    def open(self, state: Any) -> None:
+    def open(self, state: Any, *, is_operand: bool) -> None:
         """Let transactions in while a step with this state waits."""
         if self._before is None:
             self._before = self._unsaved = _state.encode(state)[0]
+        self._is_operand = is_operand
         self._open()
 
     def _open(self) -> None:
@@ -133,13 +137,26 @@ class Voter:
             if _state.encode(state)[0] != self._before:  # a step that catches this gets it again before any save
                 raise HawserError("the step changed its state while it waited, and so did a transaction", retry="backoff")
             state = _patch(state, self._form.decode(self._unsaved))
+            self._unread = (self._before, self._unsaved) if self._is_operand else None
         self._before = None
         return state
+
+    def read(self, state: Any) -> None:
+        """Fail a step that has changed a transaction's value without reading it, as ``turn.state["n"] += turn.wait(f)`` does."""
+        if unread := self._unread:
+            if _overwrites(*(_state.decode(data, self._form.content_type) for data in (*unread, _state.encode(state)[0]))):
+                raise HawserError(OVERWRITTEN, retry="backoff")
+            self._unread = None
+
+    def assign(self) -> None:
+        """Fail a step that replaces a state which it has not read since a transaction, as ``turn.state += turn.wait(f)`` does."""
+        if self._unread:
+            raise HawserError(OVERWRITTEN, retry="backoff")
 
     def between_steps(self, rest: Callable[[], None]) -> bytes:
         """Let transactions in while no step runs, and return the saved state."""
         self.close()
-        self._before, self._unsaved = None, self.saved
+        self._before, self._unread, self._unsaved = None, None, self.saved
         self._open()
         rest()
         self.close()
@@ -288,6 +305,13 @@ class Voter:
             return self._own._db.call("GET", "transactions/" + txn).json()["state"] in ("PENDING", "PREPARED")
         except NotFound:
             return False
+
+
+def _overwrites(before: Any, after: Any, now: Any) -> bool:
+    """Report whether a number or text that a transaction has changed was changed again. Lists are changed in place."""
+    if all(isinstance(value, dict) for value in (before, after, now)):
+        return any(_overwrites(before[key], after[key], now[key]) for key in before.keys() & after.keys() & now.keys())
+    return not isinstance(after, (dict, list)) and before != after != now
 
 
 def _patch(old: Any, new: Any) -> Any:
