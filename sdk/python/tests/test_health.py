@@ -67,6 +67,9 @@ def test_the_limit_follows_the_habit(monkeypatch: pytest.MonkeyPatch) -> None:
         assert limit() == 300
     pulse.is_owner = lambda: False  # a hang that ends after the takeover is no habit
     assert [step(1000), step(1)] == [120, 120]
+    for epoch in (5, 7, 9):  # a step that saves in its middle, and then loses the agent each time
+        pulse.own(epoch, epoch - 1)
+    assert step(1) == 2400
 
 
 def test_an_effect_in_doubt_gets_patience_and_off_is_off(hawser: testing.Server, agent: Agent) -> None:

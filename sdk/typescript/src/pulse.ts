@@ -47,6 +47,8 @@ export class Pulse {
   #longest = 0;
   #patience = rule.patient;
   #unproven = 1;
+  /** Ownerships of this process since its last whole step. */
+  #fruitless = 0;
   #least = rule.quiet;
   #announced = 0;
   #told = 0;
@@ -58,15 +60,17 @@ export class Pulse {
     this.#limit = limit;
   }
 
-  /** Begins an ownership. Each one that has ended without a save doubles the patience. */
+  /** Begins an ownership. Each one that has ended without a save, or here without a whole step, doubles the patience. */
   own(epoch: number, savedUnder: number): void {
-    this.#patience = rule.patient * 2 ** Math.min(Math.max(epoch - savedUnder - 1, 0), mostDoublings);
+    this.#patience = rule.patient * 2 ** Math.min(Math.max(epoch - savedUnder - 1, this.#fruitless), mostDoublings);
+    this.#fruitless++;
     this.#unproven = epoch > 1 ? unproven : 1;
   }
 
   /** Notes that a step has ended and is saved. */
   saved(): void {
     this.#unproven = Math.max(this.#unproven - 1, 0);
+    this.#fruitless = 0;
   }
 
   /** Expects progress while a step runs. */

@@ -362,7 +362,8 @@ function patch(old: unknown, next: unknown): unknown {
 
 /** Reports whether a number or text that a transaction has changed was changed again. Arrays are changed in place. */
 function overwrites(before: unknown, after: unknown, now: unknown): boolean {
-  if (!(isRecord(before) && isRecord(after) && isRecord(now))) return typeof after !== "object" && before !== after && after !== now;
+  if (!(isRecord(before) && isRecord(after) && isRecord(now)))
+    return typeof after !== "object" && before !== after && after !== now;
   return Object.keys(before).some((key) => key in after && key in now && overwrites(before[key], after[key], now[key]));
 }
 

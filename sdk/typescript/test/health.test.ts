@@ -48,6 +48,8 @@ test("the limit of a silence follows the habit, and is patient where a takeover 
     pulse.isOwner = () => false; // a hang that ends after the takeover is no habit
   });
   assert.equal(await step(1), 120);
+  for (const epoch of [5, 7, 9]) pulse.own(epoch, epoch - 1); // a step that saves in its middle, and then loses the agent each time
+  assert.equal(await step(1), 2400);
 });
 
 test("a step that hangs fails the probes, stays visible without its claim, and loses the agent", async (t) => {

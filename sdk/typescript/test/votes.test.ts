@@ -168,5 +168,8 @@ test("run goes back to a version that the check accepts", async () => {
     hawser.run("notes", () => done, { start, check: () => false }),
     { code: "corrupt" },
   );
-  await assert.rejects(async () => hawser.run("notes", () => done, { start, check: { disk() {} } as never }), /takes one function/);
+  await assert.rejects(
+    async () => hawser.run("notes", () => done, { start, check: { disk() {} } as never }),
+    /takes one function/,
+  );
 });

@@ -39,6 +39,7 @@ class Pulse:
         self._longest = 0.0
         self._patience = PATIENT
         self._unproven = 1
+        self._fruitless = 0  # ownerships of this process since its last whole step
         self._is_stepping = False
         self._least = QUIET
         self._announced = self._told = 0.0
@@ -46,13 +47,14 @@ class Pulse:
         self._doubts: list[None] = []
 
     def own(self, epoch: int, saved_under: int) -> None:
-        """Begin an ownership. Each one that has ended without a save doubles the patience."""
-        self._patience = PATIENT * 2 ** min(max(epoch - saved_under - 1, 0), MOST_DOUBLINGS)
+        """Begin an ownership. Each one that has ended without a save, or here without a whole step, doubles the patience."""
+        self._patience = PATIENT * 2 ** min(max(epoch - saved_under - 1, self._fruitless), MOST_DOUBLINGS)
+        self._fruitless += 1
         self._unproven = UNPROVEN if epoch > 1 else 1
 
     def saved(self) -> None:
         """Note that a step has ended and is saved."""
-        self._unproven = max(self._unproven - 1, 0)
+        self._unproven, self._fruitless = max(self._unproven - 1, 0), 0
 
     @contextlib.contextmanager
     def stepping(self, *, is_retry: bool) -> Iterator[None]:

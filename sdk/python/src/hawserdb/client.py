@@ -199,8 +199,8 @@ class Hawser:
         ``start`` is the state of a new agent. With ``once`` an agent that is done stays done
         for processes that start later. A step that shows no progress for ``step_limit`` seconds
         loses the agent to another process; saves, messages, effects and ``turn.progress()`` are
-        progress. A step whose error is ``transient`` is done again after a
-        pause; any other error is raised.
+        progress. By default the limit follows the agent's habit, and is at least 20 s. A step
+        whose error is ``transient`` is done again after a pause; any other error is raised.
 
         ``schema`` names the form of the state, and is kept with each version. ``migrations`` has a
         function for each older one, which returns the state in the form of today.
