@@ -72,10 +72,20 @@ test("repeats only what may happen twice, and never what is permanent", async ()
   }
 });
 
-test("the breaker opens, and an agent waits until it closes", async () => {
+test("the breaker opens for 3 s", async (t) => {
+  let clock = performance.now();
+  t.mock.method(performance, "now", () => clock);
   const model = new CallPolicy("model", { pause: 0, idempotent: true, attempts: 9 });
-  const left = [...Array(5).fill(new Error("tired")), done];
+  const left = [...Array(5).fill(new Error("tired")), "rope"];
   await assert.rejects(model.call(scripted(left)), { attempts: 5, message: /breaker is open/ });
+  clock += 2900;
+  await assert.rejects(model.call(scripted(left)), { attempts: 0 });
+  clock += 200;
+  assert.equal(await model.call(scripted(left)), "rope");
+});
+
+test("an agent waits for any trouble of a target", async () => {
+  const [model, left] = [new CallPolicy("model"), [new Error("tired"), done]];
   await hawser.run("patient", () => model.call(scripted(left) as () => typeof done), { start: {} });
   assert.deepEqual(left, []);
 });
