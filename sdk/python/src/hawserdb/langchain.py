@@ -123,9 +123,11 @@ def _schema_with(token: str) -> Any:
 def _other_call() -> tuple[HawserMiddleware, str] | None:
     """Return the middleware and the key for a call of a model that an agent makes outside of any step of its own."""
     config = var_child_runnable_config.get() or {}
-    read = config.get("configurable", {}).get(CONFIG_KEY_READ)
-    middleware = _by_token.get(read([FIELD]).get(FIELD, "")) if read else None
-    if middleware is None or inside.get() is not middleware._attempt:
+    try:
+        middleware = _by_token[config["configurable"][CONFIG_KEY_READ]([FIELD])[FIELD]]
+    except KeyError:  # the call is in no graph, or in a graph without the middleware
+        return None
+    if inside.get() is not middleware._attempt:
         return None
     key = middleware._next(config.get("metadata", {}).get("langgraph_node", "model"))
     return None if middleware._blocking._is_in_old_part() else (middleware, key)

@@ -164,3 +164,23 @@ def test_a_step_of_other_middleware_is_retried_as_a_whole(hawser: testing.Server
         return agent.invoke({"messages": ["Go!"]})["messages"][-1].text
 
     assert finish(hawser, work) == "done"
+
+
+def test_other_agents_of_the_process_are_left_alone(hawser: testing.Server) -> None:
+    """An agent without the middleware runs in a tool of a durable agent, and after the run."""
+    plain: Any = create_agent(Scripted(answer=lambda _: AIMessage("plain")), [])
+
+    @tool
+    def delegate() -> Any:
+        """Delegate."""
+        return plain.invoke({"messages": ["Go!"]})["messages"][-1].text
+
+    @durable.workflow
+    def work(run: durable.Run) -> Any:
+        model = Scripted(answer=lambda messages: AIMessage(messages[-1].text) if messages[1:] else calls(delegate={}))
+        agent: Any = create_agent(model, [delegate], middleware=[HawserMiddleware(run)])
+        return agent.invoke({"messages": ["Go!"]})["messages"][-1].text
+
+    assert finish(hawser, work) == "plain"
+    assert delegate.invoke({}) == "plain"
+    assert asyncio.run(plain.ainvoke({"messages": ["Go!"]}))["messages"][-1].text == "plain"
