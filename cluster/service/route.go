@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/hawserdb/hawser"
@@ -272,9 +274,9 @@ func judge(err error) (retry, mayHaveRun bool) {
 
 // fromLeader translates the error of a forwarded call. Only what Hawser's own
 // code said is certain; after a failure of the transport the call may have
-// been executed.
+// been executed. A leader that is too old to know the call has not executed it.
 func fromLeader(err error) error {
-	if err == nil || wire.Detailed(err) {
+	if err == nil || wire.Detailed(err) || status.Code(err) == codes.Unimplemented {
 		return wire.FromStatus(err)
 	}
 	return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: "forward to leader", Err: wire.FromStatus(err)}
