@@ -5,6 +5,8 @@ package gateway
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -15,8 +17,19 @@ import (
 type observeRequest struct {
 	named
 	Body struct {
-		Metrics map[string]float64 `json:"metrics" required:"true" doc:"what the agent has measured: 1 to 64 numbers, under names of at most 64 bytes"`
+		Metrics map[string]measure `json:"metrics" required:"true" doc:"what the agent has measured: 1 to 64 numbers, under names of at most 64 bytes"`
 	} `body:"json"`
+}
+
+// measure is a number that refuses null, which would count as 0. JavaScript writes NaN as null.
+type measure float64
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (m *measure) UnmarshalJSON(data []byte) error {
+	if string(data) == "null" {
+		return errors.New("a metric is null; leave out what is not a finite number")
+	}
+	return json.Unmarshal(data, (*float64)(m))
 }
 
 type metricVerdict struct {
@@ -29,7 +42,11 @@ func (s *Server) observeMetrics(ctx context.Context, in *observeRequest) (*metri
 	if err != nil {
 		return nil, err
 	}
-	verdicts, err := agent.ObserveMetrics(ctx, in.Body.Metrics)
+	set := make(map[string]float64, len(in.Body.Metrics))
+	for name, value := range in.Body.Metrics {
+		set[name] = float64(value)
+	}
+	verdicts, err := agent.ObserveMetrics(ctx, set)
 	if err != nil {
 		return nil, err
 	}

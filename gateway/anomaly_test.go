@@ -38,6 +38,10 @@ func teach(t *testing.T, agent *client.Agent, count int, latency float64) (odd i
 // with odd sets is listed although it has no version. Bad sets are refused.
 func TestMetrics_AreJudged(t *testing.T) {
 	cluster := hawsertest.StartCluster(t, 1)
+	cluster.Eventually("the feature level", func() error {
+		_, err := cluster.Client().Agent("other").ObserveMetrics(t.Context(), map[string]float64{"n": 1})
+		return err
+	})
 	a := serve(t, cluster, 0)
 	observe := func(latency float64) (v hawser.MetricVerdict) {
 		t.Helper()
@@ -78,7 +82,10 @@ func TestMetrics_AreJudged(t *testing.T) {
 	if first, later := teach(t, agent, 100, 1000), teach(t, agent, 100, 1000); first < 25 || later > 0 {
 		t.Errorf("after a change %d sets are odd, and then %d", first, later)
 	}
-	for _, bad := range []string{`{}`, `{"metrics":{}}`, `{"metrics":{"":1}}`, `{"metrics":{"a\n":1}}`, `{"metrics":{"a":"1"}}`, `{"metrics":{"a":1e999}}`} {
+	for _, bad := range []string{
+		`{}`, `{"metrics":{}}`, `{"metrics":{"":1}}`, `{"metrics":{"a\n":1}}`, `{"metrics":{"a":"1"}}`, `{"metrics":{"a":1e999}}`,
+		`{"metrics":{"a":null}}`,
+	} {
 		a.call("POST", "/v1/metrics/crew/b", bad).want(t, 400, "invalid")
 	}
 }
