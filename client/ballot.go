@@ -97,7 +97,7 @@ func (b *ballot) yes(ctx context.Context, next []byte) error {
 	if at := a.position(); b.w.fence != 0 && at.head == b.req.Head {
 		o.labels = map[string]string{labelLastSave: strconv.FormatUint(at.lastSave(), 10)}
 	}
-	if err := o.check(a.id, len(next)); err != nil {
+	if err := o.check(a, len(next)); err != nil {
 		return err
 	}
 	out := a.outgoing(next)

@@ -130,7 +130,7 @@ func (q *Questions) message(agent string, payload []byte, opts []MessageOption) 
 	for _, opt := range append(slices.Clip(opts), Label(labelAnswerTo, q.claim.agent.id.Name)) {
 		opt.applyMessage(&o)
 	}
-	to, err := hawser.NewAgentID(q.claim.agent.id.Namespace, agent)
+	to, err := hawser.NewAgentID(q.claim.agent.id.Namespace, q.claim.client().local(agent))
 	if err == nil {
 		err = checkMessage(to, o.labels, payload)
 	}

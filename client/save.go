@@ -38,7 +38,7 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 	for _, q := range asked {
 		o.consume = q.addAnswers(o.consume)
 	}
-	if err := o.check(a.id, len(state)); err != nil {
+	if err := o.check(a, len(state)); err != nil {
 		return hawser.Version{}, err
 	}
 	ctx, cancel := a.client.budget(ctx, len(state))
@@ -65,8 +65,14 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 	}
 }
 
-// check refuses what no node would take, without a round trip.
-func (o *saveOptions) check(agent hawser.AgentID, size int) error {
+// check resolves the names of recipients, and refuses what no node would take, without a round trip.
+func (o *saveOptions) check(a *Agent, size int) error {
+	agent := a.id
+	for i := range o.emit {
+		if e := &o.emit[i]; !e.answers { // an answer has the asker's own name
+			e.agent = a.client.local(e.agent)
+		}
+	}
 	refuse := func(code hawser.Code, format string, args ...any) error {
 		return &hawser.Error{Code: code, Op: "save", Key: agent.String(), Msg: fmt.Sprintf(format, args...)}
 	}

@@ -126,7 +126,7 @@ func (c *Client) joint(saves []Saving) (*jointSave, error) {
 		if fence != 0 {
 			p.o.fence = fence
 		}
-		if err := p.o.check(a.id, len(s.state)); err != nil {
+		if err := p.o.check(a, len(s.state)); err != nil {
 			return nil, err
 		}
 		switch {

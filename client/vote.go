@@ -30,7 +30,7 @@ func (a *Agent) VoteYes(ctx context.Context, txn string, state []byte, quiet boo
 	if err != nil {
 		return err
 	}
-	if err := o.check(a.id, len(state)); err != nil {
+	if err := o.check(a, len(state)); err != nil {
 		return err
 	}
 	ctx, cancel := a.client.budget(ctx, len(state))

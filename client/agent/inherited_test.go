@@ -40,6 +40,16 @@ func TestRun_UnderAgentRun(t *testing.T) {
 	if _, err := parent.Agent("default/a").Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
 		t.Errorf("the agent with the variable's name: %v", err)
 	}
+	if _, err := c.Agent("b").Save(t.Context(), []byte("{}"), client.Emit("default/a", nil)); err != nil {
+		t.Errorf("a message with a save: %v", err)
+	}
+	own, err := c.Agent("default/a").Claim(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := own.Questions().Ask(t.Context(), "default/a", nil); !errors.Is(err, hawser.ErrInvalid) {
+		t.Errorf("a question to itself: %v", err)
+	}
 	if name := c.Agent("default/b").ID().Name; name != "default/b" {
 		t.Errorf("another name became %q", name)
 	}
