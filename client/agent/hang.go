@@ -34,6 +34,8 @@ type habit struct {
 	patient time.Duration
 	untried int
 	risky   int
+	// fruitless counts the ownerships of this process since it has saved a whole step.
+	fruitless uint64
 }
 
 func (h *habit) limit() time.Duration {
@@ -49,10 +51,16 @@ func (h *habit) begin(epoch, saved uint64) {
 	if epoch > 1 {
 		h.untried = repeatedSteps
 	}
+	doublings := h.fruitless // the epochs miss owners that saved only in the middle of a step
 	if epoch > saved {
-		h.patient <<= min(epoch-saved-1, maxDoublings)
+		doublings = max(doublings, epoch-saved-1)
 	}
+	h.patient <<= min(doublings, maxDoublings)
+	h.fruitless++
 }
+
+// stepSaved notes a save that holds a whole step.
+func (h *habit) stepSaved() { h.untried, h.fruitless = max(h.untried-1, 0), 0 }
 
 // allowedLocked returns how long the present silence of the step may last.
 func (v *vitals) allowedLocked() time.Duration {

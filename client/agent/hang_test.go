@@ -35,13 +35,15 @@ func TestVitals_TellsAHangFromLongWork(t *testing.T) {
 			v.resume()
 			v.endStep(true)
 		}, limit: 20 * time.Second, yields: true},
-		"the first step":         {before: func(v *vitals) { v.habit.begin(1, 0) }, limit: 10 * time.Minute, yields: true},
-		"after fruitless owners": {before: func(v *vitals) { v.habit.begin(8, 5) }, limit: 40 * time.Minute, yields: true},
-		"in a payment":           {before: func(v *vitals) { v.habit.begin(1, 0); v.habit.untried, v.habit.risky = 0, 1 }, limit: 10 * time.Minute, yields: true},
-		"Failover":               {cfg: Config[int]{Failover: true}, before: func(v *vitals) { step(v, time.Minute) }, limit: 20 * time.Second, yields: true},
-		"StepLimit":              {cfg: Config[int]{StepLimit: time.Minute}, limit: time.Minute},
-		"Yield":                  {cfg: Config[int]{Yield: true}, limit: never, yields: true},
-		"switched off":           {cfg: Config[int]{StepLimit: -1}, limit: never},
+		"the first step":            {before: func(v *vitals) { v.habit.begin(1, 0) }, limit: 10 * time.Minute, yields: true},
+		"after fruitless owners":    {before: func(v *vitals) { v.habit.begin(8, 5) }, limit: 40 * time.Minute, yields: true},
+		"after saves within a step": {before: func(v *vitals) { v.habit.begin(1, 0); v.habit.begin(3, 2) }, limit: 20 * time.Minute, yields: true},
+		"after a whole step":        {before: func(v *vitals) { v.habit.begin(1, 0); v.habit.stepSaved(); v.habit.begin(3, 2) }, limit: 10 * time.Minute, yields: true},
+		"in a payment":              {before: func(v *vitals) { v.habit.begin(1, 0); v.habit.untried, v.habit.risky = 0, 1 }, limit: 10 * time.Minute, yields: true},
+		"Failover":                  {cfg: Config[int]{Failover: true}, before: func(v *vitals) { step(v, time.Minute) }, limit: 20 * time.Second, yields: true},
+		"StepLimit":                 {cfg: Config[int]{StepLimit: time.Minute}, limit: time.Minute},
+		"Yield":                     {cfg: Config[int]{Yield: true}, limit: never, yields: true},
+		"switched off":              {cfg: Config[int]{StepLimit: -1}, limit: never},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			if err := c.cfg.withDefaults(); err != nil {

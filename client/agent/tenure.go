@@ -392,7 +392,9 @@ func (t *tenure[S]) saved(f finished, v hawser.Version) {
 		now.state = nil
 	}
 	t.mu.Unlock()
-	t.vitals.adjust(func(h *habit) { h.untried -= min(f.steps, 1, h.untried) })
+	if f.steps > 0 {
+		t.vitals.adjust((*habit).stepSaved)
+	}
 	t.tell(Event{Kind: Saved, Version: v.Number})
 }
 
