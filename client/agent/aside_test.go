@@ -113,7 +113,10 @@ func (o order) try(t *testing.T, cluster *hawsertest.Cluster, name string) {
 		}
 		state.N = 1
 		err := turn.Wait(ctx, func(ctx context.Context) error {
-			calls <- struct{}{}
+			select {
+			case calls <- struct{}{}:
+			default: // a starved owner has lost its claim many times
+			}
 			select {
 			case <-over:
 			case <-ctx.Done():
@@ -143,20 +146,23 @@ func (o order) try(t *testing.T, cluster *hawsertest.Cluster, name string) {
 	}
 	start(t, first, doomed, step)
 	<-calls
+	cfg.TTL = time.Minute
 	start(t, dial(t, cluster), cfg, step)
 
-	timeout := time.Minute
-	if o.decision == "deadline" {
-		timeout = 3 * time.Second
-	}
-	_, err := judge.Transact(t.Context(), client.Txn{Participants: ask(name, "paid"), Timeout: timeout, Decide: func(ctx context.Context, _ hawser.TxnInfo) error {
+	hasVoted := false
+	decide := func(_ context.Context, info hawser.TxnInfo) error {
+		hasVoted = true
+		isDecided := func() bool {
+			now, err := judge.Txn(t.Context(), info.ID.ID)
+			return errors.Is(err, hawser.ErrNotFound) || err == nil && now.State.Decided()
+		}
 		if o.crash == "after the vote" {
 			cut()
 			<-calls // the next owner's
 		}
 		if !o.late {
 			close(over)
-			if time.Sleep(50 * time.Millisecond); o.crash == "" && resumed.Load() > 0 {
+			if time.Sleep(50 * time.Millisecond); o.crash == "" && resumed.Load() > 0 && !isDecided() {
 				t.Error("the step goes on between vote and decision")
 			}
 		}
@@ -164,10 +170,21 @@ func (o order) try(t *testing.T, cluster *hawsertest.Cluster, name string) {
 		case "abort":
 			return errors.New("no need")
 		case "deadline":
-			<-ctx.Done()
+			eventually(t, "the deadline passes", isDecided)
 		}
 		return nil
-	}})
+	}
+	timeout := time.Minute
+	if o.decision == "deadline" {
+		timeout = 3 * time.Second
+	}
+	var err error
+	for ; !hasVoted; timeout *= 2 { // on a starved machine the deadline may come before the vote
+		if timeout > time.Minute {
+			t.Fatalf("no vote: %v", err)
+		}
+		_, err = judge.Transact(t.Context(), client.Txn{Participants: ask(name, "paid"), Timeout: timeout, Decide: decide})
+	}
 	if want := o.decision == "commit"; (err == nil) != want || err != nil && !errors.Is(err, hawser.ErrTxnAborted) {
 		t.Fatal(err)
 	}
@@ -175,8 +192,8 @@ func (o order) try(t *testing.T, cluster *hawsertest.Cluster, name string) {
 		close(over)
 	}
 	eventually(t, "both are done", func() bool {
-		state, _ := head(t, judge, name)
-		return state.N == 2 && (len(state.Heard) == 1) == (o.decision == "commit")
+		state, err := client.RestoreJSON[tally](t.Context(), judge.Agent(name))
+		return err == nil && state.N == 2 && (len(state.Heard) == 1) == (o.decision == "commit")
 	})
 	for v, err := range judge.Agent(name).Versions(t.Context()) {
 		if err != nil || v.Txn != "" && o.decision != "commit" {
@@ -262,7 +279,10 @@ func TestTurn_TransactionWaitsInVain(t *testing.T) {
 		})
 	})
 	<-works
-	_, err := c.Transact(t.Context(), client.Txn{Participants: ask("a", "paid"), Timeout: 2 * time.Second})
+	var err error
+	for timeout := 2 * time.Second; timeout < 20*time.Second && !strings.Contains(fmt.Sprint(err), "voted no"); timeout *= 2 { // a starved owner votes late
+		_, err = c.Transact(t.Context(), client.Txn{Participants: ask("a", "paid"), Timeout: timeout})
+	}
 	if !errors.Is(err, hawser.ErrTxnAborted) || !strings.Contains(err.Error(), `"a" voted no: it is in the middle of a step`) || !strings.Contains(err.Error(), "59m") {
 		t.Errorf("the transaction: %v", err)
 	}

@@ -249,7 +249,7 @@ func TestReport_LongSilentStepFinishes(t *testing.T) {
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	c := cluster.Client()
-	var paid atomic.Int32
+	var paid, worked atomic.Int32
 	work := func(ctx context.Context, _ string) ([]byte, error) {
 		select {
 		case <-time.After(40 * time.Second):
@@ -265,6 +265,9 @@ func TestReport_LongSilentStepFinishes(t *testing.T) {
 		if turn.Claim().Agent().ID().Name == "pays" {
 			paid.Add(1)
 			_, err = turn.Effect(ctx, "pay", hawser.OnUnknownAsk, work)
+		} else if worked.Add(1) == 1 { // however late a starved machine is with the takeover
+			<-ctx.Done()
+			err = ctx.Err()
 		} else {
 			_, err = work(ctx, "")
 		}
