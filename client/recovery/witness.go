@@ -33,11 +33,13 @@ const (
 //
 // A run seems to hang if it has saved three times, and then does not save, write or compute for
 // 20 s and four times as long as any silence before. Each hang is such a silence, so a program
-// that only needed more time finishes in a later run.
+// that only needed more time finishes in a later run. A run that listens on a TCP port is a server,
+// which may be idle for ever.
 type Witness struct {
 	// head returns the number of the agent's newest version, computed the processor time of a process.
 	head     func(ctx context.Context) (uint64, error)
 	computed func(pid int) time.Duration
+	listens  func(pid int) bool
 	files    kernel.Files
 
 	mu      sync.Mutex
@@ -71,7 +73,7 @@ func NewWitness(a *client.Agent) *Witness {
 		}
 		return v.Number, err
 	}
-	return &Witness{head: head, computed: proctable.Computed, files: "/", run: witnessed{tail: &tail{}}}
+	return &Witness{head: head, computed: proctable.Computed, listens: proctable.Listens, files: "/", run: witnessed{tail: &tail{}}}
 }
 
 // Begin is called before each run, and Started when its process exists.
@@ -150,7 +152,7 @@ func (w *Witness) Running(ctx context.Context) Evidence {
 	return e
 }
 
-// sampleLocked looks now and then whether a silent run computes. That reads all processes.
+// sampleLocked looks now and then whether a silent run computes or serves. That reads all processes.
 func (w *Witness) sampleLocked() {
 	const every = hang.Quiet / 4
 	r, now := &w.run, time.Now()
@@ -158,7 +160,7 @@ func (w *Witness) sampleLocked() {
 		return
 	}
 	used := w.computed(r.pid)
-	if r.sampled.After(r.active) && float64(used-r.used) > computing*float64(now.Sub(r.sampled)) {
+	if r.sampled.After(r.active) && float64(used-r.used) > computing*float64(now.Sub(r.sampled)) || w.listens(r.pid) {
 		r.quiet = now
 	}
 	r.used, r.sampled = used, now

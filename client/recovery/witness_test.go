@@ -24,6 +24,7 @@ func TestWitness_Hang(t *testing.T) {
 		saves, runs             int
 		every                   time.Duration
 		writes, computes, isCut bool
+		listens                 bool
 		want                    time.Duration
 	}{
 		"it saves and stops": {saves: 5, every: time.Second, want: 21 * time.Second},
@@ -33,6 +34,7 @@ func TestWitness_Hang(t *testing.T) {
 		"it has saved once":  {saves: 1, every: time.Second, want: never},
 		"it writes":          {saves: 5, every: time.Second, writes: true, want: never},
 		"it computes":        {saves: 5, every: time.Second, computes: true, want: never},
+		"it is a server":     {saves: 5, every: time.Second, listens: true, want: never},
 		"the store is away":  {saves: 5, every: time.Second, isCut: true, want: never},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -42,6 +44,7 @@ func TestWitness_Hang(t *testing.T) {
 			w := &Witness{
 				head:     func(context.Context) (uint64, error) { return version, away },
 				computed: func(int) time.Duration { return used }, files: kernel.Files(t.TempDir()),
+				listens: func(int) bool { return c.listens },
 			}
 			for range c.runs + 1 {
 				w.Begin(t.Context())

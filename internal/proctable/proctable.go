@@ -50,17 +50,48 @@ func All() iter.Seq[Process] {
 
 // Computed returns the processor time of a process and its descendants.
 func Computed(id int) (sum time.Duration) {
+	for _, p := range family(id) {
+		sum += p.Computed
+	}
+	return sum
+}
+
+// Listens reports whether a process or one of its descendants listens on a TCP port.
+func Listens(id int) bool {
+	const state, inode, listen = 3, 9, "0A" // two columns of the tables, and a state
+	listening := map[string]bool{}
+	for _, table := range []string{"net/tcp", "net/tcp6"} {
+		data, _ := os.ReadFile(file(id, table)) // no table, no sockets
+		for line := range strings.Lines(string(data)) {
+			if fields := strings.Fields(line); len(fields) > inode && fields[state] == listen {
+				listening["socket:["+fields[inode]+"]"] = true
+			}
+		}
+	}
+	for _, p := range family(id) {
+		links, _ := filepath.Glob(file(p.ID, "fd/*")) // fails for a bad pattern only
+		for _, link := range links {
+			if target, err := os.Readlink(link); err == nil && listening[target] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// family returns a process and its descendants.
+func family(id int) (all []Process) {
 	root, _ := Find(id)
 	children := map[int][]Process{}
 	for p := range All() {
 		children[p.Parent] = append(children[p.Parent], p)
 	}
 	for left := []Process{root}; root.ID != 0 && len(left) > 0; left = left[1:] {
-		sum += left[0].Computed
+		all = append(all, left[0])
 		left = append(left, children[left[0].ID]...)
 		delete(children, left[0].ID)
 	}
-	return sum
+	return all
 }
 
 // Find returns a process.
