@@ -194,7 +194,18 @@ func (r *rerun) Act(ctx context.Context, action recovery.Action, _ agent.Decisio
 
 // lastWordsTime is how long the standard error of a command that has ended may take to arrive.
 // A process that has left the command's group may keep the pipe open for ever.
-const lastWordsTime = time.Second
+// After that, the start of its reader may take passOnTime.
+const lastWordsTime, passOnTime = time.Second, 3 * time.Second
+
+// passOn leaves a pipe to a reader that outlives this process, and ends with the last writer.
+// Without a reader, SIGPIPE would kill a daemon that the command has started.
+func (p *program) passOn(from *os.File) {
+	cat := exec.Command("cat")
+	cat.Stdin, cat.Stdout = from, p.stderr
+	if cat.Start() == nil {
+		go func() { _ = cat.Wait() }()
+	}
+}
 
 // witnessed is supervise with a witness. A terminal stays the command's standard error, so the
 // witness does not hear the command there.
@@ -208,14 +219,17 @@ func (p *program) witnessed(ctx context.Context, child *exec.Cmd, h held, limit 
 		copied := make(chan struct{})
 		go func() {
 			defer close(copied)
-			_, _ = io.Copy(io.MultiWriter(w, p.stderr), from)
+			if _, err := io.Copy(io.MultiWriter(w, p.stderr), from); errors.Is(err, os.ErrDeadlineExceeded) {
+				p.passOn(from)
+			}
 			_ = from.Close()
 		}()
 		defer func() {
 			_ = to.Close()
+			_ = from.SetReadDeadline(time.Now().Add(lastWordsTime)) // else the copy goes on
 			select {
 			case <-copied:
-			case <-time.After(lastWordsTime):
+			case <-time.After(lastWordsTime + passOnTime):
 			}
 		}()
 	}

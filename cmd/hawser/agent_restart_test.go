@@ -26,7 +26,7 @@ func TestRestart_TellsFailuresApart(t *testing.T) {
 		"memory": {fails: "echo MemoryError >&2; exit 1", ends: `[ "$HAWSER_SHED" = 2 ]`, says: "exhausted resources: "},
 		"build":  {fails: "echo SyntaxError >&2; exit 1", says: "failed deployment: "},
 		"outage": {fails: "echo 'HTTP Error 503: Service Unavailable' >&2; exit 1", says: "outage of others: ", flags: []string{"--attempts", "1"}},
-		"hang":   {fails: "sleep 600", says: "stuck: no progress", flags: []string{"--idle-after", "1s"}},
+		"hang":   {fails: "sleep 600", says: "stuck: no progress", flags: []string{"--idle-after", "1s", "--attempts", "20"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -39,5 +39,37 @@ func TestRestart_TellsFailuresApart(t *testing.T) {
 				t.Errorf("told: %s", got.stderr)
 			}
 		})
+	}
+}
+
+// Claim: "agent run" tells of a state that an older library has saved under the value of
+// HAWSER_AGENT, runs the command all the same, and suggests commands that work.
+func TestRun_TellsOfNamesake(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, 1)
+	in := func(stdin string, args ...string) result {
+		return f.want(t, 0, stdin, append([]string{"--namespace", "crew"}, args...)...)
+	}
+	run := func() result { return in("", "agent", "run", "a", "--ttl", "1m", "--", "echo", "ran") }
+	in("old", "state", "save", "crew/a", "--schema", "v2", "--label", "hawser.finished=true")
+	got, typed := run(), 0
+	for line := range strings.Lines(got.stderr) {
+		if strings.HasPrefix(line, "  hawser ") {
+			out := ""
+			for command := range strings.SplitSeq(line, "|") {
+				out = f.want(t, 0, out, strings.Fields(command)[1:]...).stdout
+			}
+			typed++
+		}
+	}
+	if got.stdout != "ran\n" || typed != 2 {
+		t.Fatalf("%+v", got)
+	}
+	state, shown := in("", "state", "restore", "a").stdout, in("", "state", "show", "a").stdout
+	if state != "old" || !strings.Contains(shown, "v2") || !strings.Contains(shown, "hawser.finished") {
+		t.Errorf("the copy is %q:\n%s", state, shown)
+	}
+	if got := run(); strings.Contains(got.stderr, "warning") {
+		t.Errorf("afterwards: %s", got.stderr)
 	}
 }

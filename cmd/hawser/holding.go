@@ -94,7 +94,8 @@ back to the newest one that it can, and by 77 that nobody is to run the agent.
 A decision names the failure: a crash, too little memory (HAWSER_SHED counts up), a build that
 does not come up, an outage of others (never quarantine), or a hang. COMMAND hangs if it has
 saved three times, and then does not save, write to standard error or compute for 20 s and four
-times as long as any silence before. It is then stopped and run again, with more time.
+times as long as any silence before. It is then stopped and run again, with more time. A server,
+which listens on a TCP port, may be silent for ever.
 
 Examples:
    hawser agent run researcher-7 -- env
@@ -131,6 +132,9 @@ Examples:
 				claim, err := claimAllowed(ctx, conn, f, c.Args().First(), holdOptions(c))
 				if errors.Is(err, errFinished) {
 					say(p.stderr, "hawser: the command is not run: it has ended well before\n")
+				}
+				if err == nil {
+					p.tellOfNamesake(c, conn, claim)
 				}
 				return claim, envAgent + "=" + conn.Agent(c.Args().First()).ID().String(), err
 			})

@@ -1,0 +1,48 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/client"
+)
+
+// namesakeTime bounds the look for a namesake, which delays the start of the command.
+const namesakeTime = 5 * time.Second
+
+// tellOfNamesake warns if the value of HAWSER_AGENT, which begins with the namespace, is the name
+// of an agent. Libraries of bc06c10a save there, and later ones save to the claimed agent. Nothing
+// is moved, because nobody knows which library the command has.
+func (p *program) tellOfNamesake(c *cli.Context, conn *client.Client, claim *client.Claim) {
+	own := claim.Agent().ID()
+	ctx, cancel := context.WithTimeout(c.Context, namesakeTime)
+	defer cancel()
+	v, err := conn.Agent(own.String()).ShowVersion(ctx, 0)
+	if err != nil || v.Number == 0 || v.Agent == own {
+		return // there is none, it was deleted, or the command cannot read it either
+	}
+	flags := []string{"--overwrite", "--force"}
+	if v.ContentType != "" {
+		flags = append(flags, "--content-type", v.ContentType)
+	}
+	if v.Schema != "" {
+		flags = append(flags, "--schema", v.Schema)
+	}
+	if client.Finished(v) {
+		flags = append(flags, "--label", "hawser.finished=true")
+	}
+	for _, line := range []string{
+		"hawser: warning: an agent named " + quoted([]string{v.Agent.Name}) + " has a state. Older libraries save there if a program passes them $" + envAgent + ".",
+		"Newer libraries use the agent " + quoted([]string{own.Name}) + ", and do not see that state. When you upgrade the library, stop the program and copy the state:",
+		"  " + string(suggest(c, "hawser state restore", v.Agent.Name)) + " | " + string(suggest(c, "hawser state save", own.Name, flags...)),
+		"This warning ends when you delete the old agent, with its history, messages and effects:",
+		"  " + string(suggest(c, "hawser agent delete", v.Agent.Name)),
+	} {
+		say(p.stderr, "%s\n", escape(line))
+	}
+}
