@@ -15,6 +15,7 @@ from typing import Any
 
 from ._extra import extra
 from .durable import AsyncRun
+from .durable.journal import is_old_record
 from .durable.run import current
 from .durable.step import Policy
 
@@ -47,11 +48,12 @@ with extra("pydantic-ai"):
         RoleBasedOperationConfig,
         durable_unit_scope,
     )
+    from pydantic_ai.durable_exec._capability_operation import get_durable_operation_marker
     from pydantic_ai.durable_exec._toolset import apply_unit_side_effects, guarding_run_context
     from pydantic_ai.exceptions import ToolFailedError, ToolRetryError
     from pydantic_ai.models import Model
 
-MESSAGES = TypeAdapter(list[ModelMessage])
+MESSAGES, ANSWER = TypeAdapter(list[ModelMessage]), TypeAdapter(ModelResponse)
 RETURNED: TypeAdapter[ToolReturn[Any]] = TypeAdapter(ToolReturn)  # without a parameter it knows images and files
 HANDLER = Policy(replays=True)  # Pydantic AI refuses a second call of a handler
 ERRORS = {"retry": ModelRetry, "failed": ToolFailed}  # what a tool may tell the model instead of a result
@@ -67,6 +69,7 @@ class _Steps:
     counts: collections.Counter[str]
     asked: list[Any] = dataclasses.field(default_factory=list)  # the messages of the current request, before hooks change them
     has_fallback: bool = False
+    old_answer: Any = None  # to the current request, if commit bc06c10a has recorded it
 
     def next(self, kind: str) -> str:
         self.counts[kind] += 1
@@ -93,13 +96,14 @@ class _Steps:
 
 _steps: contextvars.ContextVar[_Steps | None] = contextvars.ContextVar("hawserdb agent", default=None)
 _begun: weakref.WeakKeyDictionary[object, collections.Counter[str]] = weakref.WeakKeyDictionary()  # runs of agents, by replay
+_recording: weakref.WeakSet[object] = weakref.WeakSet()  # the methods that _record_history has made
 
 
 class HawserDurability(BaseDurabilityCapability[Any]):
     """Makes each answer of the model, result of a tool, processed history and durable operation a step of a durable run.
 
     Pass it to ``agent.run`` with the ``run``, or give it to the agent without one: then it finds the
-    run by itself, and does nothing outside of a workflow. Tools that require an approval ask a person.
+    run by itself, and does nothing outside of a coroutine workflow. Tools that require an approval ask a person.
     ``key`` tells two calls for the same agent apart; the default is the agent's name.
     ``event_stream_handler`` gets the events of an answer while the model writes it.
     """
@@ -170,9 +174,12 @@ class HawserDurability(BaseDurabilityCapability[Any]):
 
     async def wrap_model_request(self, ctx: RunContext[Any], *, request_context: Any, handler: Any) -> ModelResponse:
         """Have the model's answers recorded."""
-        if self.in_durable_context:
-            self._current().asked = _steady(request_context.messages)
-        return await super().wrap_model_request(ctx, request_context=request_context, handler=handler)
+        if not self.in_durable_context:
+            return await super().wrap_model_request(ctx, request_context=request_context, handler=handler)
+        steps = self._current()
+        steps.asked, steps.old_answer = _steady(request_context.messages), None
+        answer = await super().wrap_model_request(ctx, request_context=request_context, handler=handler)
+        return ANSWER.validate_python(steps.old_answer) if steps.old_answer else answer  # hooks changed it before it was recorded
 
     async def wrap_tool_execute(
         self, ctx: RunContext[Any], *, call: ToolCallPart, tool_def: ToolDefinition, args: dict[str, Any], handler: Any
@@ -252,7 +259,10 @@ class _Backend(JournalCallableOperationBackend[None]):
 
         steps = self._durability._current()
         if isinstance(operation_id, ModelRequestId):
-            return await steps.run.step(steps.next("answer"), work, steps.asked, retries=0 if steps.has_fallback else None)
+            key = steps.next("answer")
+            answer = await steps.run.step(key, work, steps.asked, retries=0 if steps.has_fallback else None)
+            steps.old_answer = answer if is_old_record(steps.run.sync._execution.journal.step(key)) else None
+            return answer
         call = getattr(cache_key[-1], "tool_call_id", None) if cache_key else None  # parallel tools each count for themselves
         kind = name.strip("_") if hasattr(operation_id, "capability_id") else type(operation_id).__name__.removesuffix("Id")
         key = steps.next(f"{kind} {call}" if call else kind)
@@ -265,13 +275,14 @@ def _record_history(kind: type[AbstractCapability[Any]]) -> None:
     A call outside of an agent with HawserDurability passes through.
     """
     process = kind.process_history
-    if process is AbstractCapability.process_history or hasattr(process, "__wrapped__"):  # or a durable operation
+    if process is AbstractCapability.process_history or process in _recording or get_durable_operation_marker(process):
         return
 
     @functools.wraps(process)
     async def recorded(self: Any, ctx: RunContext[Any], messages: list[ModelMessage]) -> list[ModelMessage]:
         steps = _steps.get()
-        if not steps or HawserDurability.from_run_context(ctx) is not steps.owner:
+        is_from_subclass = type(self).process_history is not recorded  # whose own method is the step
+        if not steps or is_from_subclass or HawserDurability.from_run_context(ctx) is not steps.owner:
             return await process(self, ctx, messages)
         key = steps.next("history")
         if steps.run.sync._is_in_old_part():
@@ -289,6 +300,7 @@ def _record_history(kind: type[AbstractCapability[Any]]) -> None:
         found = await steps.unit(ctx, key, call, steps.asked, Policy())
         return [messages[one] if isinstance(one, int) else MESSAGES.validate_python([one])[0] for one in found["messages"]]
 
+    _recording.add(recorded)
     kind.process_history = recorded  # type: ignore[method-assign]
 
 

@@ -16,7 +16,7 @@ from langchain.tools import tool
 from langchain_core.language_models.fake_chat_models import FakeMessagesListChatModel
 from langchain_core.messages import AIMessage
 from openai.types.responses import ResponseCustomToolCall
-from pydantic_ai.capabilities import ProcessHistory
+from pydantic_ai.capabilities import Hooks, ProcessHistory
 from pydantic_ai.models.function import FunctionModel
 
 from hawserdb import durable
@@ -55,6 +55,19 @@ async def with_pydantic_ai(run: durable.AsyncRun) -> list[str]:
         )
 
     agent = pydantic_ai.Agent(FunctionModel(answer), name="boss", tools=[look], capabilities=[ProcessHistory(lambda found: found)])
+    return [(await agent.run("Go!", capabilities=[HawserDurability(run)])).output, await run.ask("Good?")]
+
+
+@durable.workflow
+async def with_a_hook(run: durable.AsyncRun) -> list[str]:
+    def answer(messages: list[Any], info: Any) -> pydantic_ai.ModelResponse:
+        made.append("answer")
+        return pydantic_ai.ModelResponse([pydantic_ai.TextPart("do")])
+
+    async def finish(context: Any, *, request_context: Any, response: Any) -> pydantic_ai.ModelResponse:
+        return pydantic_ai.ModelResponse([pydantic_ai.TextPart(response.text + "ne")])
+
+    agent = pydantic_ai.Agent(FunctionModel(answer), name="boss", capabilities=[Hooks(after_model_request=finish)])
     return [(await agent.run("Go!", capabilities=[HawserDurability(run)])).output, await run.ask("Good?")]
 
 

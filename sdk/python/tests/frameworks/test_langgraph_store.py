@@ -132,10 +132,12 @@ def test_takes_namespaces_that_are_no_names(store: HawserStore, hawser: testing.
 
 
 def test_takes_values_that_json_lacks(store: HawserStore) -> None:
-    store.put(("n",), "cut \ud83d", {"score": float("nan"), "text": ["cut \ud83d"], "by year": {2026: 1}})
-    item = store.get(("n",), "cut \ud83d")
+    namespace = ("cut \ud83d",)
+    store.put(namespace, "cut \ud83d", {"score": float("nan"), "text": ["cut \ud83d"], "by year": {2026: 1, 0.5: 2, None: 3}})
+    item = store.get(namespace, "cut \ud83d")
     assert item is not None
-    assert item.value == {"score": None, "text": ["cut \ufffd"], "by year": {"2026": 1}}
+    assert item.value == {"score": None, "text": ["cut \ufffd"], "by year": {"2026": 1, "0.5": 2, "null": 3}}
+    assert [found.namespace for found in store.search(namespace)] == store.list_namespaces(prefix=namespace) == [("cut \ufffd",)]
 
 
 def test_a_batch_reads_before_it_writes(store: HawserStore) -> None:

@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 from typing import Any
 
 import pytest
@@ -182,7 +183,26 @@ def test_errors_are_outcomes(hawser: testing.Server) -> None:
     assert made == ["answer", "answer", "pay False", "pay True", "answer", "ship"]
 
 
-@pytest.mark.parametrize("kind", [ProcessHistory, lambda process: Hooks(process_history=process)], ids=["capability", "hook"])
+class Derived(ProcessHistory[None]):
+    async def process_history(self, ctx: RunContext[None], messages: list[ModelMessage]) -> list[ModelMessage]:
+        return await super().process_history(ctx, messages)
+
+
+class Decorated(ProcessHistory[None]):
+    @functools.wraps(ProcessHistory.process_history)
+    async def process_history(self, ctx: RunContext[None], messages: list[ModelMessage]) -> list[ModelMessage]:
+        return await ProcessHistory.process_history(self, ctx, messages)
+
+
+KINDS = {
+    "decorated": Decorated,
+    "capability": ProcessHistory,
+    "derived": Derived,  # after its base class has been used
+    "hook": lambda process: Hooks(process_history=process),
+}
+
+
+@pytest.mark.parametrize("kind", KINDS.values(), ids=KINDS)
 def test_summaries_and_queued_context_are_recorded(hawser: testing.Server, kind: Any) -> None:
     """Each summary has other words, and a tool queues a note. The agent has no name, and gets model and tools for one run."""
     made: list[str] = []

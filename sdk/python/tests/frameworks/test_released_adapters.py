@@ -14,7 +14,7 @@ def test_programs_for_released_adapters_still_work():
     assert released.missing("python-frameworks.txt") == []
 
 
-@pytest.mark.parametrize("name", ["with_openai", "with_pydantic_ai", "with_langchain"])
+@pytest.mark.parametrize("name", ["with_openai", "with_pydantic_ai", "with_a_hook", "with_langchain"])
 def test_runs_of_commit_bc06c10a_continue(hawser, name):
     """They ask only their own question, and repeat no recorded call, although the adapters have more kinds of steps."""
     hawser.agent(f"runs/{name}").save(json.loads(pathlib.Path(__file__).with_name("old_agents.json").read_text())[name])

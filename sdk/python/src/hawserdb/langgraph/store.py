@@ -159,12 +159,12 @@ class HawserStore(BaseStore):
 
     def _namespaces(self, prefix: tuple[str, ...] = ()) -> dict[str, tuple[str, ...]]:
         """Return the namespaces below a prefix that have items, by the names of their agents."""
-        found = {}
+        found, wanted = {}, tuple(_tame(prefix))
         for agent in self.hawser.agents(self._stem(prefix[:-1] if _path(prefix).endswith(" ") else prefix)):
             if agent.version:
                 path = text_in(agent.version.labels, PATH) or agent.name[len(self._prefix) + 1 :]
                 found[agent.name] = tuple(map(text_of, path.split("/"))) if path else ()
-        return {name: namespace for name, namespace in found.items() if namespace[: len(prefix)] == tuple(prefix)}
+        return {name: namespace for name, namespace in found.items() if namespace[: len(prefix)] == wanted}
 
     def _search(self, op: SearchOp) -> list[SearchItem]:
         """Return the items below a prefix that match, the newest first."""
@@ -200,7 +200,7 @@ def _segments(namespace: tuple[str, ...]) -> list[str]:
     """Return the parts of a namespace as segments of a name. An empty part would name the namespace above it."""
     if isinstance(namespace, str) or not all(isinstance(part, str) and part for part in namespace):
         raise InvalidNamespaceError(f"a namespace is a tuple of texts that are not empty, not {namespace!r}")
-    return [segment_of(part) for part in namespace]
+    return [segment_of(_tame(part)) for part in namespace]
 
 
 def _path(namespace: tuple[str, ...]) -> str:
@@ -208,14 +208,19 @@ def _path(namespace: tuple[str, ...]) -> str:
 
 
 def _tame(value: Any) -> Any:
-    """Return a value that JSON can hold: NaN becomes None, half of a character U+FFFD, and a number as a key text."""
+    """Return a value that JSON can hold: NaN becomes None, and half of a character U+FFFD."""
     if isinstance(value, str):
         return value if value.isascii() else value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
     if isinstance(value, Mapping):
-        return {str(key) if type(key) is int else _tame(key): _tame(item) for key, item in value.items()}
+        return {_key(key): _tame(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
         return [_tame(item) for item in value]
     return None if isinstance(value, float) and not math.isfinite(value) else value
+
+
+def _key(key: Any) -> Any:
+    """Return a key as text if it is a number, a truth value or None, as the json module does."""
+    return json.dumps(key) if key is None or isinstance(key, (int, float)) else _tame(key)
 
 
 def _item(kind: Callable[..., Any], namespace: tuple[str, ...], key: str, found: Mapping[str, Any]) -> Any:
@@ -224,7 +229,7 @@ def _item(kind: Callable[..., Any], namespace: tuple[str, ...], key: str, found:
 
 def _fits(condition: MatchCondition, namespace: tuple[str, ...]) -> bool:
     """Report whether a namespace begins or ends as it should. ``*`` stands for any part."""
-    path = condition.path
+    path = _tame(condition.path)
     part = namespace[: len(path)] if condition.match_type == "prefix" else namespace[max(len(namespace) - len(path), 0) :]
     return len(part) == len(path) and all(wanted in ("*", found) for wanted, found in zip(path, part, strict=True))
 
