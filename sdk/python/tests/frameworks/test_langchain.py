@@ -86,10 +86,10 @@ def test_keeps_what_the_agent_did(hawser: testing.Server) -> None:
 
     sail.start("harbour", hawser=hawser)
     for question, reply in (("The agent wants to call sink with {} (sink)", "no"), ("Is", "yes")):
-        with pytest.raises(Stopped), hawser.agent("runs/harbour").claim() as own:
+        with pytest.raises(Stopped), hawser.agent("runs/harbour").claim(ttl=60) as own:
             sail._continue(own)
         durable.answer("harbour", reply, question=question, hawser=hawser)
-    with hawser.agent("runs/harbour").claim() as own:
+    with hawser.agent("runs/harbour").claim(ttl=60) as own:
         assert sail._continue(own) == ["port", 7, "yes"]
     assert made == ["answer []", "answer []", "move", "answer ['moved', 'A person has refused this call.']"]
 

@@ -72,7 +72,7 @@ def test_hands_over(hawser: testing.Server) -> None:
         return [result.last_agent.name, result.final_output, await run.ask("Is it good?")]
 
     write.start("write", hawser=hawser)
-    with pytest.raises(Stopped), hawser.agent("runs/write").claim() as own:
+    with pytest.raises(Stopped), hawser.agent("runs/write").claim(ttl=60) as own:
         write._continue(own)
     durable.answer("write", "yes", hawser=hawser)
     assert write.run("write", hawser=hawser) == ["writer", "a poem", "yes"]
@@ -109,7 +109,7 @@ def test_a_tool_asks(hawser: testing.Server) -> None:
         return [item["output"] for item in result.to_input_list() if item.get("type") == "function_call_output"]  # type: ignore[misc]
 
     decide.start("decide", hawser=hawser)
-    with pytest.raises(Stopped), hawser.agent("runs/decide").claim() as own:
+    with pytest.raises(Stopped), hawser.agent("runs/decide").claim(ttl=60) as own:
         decide._continue(own)
     assert made == ["count"]
     durable.answer("decide", "this", hawser=hawser)

@@ -95,7 +95,7 @@ def test_keeps_what_tools_tell(hawser: testing.Server) -> None:
         return [result.output, result.usage.requests, await run.ask("Is it good?")]
 
     def continued(answer: str, question: str) -> None:
-        with pytest.raises(Stopped), hawser.agent("runs/work").claim() as own:
+        with pytest.raises(Stopped), hawser.agent("runs/work").claim(ttl=60) as own:
             work._continue(own)
         durable.answer("work", answer, question=question, hawser=hawser)
 
@@ -103,7 +103,7 @@ def test_keeps_what_tools_tell(hawser: testing.Server) -> None:
     continued("this", "Which")
     assert seen == []
     continued("yes", "Is")
-    with hawser.agent("runs/work").claim() as own:
+    with hawser.agent("runs/work").claim(ttl=60) as own:
         assert work._continue(own) == ["done", 3, "yes"]
     assert sorted(made) == ["measure", "photograph", "repair", "repair", "sell"]
     [first, last] = seen
@@ -133,10 +133,10 @@ def test_a_person_refuses_and_two_calls_have_keys(hawser: testing.Server) -> Non
 
     def sailed(run: str, *keys: str) -> Any:
         sail.start(run, *keys, hawser=hawser)
-        with pytest.raises(Stopped), hawser.agent(f"runs/{run}").claim() as own:
+        with pytest.raises(Stopped), hawser.agent(f"runs/{run}").claim(ttl=60) as own:
             sail._continue(own)
         durable.answer(run, "no", question="The agent wants to call sink with {} (sink-0)", hawser=hawser)
-        with hawser.agent(f"runs/{run}").claim() as own:
+        with hawser.agent(f"runs/{run}").claim(ttl=60) as own:
             return sail._continue(own)
 
     assert sailed("sail", "", "second") == ["The tool call was denied."] * 2
@@ -176,7 +176,7 @@ def test_errors_are_outcomes(hawser: testing.Server) -> None:
 
     buy.start("buy", hawser=hawser)
     for question in ("The agent wants to call pay", "Give up?"):
-        with pytest.raises(Stopped), hawser.agent("runs/buy").claim() as own:
+        with pytest.raises(Stopped), hawser.agent("runs/buy").claim(ttl=60) as own:
             buy._continue(own)
         durable.answer("buy", "yes", question=question, hawser=hawser)
     assert buy.run("buy", hawser=hawser) == ["yes"]
