@@ -150,10 +150,10 @@ func (o order) try(t *testing.T, cluster *hawsertest.Cluster, name string) {
 	start(t, dial(t, cluster), cfg, step)
 
 	hasVoted := false
-	decide := func(_ context.Context, info hawser.TxnInfo) error {
+	decide := func(ctx context.Context, info hawser.TxnInfo) error {
 		hasVoted = true
 		isDecided := func() bool {
-			now, err := judge.Txn(t.Context(), info.ID.ID)
+			now, err := judge.Txn(context.WithoutCancel(ctx), info.ID.ID)
 			return errors.Is(err, hawser.ErrNotFound) || err == nil && now.State.Decided()
 		}
 		if o.crash == "after the vote" {

@@ -29,7 +29,7 @@ func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer d.Close()
-		err = agent.Run(t.Context(), cluster.Client(), agent.Config[int]{Name: "reader", TTL: time.Minute, Anomalies: d}, func(context.Context, *agent.Turn[int]) (err error) {
+		err = agent.Run(t.Context(), cluster.Client(), agent.Config[int]{Name: "reader", TTL: time.Minute, Anomalies: d}, func(ctx context.Context, _ *agent.Turn[int]) (err error) {
 			for i := range count {
 				if last, err = d.ObserveMap(time.Now(), map[string]float64{"latency_ms": latency + float64(i)}); err != nil {
 					return err
@@ -37,7 +37,7 @@ func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
 			}
 			if sent += count; count > 1 { // the end of a run waits only briefly for a starved cluster
 				eventually(t, "the cluster has the sets", func() bool {
-					sets, _ := cluster.Client().Agent("reader").UsualMetrics(t.Context())
+					sets, _ := cluster.Client().Agent("reader").UsualMetrics(ctx)
 					return len(sets) >= min(sent, 80) // later sets are judged, and odd ones are not listed
 				})
 			}

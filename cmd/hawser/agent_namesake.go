@@ -18,9 +18,9 @@ const namesakeTime = 5 * time.Second
 // tellOfNamesake warns if the value of HAWSER_AGENT, which begins with the namespace, is the name
 // of an agent. Libraries of bc06c10a save there, and later ones save to the claimed agent. Nothing
 // is moved, because nobody knows which library the command has.
-func (p *program) tellOfNamesake(c *cli.Context, conn *client.Client, claim *client.Claim) {
+func (p *program) tellOfNamesake(ctx context.Context, c *cli.Context, conn *client.Client, claim *client.Claim) {
 	own := claim.Agent().ID()
-	ctx, cancel := context.WithTimeout(c.Context, namesakeTime)
+	ctx, cancel := context.WithTimeout(ctx, namesakeTime)
 	defer cancel()
 	v, err := conn.Agent(own.String()).ShowVersion(ctx, 0)
 	if err != nil || v.Number == 0 || v.Agent == own {

@@ -134,7 +134,7 @@ Examples:
 					say(p.stderr, "hawser: the command is not run: it has ended well before\n")
 				}
 				if err == nil {
-					p.tellOfNamesake(c, conn, claim)
+					p.tellOfNamesake(ctx, c, conn, claim)
 				}
 				return claim, envAgent + "=" + conn.Agent(c.Args().First()).ID().String(), err
 			})
