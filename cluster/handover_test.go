@@ -31,15 +31,21 @@ func TestStand(t *testing.T) {
 	if now, _ := cluster.Term(c.Node(leader)); now != term || c.Leader() != leader {
 		t.Fatalf("node %d leads in term %d, it was %d in %d", c.Leader(), now, leader, term)
 	}
-	if err := cluster.AskToStand(t.Context(), c.Node(leader), otherID, term); err != nil {
-		t.Fatal(err)
-	}
+	// A node loses the election if the leader has just written an entry, so it is asked in each term.
+	var asked uint64
 	c.Eventually("the one that was asked leads", func() error {
-		now, _ := cluster.Term(c.Node(other))
-		if l := c.Leader(); l != other || now <= term {
-			return fmt.Errorf("node %d leads, in term %d", l, now)
+		l := c.Leader()
+		now, _ := cluster.Term(c.Node(l))
+		if l == other && asked != 0 {
+			return nil
 		}
-		return nil
+		if now != asked {
+			if err := cluster.AskToStand(t.Context(), c.Node(l), otherID, now); err != nil {
+				return fmt.Errorf("node %d asks in term %d: %w", l, now, err)
+			}
+			asked = now
+		}
+		return fmt.Errorf("node %d leads, in term %d", l, now)
 	})
 	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("state")); err != nil {
 		t.Errorf("a save after it: %v", err)
