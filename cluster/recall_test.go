@@ -132,8 +132,8 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 	saveStates(t, c, "a", 3)
 	c.Stop(1)
 	putBack := saveCopy(t, c, 1)
+	c.Stop(2) // first, so that it knows nothing of the second node that the copy lacks
 	c.Restart(1)
-	c.Stop(2)
 	saveStates(t, c, "lost", 20)
 	c.Kill(0)
 	c.Stop(1)
