@@ -167,7 +167,7 @@ def test_states_are_asked_for_again_when_a_node_stops_between_them() -> None:
     stopping = part("b", problem={"code": "unavailable", "retry": "backoff", "detail": "this node is stopping"})
     answers, asked = [part("a") + b"1" + stopping + stopping, part("b") + b"1" + part("c") + b"1"], []
 
-    def call(*_: object, body: bytes) -> SimpleNamespace:
+    def call(*_: object, body: bytes, **__: object) -> SimpleNamespace:
         asked.append([of["agent"] for of in json.loads(body)["get"]])
         return SimpleNamespace(body=answers.pop(0))
 

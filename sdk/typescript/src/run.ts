@@ -322,7 +322,7 @@ export class Runner<S> {
     this.#saved = newest ? await this.#restore(own, newest) : encode(this.#options.start);
     if (newest && this.#isFinished(newest, before)) return this.#state();
     const { pulse } = this.#vitals;
-    pulse.own(Number(BigInt.asUintN(32, BigInt(own.hold.fence))), (newest as { epoch?: number } | undefined)?.epoch ?? 0);
+    pulse.own(Number(BigInt.asUintN(32, BigInt(own.hold.fence))), newest?.epoch ?? 0);
     this.#voter = await this.#vote(own);
     for (;;) {
       await this.#betweenSteps(own, async () => {});

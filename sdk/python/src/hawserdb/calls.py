@@ -224,14 +224,14 @@ def _sleep(seconds: float) -> Work[None]:
     yield (), seconds
 
 
-def in_thread(function: Callable[[], Any], *, is_here: bool = False) -> concurrent.futures.Future[Any]:
+def in_thread(function: Callable[..., Any], *args: Any, is_here: bool = False) -> concurrent.futures.Future[Any]:
     """Call a function on a thread that does not keep the process alive, or on this one."""
     future: concurrent.futures.Future[Any] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()
 
     def run() -> None:
         try:
-            future.set_result(function())
+            future.set_result(function(*args))
         except BaseException as error:
             future.set_exception(error)
 

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import functools
 import hashlib
 import itertools
 import json
@@ -81,8 +80,8 @@ def load_all(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float = 0) -> 
 
 def _load_some(db: Hawser, wanted: Sequence[tuple[str, int]], wait: float) -> Iterator[tuple[str, int, bytes]]:
     body = json.dumps({"get": [{"agent": agent, "version": version} for agent, version in wanted], "deltas": True}).encode()
-    call = functools.partial(db.call, wait=wait) if wait else db.call
-    for done, (head, state, digest) in enumerate(_hashed(_parts(call("POST", "states", body=body).body))):
+    found = db.call("POST", "states", body=body, wait=wait).body
+    for done, (head, state, digest) in enumerate(_hashed(_parts(found))):
         if "problem" in head:
             error = from_problem(head["problem"])
             if isinstance(error, (NotFound, VersionGone)):

@@ -61,9 +61,10 @@ def verdict(error: BaseException) -> bool | None:
             return cause.retry != "never" or (isinstance(cause, NotFound) and bool(cause.agent))
         if isinstance(members := field(cause, "exceptions"), tuple) and members:  # of a task group
             return all(isinstance(member, BaseException) and is_transient(member) for member in members)
-        if status_of(cause) in BUSY or (_is_broken(cause) and not is_distrusted):
+        status = status_of(cause)
+        if status in BUSY or (_is_broken(cause) and not is_distrusted):
             return True
-        if status_of(cause) >= 400 or _grpc_code(cause) or is_distrusted:
+        if status >= 400 or _grpc_code(cause) or is_distrusted:
             found = False
     return found
 

@@ -222,7 +222,7 @@ class Voter:
     def _change(self, data: bytes, request: TxnRequest) -> bytes:
         """Return what prepare makes of a state."""
         state = self._form.decode(data)
-        result = in_thread(lambda: self._prepare(state, request)).result(PREPARE_TIME)
+        result = in_thread(self._prepare, state, request).result(PREPARE_TIME)
         kinds = {type(state), type(result)}
         if len(kinds) > 1 and type(None) not in kinds and kinds != {int, float}:
             raise TypeError(f"prepare returns the next state or None, not {type(result).__name__}; raise VoteNo to vote no")

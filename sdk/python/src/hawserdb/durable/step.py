@@ -20,7 +20,6 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
-import contextvars
 import inspect
 import math
 import random
@@ -33,6 +32,7 @@ from typing import Any
 
 from .._values import printable
 from ..aio import _call
+from ..calls import in_thread
 from ..errors import Invalid, TooLarge
 from ..hold import now
 from ..run import is_transient
@@ -80,21 +80,6 @@ class Policy:
     def pause_after(self, failures: int) -> float:
         """Return the seconds until the next attempt."""
         return min(self.pause * 2.0 ** min(failures - 1, 30), max(self.pause, LAST_PAUSE)) * random.uniform(0.75, 1)  # noqa: S311
-
-
-def spawn(function: Callable[..., Any], *args: Any) -> Future[Any]:
-    """Call a function on a thread that does not keep the process alive, because the call may hang."""
-    future: Future[Any] = Future()
-    future.set_running_or_notify_cancel()
-
-    def work() -> None:
-        try:
-            future.set_result(function(*args))
-        except BaseException as error:
-            future.set_exception(error)
-
-    threading.Thread(target=contextvars.copy_context().run, args=(work,), name="hawserdb step", daemon=True).start()
-    return future
 
 
 class Step:
@@ -226,7 +211,7 @@ class Step:
         if isinstance(ended, Future):  # the call has timed out, and may go on
             attempt.is_over = True
             if self.policy.once:
-                ended.add_done_callback(lambda late: spawn(self._hand_in_late, began, late.result()))
+                ended.add_done_callback(lambda late: in_thread(self._hand_in_late, began, late.result()))
                 execution.decide(in_doubt(self.key))
             return None, TimeoutError(f"step {self.key!r} has not ended in {self._timeout:g} s")
         if ended[1] is not None and not isinstance(ended[1], FAILURES):
@@ -252,7 +237,7 @@ class Step:
             await self._block(self._save, record)
         except Stopped:
             if "last" not in record:
-                await self._wait(spawn(hand_in, self._journal.claim, self.key, began["began"], record), None)
+                await self._wait(in_thread(hand_in, self._journal.claim, self.key, began["began"], record), None)
             raise
         if doubt := self._doubt(saved := self._journal.step(self.key) or {}):
             self._execution.decide(doubt, error=Invalid(saved["unkept"]))
@@ -302,7 +287,7 @@ class Step:
         """Return how the call has ended, or at its timeout the future of that."""
         if self._timeout is None:
             return self._plain_call()  # on the caller's thread, to which connections and transactions may be bound
-        future: Future[Ended] = spawn(self._plain_call)
+        future: Future[Ended] = in_thread(self._plain_call)
         await self._wait(future, self._timeout)
         return future.result() if future.done() else future
 
@@ -332,7 +317,7 @@ class AsyncStep(Step):
         elif self._timeout is None:
             ended = await asyncio.to_thread(self._plain_call)
         else:
-            thread = spawn(self._plain_call)
+            thread = in_thread(self._plain_call)
             thread.add_done_callback(lambda done: late.set_result(done.result()))
             await self._wait(thread, None)
             ended = thread.result()

@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from concurrent.futures import Future
 
 from ..agent import Agent
+from ..calls import in_thread
 from ..client import Hawser
 from ..errors import Busy, HawserError, NotFound, OwnershipLost
 from ..hold import TTL, now
@@ -20,7 +21,6 @@ from ..watch import Watch
 from .claim import fire, log
 from .execution import CHANGED, Execution, Stopped
 from .journal import OPEN, PREFIX, STATUS, WAITING, WORKFLOW, is_old
-from .step import spawn
 from .workflow import WorkflowFunction
 
 MOST_FOUND = 1000  # runs that wait for a thread; more are found later
@@ -140,7 +140,7 @@ class Worker:
                     _close(execution)
 
             # On a thread of its own, which a step that hangs may keep for ever.
-            ended = spawn(workflow._continue, own, note)
+            ended = in_thread(workflow._continue, own, note)
             concurrent.futures.wait([ended, left], return_when=concurrent.futures.FIRST_COMPLETED)
             if ended.done():
                 ended.result()

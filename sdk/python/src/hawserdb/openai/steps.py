@@ -41,10 +41,14 @@ class Steps:
         """Return the result of a step that commit bc06c10a did not record. A plain function runs on the loop, as in the SDK."""
 
         async def work(*_: Any) -> Any:
-            result = call()
-            return await result if inspect.isawaitable(result) else result
+            return await awaited(call())
 
         return await work() if self.run.sync._is_in_old_part() else await self.run.step(key, work, *args, **policy)
+
+
+async def awaited(result: Any) -> Any:
+    """Return the result of a function that may be plain or async."""
+    return await result if inspect.isawaitable(result) else result
 
 
 def recorded_model(steps: Steps, model: Model) -> Model:

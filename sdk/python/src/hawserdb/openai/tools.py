@@ -8,7 +8,6 @@ from __future__ import annotations
 import copy
 import dataclasses
 import functools
-import inspect
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -29,7 +28,7 @@ from agents.tool_context import ToolContext
 
 from .. import _state
 from ..errors import Invalid
-from .steps import Steps
+from .steps import Steps, awaited
 
 FAILED = "hawser.failed"  # the only key of a result that is the SDK's text for an error, which no output schema applies to
 
@@ -143,7 +142,7 @@ class _Computer:
         @functools.wraps(found)  # the SDK passes only the keywords that the method takes
         def act(*args: Any, **more: Any) -> Awaitable[Any]:
             async def call() -> Any:
-                result = await _awaited(found(*args, **more))
+                result = await awaited(found(*args, **more))
                 return result if name == "screenshot" else None
 
             return self._steps.added(self._steps.next(f"computer {name}"), call, args, more, retries=0)
@@ -160,14 +159,10 @@ def _provider(steps: Steps, given: Any) -> Any:
         return _Computer(steps, given)
 
     async def create(*, run_context: Any) -> Any:
-        return _Computer(steps, await _awaited(getattr(given, "create", given)(run_context=run_context)))
+        return _Computer(steps, await awaited(getattr(given, "create", given)(run_context=run_context)))
 
     async def dispose(*, run_context: Any, computer: Any) -> None:
         if end := getattr(given, "dispose", None):
-            await _awaited(end(run_context=run_context, computer=computer.original))
+            await awaited(end(run_context=run_context, computer=computer.original))
 
     return ComputerProvider(create, dispose)
-
-
-async def _awaited(result: Any) -> Any:
-    return await result if inspect.isawaitable(result) else result
