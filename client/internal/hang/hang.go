@@ -7,7 +7,7 @@ package hang
 import "time"
 
 // Seems ends the problem that an instance reports when this rule finds a hang. Supervisors look
-// for it, and the libraries of other languages write it too.
+// for it. The libraries for Python and TypeScript do not write it.
 const Seems = "seems to hang"
 
 // Quiet is the shortest silence that counts as a hang.
