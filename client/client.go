@@ -96,12 +96,13 @@ func (c *Client) Close() error {
 // idea of the head. Under "hawser agent run" the value of HAWSER_AGENT names the
 // command's agent, although it begins with the namespace.
 func (c *Client) Agent(name string) *Agent {
-	id, err := hawser.NewAgentID(c.cfg.Namespace, c.local(name))
+	local := c.local(name)
+	id, err := hawser.NewAgentID(c.cfg.Namespace, local)
 	a := &Agent{client: c, id: id, err: err, turn: make(chan struct{}, 1)}
 	if err == nil && c.cfg.Fence.Resource == claimOf(id).String() {
 		a.token = c.cfg.Fence.Token
 	}
-	if c.local(name) != name {
+	if local != name {
 		a.token, a.isInherited = c.cfg.inherited.Token, true
 	}
 	return a

@@ -55,7 +55,7 @@ func (d *Detector) resumeLocked(learned []byte) error {
 	}
 	isFirst := d.begun == 0
 	if d.learnLocked(metrics, vectors); isFirst {
-		d.keptAt = d.begun // it is what learned holds
+		d.keptAt = d.begun // learned has these vectors already
 	}
 	return nil
 }
@@ -90,8 +90,8 @@ func (d *Detector) Unsent(limit int) (sets []map[string]float64) {
 	return sets
 }
 
-// learnLocked puts vectors before those that were observed. Metrics that are not watched any more
-// are left out, unless none is watched yet.
+// learnLocked inserts older vectors before the observed ones. If the detector watches some metrics
+// already, it drops all other metrics.
 func (d *Detector) learnLocked(metrics []string, vectors []float64) {
 	if len(d.cfg.Metrics) == 0 {
 		d.cfg.Metrics = metrics

@@ -44,7 +44,7 @@ type Error struct {
 	// and while such an attempt is under way.
 	Until time.Time
 
-	// class is what the policy makes of Err.
+	// class is the policy's classification of Err.
 	class Class
 }
 

@@ -47,7 +47,7 @@ type Witness struct {
 	run     witnessed
 }
 
-// witnessed is what is known of one run.
+// witnessed holds the observations of one run.
 type witnessed struct {
 	pid    int
 	tail   *tail

@@ -212,8 +212,9 @@ func attempt[T any](
 func try[T any](ctx context.Context, d *Directory, i Instance, patience time.Duration, f func(ctx context.Context, i Instance) (T, error)) (T, error) {
 	d.begin(i.Name)
 	defer d.end(i.Name)
-	slow := fmt.Errorf("instance %q has not answered within %v", i.Name, patience)
+	var slow error
 	if patience > 0 {
+		slow = fmt.Errorf("instance %q has not answered within %v", i.Name, patience)
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, patience, slow)
 		defer cancel()
@@ -223,7 +224,7 @@ func try[T any](ctx context.Context, d *Directory, i Instance, patience time.Dur
 	switch {
 	case err == nil:
 		d.took(time.Since(began))
-	case errors.Is(context.Cause(ctx), slow):
+	case slow != nil && errors.Is(context.Cause(ctx), slow):
 		err = call.Unknown(slow) // whatever f makes of the end of its context
 	}
 	return result, err

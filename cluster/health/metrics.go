@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// leastSets are needed for a verdict, and after relearning more sets the forest is made anew.
+	// A verdict needs leastSets sets. The leader trains a new forest every relearning sets.
 	leastSets, relearning = 50, 25
 	// trees of subsample sets each take 64 KiB, and maxForests are kept.
 	trees, subsample, maxForests = 32, 64, 512
@@ -39,7 +39,7 @@ type Forests struct {
 	made map[hawser.AgentID]made
 }
 
-// made is a forest, with the beginning and the count of the series of which it was made.
+// made is a cached forest, with Begun and Count of the series that it was trained on.
 type made struct {
 	forest *forest.Forest
 	begun  int64

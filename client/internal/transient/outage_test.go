@@ -71,7 +71,7 @@ func TestOutage(t *testing.T) {
 		"cut off":               {get(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }), true},
 		"closed meanwhile":      {&url.Error{Op: "Post", Err: errors.New("http: server closed idle connection")}, true},
 		"no such scheme":        {&url.Error{Op: "Post", Err: errors.New("unsupported protocol scheme")}, false},
-		"too slow":              {get(t, func(http.ResponseWriter, *http.Request) { time.Sleep(200 * time.Millisecond) }), true},
+		"too slow":              {get(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }), true},
 		"a name":                {&net.DNSError{Err: "no such host", Name: "model", IsNotFound: true}, true},
 		"a certificate":         {x509.UnknownAuthorityError{}, false},
 		"the time of a call":    {fmt.Errorf("ask: %w", context.DeadlineExceeded), true},
