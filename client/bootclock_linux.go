@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/hawserdb/hawser/internal/virtual"
 )
 
 // bootNow is a clock that nobody sets and that goes on while the machine
 // sleeps.
 func bootNow() time.Duration {
 	var t unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
+	if virtual.Time || unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) != nil {
 		return monotonicNow()
 	}
 	return time.Duration(t.Nano())

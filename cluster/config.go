@@ -11,6 +11,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"go.opentelemetry.io/otel/trace"
 
@@ -107,6 +108,12 @@ func (c Config) withDefaults() Config {
 	set(&c.LogStore, "wal")
 	if c.Voters == 0 {
 		c.Voters = max(DefaultVoters, c.BootstrapExpect)
+	}
+	if c.Tuning.Ports == nil {
+		c.Tuning.Ports = new(net.ListenConfig)
+	}
+	if c.Tuning.Wall == nil {
+		c.Tuning.Wall = time.Now
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

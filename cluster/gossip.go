@@ -24,7 +24,7 @@ func (c *core) openGossip(ctx context.Context) error {
 		ID: n.id, BindAddr: n.cfg.GossipAddr, AdvertiseAddr: n.cfg.gossipAdvertise(), Key: key,
 		OtherKey: other, UseOther: n.port.OtherSecretNeeded,
 		ClusterLabel: hex.EncodeToString(id[:]), Meta: c.meta(), Seeds: func() []string { return c.gossipSeeds(ctx) },
-		RejoinEvery: rejoinEvery, Logger: n.part("gossip"),
+		RejoinEvery: rejoinEvery, Ports: n.cfg.Tuning.Ports, Logger: n.part("gossip"),
 	}
 	if network := n.cfg.Tuning.Network; network != nil {
 		cfg.Dial, cfg.Delivers = network.DialContext, network.Delivers

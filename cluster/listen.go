@@ -13,6 +13,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/hawserdb/hawser/gossip"
 	"github.com/hawserdb/hawser/internal/httproom"
 	"github.com/hawserdb/hawser/internal/openfiles"
 )
@@ -33,14 +34,14 @@ func listen(ctx context.Context, cfg Config) (listeners, error) {
 		{"peer", "--peer-addr", cfg.PeerAddr, &l.peer},
 		{"http", "--http-addr", cfg.HTTPAddr, &l.http},
 	} {
-		opened, _, err := listenAt(ctx, p.addr)
+		opened, _, err := listenAt(ctx, cfg.Tuning.Ports, p.addr)
 		if err != nil {
 			return listeners{}, errors.Join(listenError(p.what, p.flag, err), l.close())
 		}
 		*p.into = opened
 	}
 	var err error
-	if l.gossip, err = probeGossip(ctx, cfg.GossipAddr); err != nil {
+	if l.gossip, err = probeGossip(ctx, cfg.Tuning.Ports, cfg.GossipAddr); err != nil {
 		return listeners{}, errors.Join(listenError("gossip", "--gossip-addr", err), l.close())
 	}
 	l.http = httproom.New(l.http, cmp.Or(cfg.Tuning.HTTPConnections, openfiles.HTTP(openfiles.Limit())))
@@ -60,10 +61,10 @@ func listenError(what, flag string, err error) error {
 // listenAt listens at addr and returns how it is written with an IP address. For a name it
 // takes the first address that this machine has, IPv4 before IPv6. A name without one is a
 // *net.DNSError: the DNS may still have the address that the machine had before.
-func listenAt(ctx context.Context, addr string) (net.Listener, string, error) {
+func listenAt(ctx context.Context, ports gossip.Ports, addr string) (net.Listener, string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if _, notIP := netip.ParseAddr(host); err != nil || host == "" || notIP == nil {
-		l, err := net.Listen("tcp", addr)
+		l, err := ports.Listen(ctx, "tcp", addr)
 		return l, addr, err
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
@@ -73,7 +74,7 @@ func listenAt(ctx context.Context, addr string) (net.Listener, string, error) {
 	slices.SortFunc(ips, func(a, b netip.Addr) int { return a.Unmap().Compare(b.Unmap()) })
 	for _, ip := range ips {
 		at := net.JoinHostPort(ip.Unmap().String(), port)
-		if l, err := net.Listen("tcp", at); !errors.Is(err, syscall.EADDRNOTAVAIL) {
+		if l, err := ports.Listen(ctx, "tcp", at); !errors.Is(err, syscall.EADDRNOTAVAIL) {
 			return l, at, err
 		}
 	}
@@ -82,15 +83,15 @@ func listenAt(ctx context.Context, addr string) (net.Listener, string, error) {
 
 // probeGossip returns where to gossip. It reports a port that is taken at the start, and not
 // only when the node belongs to a cluster and begins to gossip.
-func probeGossip(ctx context.Context, addr string) (string, error) {
-	tcp, at, err := listenAt(ctx, addr)
+func probeGossip(ctx context.Context, ports gossip.Ports, addr string) (string, error) {
+	tcp, at, err := listenAt(ctx, ports, addr)
 	if err == nil {
 		err = tcp.Close()
 	}
 	if err != nil {
 		return "", err
 	}
-	udp, err := net.ListenPacket("udp", at)
+	udp, err := ports.ListenPacket(ctx, "udp", at)
 	if err != nil {
 		return "", err
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/cluster/trail"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/gossip"
 	"github.com/hawserdb/hawser/internal/exchange"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/seal"
@@ -52,6 +53,10 @@ type Tuning struct {
 	HTTPConnections int
 	// Network takes the place of the machine's; nil is that.
 	Network Network
+	// Ports opens the node's sockets; nil opens those of the machine.
+	Ports gossip.Ports
+	// Wall reads the wall clock from which the voters make the cluster's clock; nil is time.Now.
+	Wall func() time.Time
 }
 
 // Node is one node of a cluster. Its methods may be called from any goroutine.

@@ -5,7 +5,6 @@ package gossip
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/netip"
 	"strconv"
@@ -79,6 +78,6 @@ func advertised(ctx context.Context, cfg *Config, bound netip.AddrPort) (netip.A
 func bindError(addr string, err error) error {
 	return &hawser.Error{
 		Code: hawser.CodeUnavailable, Op: "gossip address", Key: addr,
-		Msg: "cannot be bound (UDP and TCP)", Err: fmt.Errorf("memberlist: %w", err),
+		Msg: "cannot be bound (UDP and TCP)", Err: err,
 	}
 }

@@ -60,6 +60,8 @@ type Config struct {
 	Seeds func() []string
 	// RejoinEvery is the interval of joins; zero is [DefaultRejoinEvery].
 	RejoinEvery time.Duration
+	// Ports opens the sockets; nil opens those of the machine.
+	Ports Ports
 	// Dial opens TCP connections; nil is that of a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Delivers reports whether a packet gets to an address; nil is always.
@@ -99,6 +101,9 @@ func (c *Config) validate() error {
 	}
 	if c.Seeds == nil {
 		c.Seeds = func() []string { return nil }
+	}
+	if c.Ports == nil {
+		c.Ports = new(net.ListenConfig)
 	}
 	if c.Dial == nil {
 		c.Dial = new(net.Dialer).DialContext

@@ -32,8 +32,8 @@
 //
 // # Goroutines and failure
 //
-// A Pool runs one goroutine that joins seeds and one that sends metadata;
-// Close ends and joins both and cuts short what they are dialing. memberlist
+// A Pool runs one goroutine that joins seeds, one that sends metadata, and one for each
+// socket; Close ends and joins them and cuts short what they are dialing. memberlist
 // runs some of its own, which end soon after Close without being joined
 // (it offers no way). Garbage on the port is dropped and logged, at most a
 // few lines a second.

@@ -69,16 +69,15 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
 	settings.Keyring = ring
-	inner, err := listen(bind, settings)
+	opened, err := listen(ctx, cfg.Ports, bind)
 	if err != nil {
 		return nil, bindError(cfg.BindAddr, err)
 	}
-	t := newTransport(inner, keys)
-	t.dial, t.delivers = cfg.Dial, cfg.Delivers
-	bound := netip.AddrPortFrom(bind.Addr(), uint16(inner.GetAutoBindPort()))
+	t := newTransport(opened, keys, cfg, settings.Logger)
+	bound := netip.AddrPortFrom(bind.Addr(), opened.port)
 	advertise, err := advertised(ctx, cfg, bound)
 	if err != nil {
-		t.discard()
+		_ = t.Shutdown()
 		return nil, err
 	}
 	settings.Transport = t
@@ -86,32 +85,12 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 	settings.AdvertiseAddr, settings.AdvertisePort = advertise.Addr().String(), int(advertise.Port())
 	list, err := memberlist.Create(settings)
 	if err != nil {
-		t.discard()
+		_ = t.Shutdown()
 		return nil, fmt.Errorf("gossip at %s: %w", bound, err)
 	}
 	p := &Pool{list: list, keys: keys, delegate: d, address: advertise.String(), updates: make(chan struct{}, 1)}
 	p.seeds = &seeder{list: list, table: d.table, seeds: cfg.Seeds, every: cfg.RejoinEvery, log: cfg.Logger, own: []string{bound.String(), advertise.String()}}
 	return p, nil
-}
-
-// listen opens the sockets. With port 0 the free TCP port may be taken for
-// UDP, so it tries a few.
-func listen(bind netip.AddrPort, settings *memberlist.Config) (*memberlist.NetTransport, error) {
-	attempts := 1
-	if bind.Port() == 0 {
-		attempts = 10
-	}
-	var err error
-	for range attempts {
-		var inner *memberlist.NetTransport
-		inner, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{
-			BindAddrs: []string{bind.Addr().String()}, BindPort: int(bind.Port()), Logger: settings.Logger,
-		})
-		if err == nil {
-			return inner, nil
-		}
-	}
-	return nil, err
 }
 
 // SetKeys replaces Key and OtherKey of the configuration. Both need 32 bytes; other may be

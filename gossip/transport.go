@@ -4,31 +4,43 @@
 package gossip
 
 import (
+	"bytes"
 	"context"
+	"errors"
+	"log"
+	"maps"
 	"net"
+	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 )
 
-// transport is memberlist's own, but closing it cuts short what is being
-// dialed and closes streams that are open: memberlist waits for neither.
+// transport carries memberlist's packets and streams. Unlike memberlist's own transport, it works
+// on any [Ports], and Shutdown cancels dials and closes open streams.
 type transport struct {
-	*memberlist.NetTransport
+	sockets
 	keys *keys
+	log  *log.Logger
 	// dial and delivers are as in [Config]; neither is nil.
 	dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	delivers func(address string) bool
+	// received and streams are unbuffered; memberlist reads them.
+	received chan *memberlist.Packet
 	streams  chan net.Conn
-	// cut is closed by abort, done when the inner transport has ended.
-	cut, done chan struct{}
-	running   sync.WaitGroup
+	// cut is closed by Shutdown.
+	cut     chan struct{}
+	running sync.WaitGroup
 
 	mu     sync.Mutex
 	closed bool
 	open   map[*stream]struct{}
 }
+
+// errorPause is the time after an error of a socket, such as too many open files.
+const errorPause = 50 * time.Millisecond
 
 // maxStreams bounds the open streams of both directions; an inbound one above
 // it is closed at once.
@@ -47,9 +59,14 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
-func newTransport(inner *memberlist.NetTransport, keys *keys) *transport {
-	t := &transport{NetTransport: inner, keys: keys, streams: make(chan net.Conn), cut: make(chan struct{}), done: make(chan struct{}), open: map[*stream]struct{}{}}
-	t.running.Go(t.pump)
+func newTransport(s sockets, keys *keys, cfg *Config, log *log.Logger) *transport {
+	t := &transport{
+		sockets: s, keys: keys, log: log, dial: cfg.Dial, delivers: cfg.Delivers,
+		received: make(chan *memberlist.Packet), streams: make(chan net.Conn), cut: make(chan struct{}), open: map[*stream]struct{}{},
+	}
+	buffer := make([]byte, 64<<10)
+	t.running.Go(func() { t.repeat(func() error { return t.receive(buffer) }) })
+	t.running.Go(func() { t.repeat(t.accept) })
 	return t
 }
 
@@ -66,37 +83,75 @@ func (t *transport) track(c net.Conn) net.Conn {
 	return s
 }
 
-// pump hands inbound streams on, tracked. It empties the inner channel until
-// Shutdown is over, so that the inner accept loop is never stuck.
-func (t *transport) pump() {
+// repeat calls step until the socket that step reads is closed.
+func (t *transport) repeat(step func() error) {
 	for {
-		select {
-		case c := <-t.NetTransport.StreamCh():
-			s := t.track(c)
-			if s == nil {
-				continue
-			}
-			select {
-			case t.streams <- s:
-			case <-t.done:
-				_ = s.Close()
-			}
-		case <-t.done:
+		switch err := step(); {
+		case errors.Is(err, net.ErrClosed):
 			return
+		case err != nil:
+			t.log.Printf("[ERR] memberlist: %v", err)
+			time.Sleep(errorPause)
 		}
 	}
+}
+
+// accept hands one inbound stream to memberlist.
+func (t *transport) accept() error {
+	c, err := t.listener.Accept()
+	if err != nil {
+		return err
+	}
+	if s := t.track(c); s != nil {
+		select {
+		case t.streams <- s:
+		case <-t.cut: // Shutdown closes the stream
+		}
+	}
+	return nil
+}
+
+// receive hands one packet to memberlist.
+func (t *transport) receive(buffer []byte) error {
+	n, from, err := t.packets.ReadFrom(buffer)
+	if err != nil || n == 0 {
+		return err
+	}
+	select {
+	case t.received <- &memberlist.Packet{Buf: bytes.Clone(buffer[:n]), From: from, Timestamp: time.Now()}:
+	case <-t.cut:
+	}
+	return nil
 }
 
 // StreamCh implements memberlist.Transport.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
-// WriteToAddress implements memberlist.NodeAwareTransport.
-func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
+// PacketCh implements memberlist.Transport.
+func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.received }
+
+// FinalAdvertiseAddr implements memberlist.Transport. The pool always names the address.
+func (t *transport) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
+	addr, err := netip.ParseAddr(ip)
+	return addr.Unmap().AsSlice(), port, err
+}
+
+// WriteTo implements memberlist.Transport.
+func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	t.keys.choose() // for the next one: this one is encrypted
-	if !t.delivers(a.Addr) {
+	if !t.delivers(addr) {
 		return time.Now(), nil
 	}
-	return t.NetTransport.WriteToAddress(b, a)
+	to, err := net.ResolveUDPAddr("udp", addr)
+	if err == nil {
+		_, err = t.packets.WriteTo(b, to)
+	}
+	return time.Now(), err
+}
+
+// WriteToAddress implements memberlist.NodeAwareTransport.
+func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
+	return t.WriteTo(b, a.Addr)
 }
 
 // DialTimeout implements memberlist.Transport.
@@ -128,52 +183,20 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	return nil, net.ErrClosed
 }
 
-// abort cuts short dials and closes open streams. Nothing is opened after it.
-func (t *transport) abort() {
+// Shutdown implements memberlist.Transport. It returns when the transport's goroutines have ended,
+// and may be called more than once.
+func (t *transport) Shutdown() error {
 	t.mu.Lock()
-	if t.closed {
-		t.mu.Unlock()
-		return
+	if !t.closed {
+		t.closed = true
+		close(t.cut)
 	}
-	t.closed = true
-	close(t.cut)
-	open := make([]*stream, 0, len(t.open))
-	for s := range t.open {
-		open = append(open, s)
-	}
+	open := slices.Collect(maps.Keys(t.open))
 	t.mu.Unlock()
 	for _, s := range open {
 		_ = s.Close()
 	}
-}
-
-// Shutdown implements memberlist.Transport: it returns when the inner
-// transport's goroutines and the pump have ended.
-func (t *transport) Shutdown() error {
-	t.abort()
-	err := t.NetTransport.Shutdown()
-	t.mu.Lock()
-	select {
-	case <-t.done:
-	default:
-		close(t.done)
-	}
-	t.mu.Unlock()
+	_, _ = t.listener.Close(), t.packets.Close() // they only fail when closed already
 	t.running.Wait()
-	return err
-}
-
-// discard ends a transport that memberlist never took over: nobody else reads
-// its packets.
-func (t *transport) discard() {
-	t.running.Go(func() {
-		for {
-			select {
-			case <-t.PacketCh():
-			case <-t.done:
-				return
-			}
-		}
-	})
-	_ = t.Shutdown()
+	return nil
 }

@@ -26,8 +26,8 @@ type ClockConfig struct {
 	// Voters returns the ids of the voters of the latest configuration. It is
 	// called often and must be quick.
 	Voters func() []string
-	// wall reads the own wall clock. Default: time.Now.
-	wall func() time.Time
+	// Wall reads the own wall clock. Default: time.Now.
+	Wall func() time.Time
 	// monotonic reads a clock that runs evenly and never goes back, from any
 	// origin. Default: the runtime's monotonic clock.
 	monotonic func() time.Duration
@@ -62,8 +62,8 @@ type sample struct {
 
 // NewClock returns a clock that stands at zero until Reset.
 func NewClock(cfg ClockConfig) *Clock {
-	if cfg.wall == nil {
-		cfg.wall = time.Now
+	if cfg.Wall == nil {
+		cfg.Wall = time.Now
 	}
 	if cfg.monotonic == nil {
 		origin := time.Now()
@@ -148,7 +148,7 @@ func (c *Clock) medianLocked(voters []string, at time.Duration) (median int64, o
 	walls := array[:0]
 	for _, voter := range voters {
 		if voter == c.cfg.Self {
-			walls = append(walls, unixNano(c.cfg.wall()))
+			walls = append(walls, unixNano(c.cfg.Wall()))
 			continue
 		}
 		s, known := c.samples[voter]

@@ -24,7 +24,7 @@ func newBench(voters ...string) *bench {
 	b.clock = NewClock(ClockConfig{
 		Self:      "a",
 		Voters:    func() []string { return b.voters },
-		wall:      func() time.Time { return b.wall("a") },
+		Wall:      func() time.Time { return b.wall("a") },
 		monotonic: func() time.Duration { return b.mono },
 	})
 	return b
@@ -189,7 +189,7 @@ func TestClock_LeaderChange(t *testing.T) {
 		truth := epoch.Add(time.Duration(i) * time.Hour)
 		b.off = off
 		b.clock.cfg.monotonic = func() time.Duration { return origin + b.mono }
-		b.clock.cfg.wall = func() time.Time { return truth.Add(b.mono) }
+		b.clock.cfg.Wall = func() time.Time { return truth.Add(b.mono) }
 		for range 1800 {
 			b.clock.Observe("b", truth.Add(b.mono+off["b"]))
 			b.clock.Observe("c", truth.Add(b.mono))
