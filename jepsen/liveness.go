@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/nemesis"
 	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/jepsen/trial"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -255,7 +256,7 @@ func (p *probing) judge(from, to time.Duration) (saves int, first, gap time.Dura
 
 // steady waits until all nodes are well again.
 func steady(ctx context.Context, r *rig.Rig) error {
-	ctx, cancel := context.WithTimeout(ctx, recoverTime)
+	ctx, cancel := context.WithTimeout(ctx, trial.RecoverTime)
 	defer cancel()
 	for {
 		if err := r.Revive(); err != nil {

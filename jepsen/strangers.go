@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/trial"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -18,16 +19,16 @@ import (
 // their lists, whatever became of their own.
 func (r *run) strangers(ctx context.Context) (check.Verdict, error) {
 	v := check.Verdict{Name: "clients stay with their cluster"}
-	for i := range r.workloads {
+	for i := range r.trial.Workloads {
 		for turn := range r.Clients {
-			if slices.Contains(r.member(i, turn).Know, r.rig.Stranger()) {
+			if _, know := r.trial.Member(i, turn); slices.Contains(know, r.rig.Stranger()) {
 				v.Checked++
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, recoverTime)
+	ctx, cancel := context.WithTimeout(ctx, trial.RecoverTime)
 	defer cancel()
-	conn, err := workload.DialNode(r.rig.Files, r.rig.Stranger())
+	conn, err := workload.DialNode(r.trial.Site, r.rig.Stranger())
 	if err != nil {
 		return v, err
 	}

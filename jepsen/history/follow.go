@@ -24,7 +24,7 @@ type note struct {
 // the beginning of the run on the machine's clock; no two processes may have the
 // same numbers, so theirs come after first.
 func Told(out io.Writer, begin time.Duration, first int64) *Recorder {
-	r := &Recorder{begin: begin, open: map[*Op]int64{}, notes: json.NewEncoder(out)}
+	r := &Recorder{clock: machineTime, begin: begin, open: map[*Op]int64{}, notes: json.NewEncoder(out)}
 	r.values.Store(first)
 	return r
 }

@@ -216,7 +216,8 @@ var writes = []Kind{Save, Rollback, Send, Fork, SaveAll, Cut, RollbackTo, Unarch
 
 // Recorder records operations. It is safe for concurrent use.
 type Recorder struct {
-	begin time.Duration // on the machine's clock
+	clock func() time.Duration
+	begin time.Duration // on clock
 
 	values atomic.Int64
 
@@ -232,12 +233,15 @@ type Recorder struct {
 }
 
 // Create returns a Recorder that also writes to a new file.
-func Create(path string) (*Recorder, error) {
+func Create(path string) (*Recorder, error) { return CreateWith(path, machineTime) }
+
+// CreateWith is Create with another clock than the machine's. The clock never goes back.
+func CreateWith(path string, clock func() time.Duration) (*Recorder, error) {
 	f, err := os.Create(path)
 	if err != nil {
 		return nil, fmt.Errorf("history: %w", err)
 	}
-	return &Recorder{begin: machineTime(), open: map[*Op]int64{}, file: f, out: bufio.NewWriter(f)}, nil
+	return &Recorder{clock: clock, begin: clock(), open: map[*Op]int64{}, file: f, out: bufio.NewWriter(f)}, nil
 }
 
 // machineTime is the same for all processes, and nobody sets it.
@@ -250,7 +254,7 @@ func machineTime() time.Duration {
 }
 
 // Now is the time on the recorder's clock.
-func (r *Recorder) Now() time.Duration { return machineTime() - r.begin }
+func (r *Recorder) Now() time.Duration { return r.clock() - r.begin }
 
 // Began is the wall clock at the beginning of the recorder's.
 func (r *Recorder) Began() time.Time { return time.Now().Add(-r.Now()) }

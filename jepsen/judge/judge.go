@@ -61,8 +61,7 @@ func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 		return fmt.Errorf("judge: %w", err)
 	}
 	f := &file{path: filepath.Join(task.Dir, "newest"), newest: map[string]uint64{}}
-	j := &judge{guard: hawser.Guard{Load: f.load, Store: f.store}, recorder: history.Told(out, task.Begin, 0)}
-	server := &http.Server{Handler: j, ReadHeaderTimeout: time.Minute}
+	server := Server(history.Told(out, task.Begin, 0), f.load, f.store)
 	go func() {
 		_, _ = io.Copy(io.Discard, in) // whatever ends it
 		_ = server.Close()
@@ -71,6 +70,12 @@ func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 		return fmt.Errorf("judge: %w", err)
 	}
 	return nil
+}
+
+// Server returns a judge that records what it accepts and refuses. Load and store keep the newest
+// fences, as those of [hawser.Guard] do; the judge makes one call at a time.
+func Server(r *history.Recorder, load func(string) (uint64, error), store func(string, uint64) error) *http.Server {
+	return &http.Server{Handler: &judge{guard: hawser.Guard{Load: load, Store: store}, recorder: r}, ReadHeaderTimeout: time.Minute}
 }
 
 // judge takes writes, one at a time.
@@ -143,12 +148,10 @@ func (f *file) store(resource string, token uint64) error {
 // Client writes to a judge. It is safe for concurrent use.
 type Client struct{ http *http.Client }
 
-// Dial returns a client of the judge that listens at a socket.
-func Dial(socket string) *Client {
+// Dial returns a client of the judge to which connect leads.
+func Dial(connect func(context.Context) (net.Conn, error)) *Client {
 	return &Client{&http.Client{Transport: &http.Transport{
-		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "unix", socket)
-		},
+		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return connect(ctx) },
 		DisableKeepAlives: true,
 	}}}
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -69,7 +70,9 @@ func serve(t *testing.T, dir string, begin time.Duration, told io.Writer, writes
 	in, end := io.Pipe()
 	done := make(chan error, 1)
 	go func() { done <- Main(t.Context(), string(task), in, told) }()
-	conn := Dial(Socket(dir))
+	conn := Dial(func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", Socket(dir))
+	})
 	for _, number := range writes {
 		w := Writing{Lock: "locks/0", Fence: hawser.Fence{Resource: "lock:locks/0", Token: hawser.NewToken(1, number)}}
 		if err := write(t.Context(), conn, w); err != nil {

@@ -42,7 +42,7 @@ const Ended = "the end of a node"
 // Build builds the program with the defect into dir, from the module's root. It
 // changes no file: the compiler is told to read another one.
 func (m Mutant) Build(ctx context.Context, root, dir string) (program string, err error) {
-	overlay, err := m.overlay(root, dir)
+	overlay, err := m.Overlay(root, dir)
 	if err != nil {
 		return "", err
 	}
@@ -58,7 +58,7 @@ func (m Mutant) Build(ctx context.Context, root, dir string) (program string, er
 // Fails runs the mutant's test, and reports whether it fails with the defect. That it
 // does without, or cannot be built, is an error.
 func (m Mutant) Fails(ctx context.Context, root, dir string) (bool, error) {
-	overlay, err := m.overlay(root, dir)
+	overlay, err := m.Overlay(root, dir)
 	if err != nil {
 		return false, err
 	}
@@ -83,10 +83,10 @@ func (m Mutant) Fails(ctx context.Context, root, dir string) (bool, error) {
 	return err != nil, nil
 }
 
-// overlay writes what tells the compiler to read the file with the defect, and returns
+// Overlay writes what tells the compiler to read the file with the defect, and returns
 // where. A text that is not there exactly once is an error, so that no mutant is without
 // its defect.
-func (m Mutant) overlay(root, dir string) (string, error) {
+func (m Mutant) Overlay(root, dir string) (string, error) {
 	file := filepath.Join(root, m.File)
 	source, err := os.ReadFile(file)
 	if err != nil {

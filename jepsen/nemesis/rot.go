@@ -279,7 +279,7 @@ func (p *patient) examine(ctx context.Context) error {
 
 // read reads the head of every agent from the node, and from no other, and verifies it.
 func (p *patient) read(ctx context.Context) error {
-	conn, err := workload.DialNode(p.rig.Files, p.rig.Nodes()[p.node].Client)
+	conn, err := workload.DialNode(workload.Site{Files: p.rig.Files}, p.rig.Nodes()[p.node].Client)
 	if err != nil {
 		return err
 	}

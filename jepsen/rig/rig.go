@@ -6,7 +6,6 @@
 package rig
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -28,6 +27,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/crew"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 	"github.com/hawserdb/hawser/jepsen/lan"
+	"github.com/hawserdb/hawser/jepsen/trial"
 )
 
 // Config describes a rig.
@@ -206,24 +206,7 @@ func (r *Rig) Leader(ctx context.Context) int {
 
 // Metric asks a node for one of its metrics.
 func (r *Rig) Metric(ctx context.Context, i int, name string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+r.Nodes()[i].HTTP+"/metrics", http.NoBody)
-	if err != nil {
-		return "", err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	lines := bufio.NewScanner(resp.Body)
-	for lines.Scan() {
-		if value, ok := strings.CutPrefix(lines.Text(), name+" "); ok {
-			return value, nil
-		}
-	}
-	return "", errors.Join(fmt.Errorf("node %d has no metric %s", i, name), lines.Err())
+	return trial.Metric(ctx, http.DefaultClient, r.Nodes()[i].HTTP, name)
 }
 
 // Running reports whether the newest process of a node has not ended.
@@ -313,23 +296,8 @@ func explains(began, ended faultfs.Counts, code int) bool {
 	return false
 }
 
-// ShownError is what the cluster has shown by what it does, and no client: it does not
-// recover, a node neither serves nor refuses, or goes on though it must not.
-type ShownError struct {
-	What string
-	Err  error // nil for none
-}
-
-// Error implements error.
-func (e *ShownError) Error() string {
-	if e.Err == nil {
-		return e.What
-	}
-	return fmt.Sprintf("%s: %v", e.What, e.Err)
-}
-
-// Unwrap returns the cause.
-func (e *ShownError) Unwrap() error { return e.Err }
+// ShownError is a broken promise that the cluster has shown, and no client.
+type ShownError = trial.ShownError
 
 // EndedError is a node that has ended by itself, and no fault explains it.
 type EndedError struct {

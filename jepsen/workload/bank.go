@@ -25,7 +25,7 @@ import (
 // client: it is the same one.
 type Bank struct {
 	recorder *history.Recorder
-	files    client.Files
+	site     Site
 }
 
 const (
@@ -66,7 +66,7 @@ func (b *Bank) Run(ctx context.Context, id int, conn *client.Client, rng *rand.R
 	case 1:
 		b.own(ctx, id, conn)
 	case 2:
-		other := b.another(ctx, conn)
+		other := b.another(ctx, id, conn)
 		defer func() { _ = other.Close() }()
 		for ctx.Err() == nil {
 			b.transfer(ctx, id, conn, other, rng)
@@ -186,7 +186,7 @@ func (b *Bank) transact(ctx context.Context, id int, conn *client.Client, txn cl
 
 // another returns another client of the same cluster, which finds the nodes by itself;
 // one without any if they cannot be asked for.
-func (b *Bank) another(ctx context.Context, conn *client.Client) *client.Client {
+func (b *Bank) another(ctx context.Context, id int, conn *client.Client) *client.Client {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
 	members, err := conn.Cluster().Members(ctx)
@@ -199,7 +199,7 @@ func (b *Bank) another(ctx context.Context, conn *client.Client) *client.Client 
 			endpoints = append(endpoints, m.ClientAddress)
 		}
 	}
-	other, err := client.Dial(client.Config{Endpoints: endpoints, Files: b.files})
+	other, err := client.Dial(client.Config{Endpoints: endpoints, Files: b.site.Files, DialOptions: b.site.Through(id)})
 	if err != nil {
 		return conn
 	}

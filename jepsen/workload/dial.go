@@ -25,7 +25,7 @@ func Dial(
 	ctx context.Context, r *history.Recorder, site Site, w Workload, id int, endpoints []string, more ...grpc.DialOption,
 ) (*client.Client, error) {
 	renewing := &renewals{recorder: r, workload: w.Name(), id: id, leases: map[hawser.LeaseID]opened{}}
-	options := slices.Concat(renewing.options(), showing(), more)
+	options := slices.Concat(site.Through(id), renewing.options(), showing(), more)
 	for {
 		conn, err := client.Dial(client.Config{
 			Endpoints: endpoints, Instance: "client-" + strconv.Itoa(id), Files: site.Files, DialOptions: options,
@@ -47,17 +47,40 @@ func Dial(
 
 // DialNode returns a connection to one node, which goes to no other and keeps no copies
 // of states: what it reads that may be stale is what the node itself has.
-func DialNode(files client.Files, endpoint string) (*client.Client, error) {
-	return client.Dial(client.Config{Endpoints: []string{endpoint}, Files: files, MaxCachedBytes: -1, DialOptions: []grpc.DialOption{Only(endpoint)}})
+func DialNode(site Site, endpoint string) (*client.Client, error) {
+	return client.Dial(client.Config{
+		Endpoints: []string{endpoint}, Files: site.Files, MaxCachedBytes: -1, DialOptions: []grpc.DialOption{site.Only(Harness, endpoint)},
+	})
 }
 
-// Only keeps a client at one node. Without it a client that is given one endpoint learns
+// Harness is the id of connections that belong to no client of a workload.
+const Harness = -100
+
+// connect opens a connection of the client id.
+func (s Site) connect(ctx context.Context, id int, network, address string) (net.Conn, error) {
+	if s.Connect != nil {
+		return s.Connect(ctx, id, address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+// Through returns the options with which the client id uses the site's network.
+func (s Site) Through(id int) []grpc.DialOption {
+	if s.Connect == nil {
+		return nil
+	}
+	return []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+		return s.Connect(ctx, id, address)
+	})}
+}
+
+// Only keeps the client id at one node. Without it a client that is given one endpoint learns
 // from the first answer who leads, and asks the leader too, also for what may be stale.
-func Only(endpoint string) grpc.DialOption {
+func (s Site) Only(id int, endpoint string) grpc.DialOption {
 	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		if address != endpoint {
 			return nil, fmt.Errorf("%s is not asked: this client is one of %s alone", address, endpoint)
 		}
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
+		return s.connect(ctx, id, "tcp", address)
 	})
 }

@@ -54,7 +54,7 @@ func serve(t *testing.T, l *lister) (address string) {
 func TestDialNode_AsksNoOther(t *testing.T) {
 	leader := &lister{name: "a", leader: "a"}
 	follower := &lister{name: "b", leader: "a", leaderAddress: serve(t, leader)}
-	conn, err := workload.DialNode(client.Files{}, serve(t, follower))
+	conn, err := workload.DialNode(workload.Site{}, serve(t, follower))
 	if err != nil {
 		t.Fatal(err)
 	}

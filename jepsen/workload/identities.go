@@ -173,7 +173,7 @@ func unlessGone(err error) error {
 func (p *person) dial(node string) (*client.Client, error) {
 	cfg := client.Config{
 		Endpoints: []string{node}, OnlyEndpoints: true, Instance: p.name, MaxCachedBytes: -1, Token: p.token,
-		Files: client.Files{CA: p.site.Files.CA}, DialOptions: append([]grpc.DialOption{Only(node)}, showing()...),
+		Files: client.Files{CA: p.site.Files.CA}, DialOptions: append([]grpc.DialOption{p.site.Only(Harness, node)}, showing()...),
 	}
 	if p.certificate != nil {
 		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{*p.certificate}}

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -65,12 +66,15 @@ type Site struct {
 	Nodes []string `json:"nodes,omitempty"`
 	// Cluster is the id of theirs.
 	Cluster string `json:"cluster,omitempty"`
+	// Connect opens the connections of the client id; nil uses the machine's network.
+	Connect func(ctx context.Context, id int, address string) (net.Conn, error) `json:"-"`
 }
 
 // All returns every workload.
 func All(r *history.Recorder, site Site) []Workload {
+	toJudge := func(ctx context.Context) (net.Conn, error) { return site.connect(ctx, Harness, "unix", site.Judge) }
 	return []Workload{
-		&Register{recorder: r}, &Claims{recorder: r}, &Bank{recorder: r, files: site.Files}, &Locks{recorder: r, judge: judge.Dial(site.Judge)},
+		&Register{recorder: r}, &Claims{recorder: r}, &Bank{recorder: r, site: site}, &Locks{recorder: r, judge: judge.Dial(toJudge)},
 		&Leases{recorder: r}, &Messages{recorder: r}, &Effects{recorder: r}, &Cuts{recorder: r}, &Archives{recorder: r},
 		&Semaphores{recorder: r}, &Pools{recorder: r}, &Identities{recorder: r, site: site},
 	}
