@@ -1,0 +1,288 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package simnet
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// window is how many bytes one direction of a stream holds before its writer waits.
+const window = 1 << 20
+
+// pipe is one direction of a stream. Its reader and its writer each wait for one timer, which
+// is set to the next moment at which they can go on.
+type pipe struct {
+	net            *Net
+	from, to       netip.Addr
+	reader, writer end
+
+	pieces  []piece
+	size    int
+	isReset bool
+}
+
+// end is the reading or the writing end of a pipe.
+type end struct {
+	turn     sync.Mutex // one call at a time waits for alarm
+	alarm    *time.Timer
+	waits    bool
+	deadline time.Time
+	isClosed bool
+}
+
+// piece is the bytes of one write, or nil for the end of the stream.
+type piece struct {
+	arrives time.Time
+	data    []byte
+}
+
+func (n *Net) newPipeLocked(from, to netip.Addr) *pipe {
+	p := &pipe{net: n, from: from, to: to}
+	p.reader.alarm, p.writer.alarm = time.NewTimer(0), time.NewTimer(0)
+	n.pipes[p] = struct{}{}
+	return p
+}
+
+// failure returns the error with which a call at this end returns at once.
+func (e *end) failure(p *pipe) error {
+	switch {
+	case e.isClosed:
+		return net.ErrClosed
+	case p.isReset:
+		return syscall.ECONNRESET
+	case !e.deadline.IsZero() && !time.Now().Before(e.deadline):
+		return os.ErrDeadlineExceeded
+	}
+	return nil
+}
+
+// set sets the alarm of an end that waits, for a moment (zero is never) or the deadline.
+func (e *end) set(p *pipe, at time.Time) {
+	if !e.waits {
+		return
+	}
+	if at.IsZero() || !e.deadline.IsZero() && e.deadline.Before(at) {
+		at = e.deadline
+	}
+	switch {
+	case e.isClosed || p.isReset:
+		e.alarm.Reset(0)
+	case at.IsZero():
+		e.alarm.Stop()
+	default:
+		e.alarm.Reset(time.Until(at))
+	}
+}
+
+// wakeLocked sets both alarms after a change.
+func (p *pipe) wakeLocked() {
+	var readable, writable time.Time
+	if len(p.pieces) > 0 && !p.net.isCutLocked(p.from, p.to) {
+		readable = p.pieces[0].arrives
+	}
+	if p.size < window {
+		writable = time.Now()
+	}
+	p.reader.set(p, readable)
+	p.writer.set(p, writable)
+}
+
+// waitLocked releases the lock until the alarm of an end rings.
+func (p *pipe) waitLocked(e *end) {
+	e.waits = true
+	p.wakeLocked()
+	p.net.mu.Unlock()
+	<-e.alarm.C
+	p.net.mu.Lock()
+	e.waits = false
+}
+
+func (p *pipe) hasArrivedLocked() bool {
+	return len(p.pieces) > 0 && !time.Now().Before(p.pieces[0].arrives) && !p.net.isCutLocked(p.from, p.to)
+}
+
+func (p *pipe) read(b []byte) (n int, err error) {
+	p.reader.turn.Lock()
+	defer p.reader.turn.Unlock()
+	p.net.mu.Lock()
+	defer p.net.mu.Unlock()
+	for p.reader.failure(p) == nil && !p.hasArrivedLocked() {
+		p.waitLocked(&p.reader)
+	}
+	if err := p.reader.failure(p); err != nil {
+		return 0, err
+	}
+	if p.pieces[0].data == nil {
+		return 0, io.EOF
+	}
+	for n < len(b) && p.hasArrivedLocked() && p.pieces[0].data != nil {
+		first := &p.pieces[0]
+		copied := copy(b[n:], first.data)
+		n += copied
+		if first.data = first.data[copied:]; len(first.data) == 0 {
+			first.data, p.pieces = nil, p.pieces[1:]
+		}
+	}
+	p.size -= n
+	p.wakeLocked()
+	return n, nil
+}
+
+func (p *pipe) write(b []byte) (n int, err error) {
+	p.writer.turn.Lock()
+	defer p.writer.turn.Unlock()
+	p.net.mu.Lock()
+	defer p.net.mu.Unlock()
+	for n < len(b) {
+		switch err := p.writer.failure(p); {
+		case err != nil:
+			return n, err
+		case p.reader.isClosed && !p.net.isCutLocked(p.from, p.to) && !p.net.isCutLocked(p.to, p.from):
+			p.isReset = true // the other side answers this write with a reset, which fails the next
+			return len(b), nil
+		case p.reader.isClosed:
+			return len(b), nil
+		case p.size >= window:
+			p.waitLocked(&p.writer)
+		default:
+			data := bytes.Clone(b[n:min(len(b), n+window-p.size)])
+			n += len(data)
+			p.sendLocked(data)
+		}
+	}
+	return n, nil
+}
+
+// sendLocked sends a piece. A piece that arrives before an earlier one waits behind it.
+func (p *pipe) sendLocked(data []byte) {
+	delay, lost := p.net.travelLocked(p.from, p.to)
+	p.pieces = append(p.pieces, piece{time.Now().Add(delay + time.Duration(lost)*retransmit), data})
+	p.size += len(data)
+	p.wakeLocked()
+}
+
+type conn struct {
+	host          *Host
+	in, out       *pipe
+	local, remote netip.AddrPort
+}
+
+// Read implements net.Conn.
+func (c *conn) Read(b []byte) (int, error) {
+	n, err := c.in.read(b)
+	return n, c.wrap("read", err)
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(b []byte) (int, error) {
+	n, err := c.out.write(b)
+	return n, c.wrap("write", err)
+}
+
+func (c *conn) wrap(op string, err error) error {
+	if err == nil || err == io.EOF { //nolint:errorlint // never wrapped
+		return err
+	}
+	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
+}
+
+// Close implements net.Conn. What was written still arrives.
+func (c *conn) Close() error {
+	return c.change(func() {
+		if !c.out.writer.isClosed {
+			c.out.sendLocked(nil)
+		}
+		c.in.reader.isClosed, c.out.writer.isClosed, c.in.pieces, c.in.size = true, true, nil, 0
+		delete(c.host.net.pipes, c.in)
+		delete(c.host.sockets, c)
+	})
+}
+
+func (c *conn) change(f func()) error {
+	c.host.net.mu.Lock()
+	defer c.host.net.mu.Unlock()
+	f()
+	c.in.wakeLocked()
+	c.out.wakeLocked()
+	return nil
+}
+
+// LocalAddr implements net.Conn.
+func (c *conn) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(c.local) }
+
+// RemoteAddr implements net.Conn.
+func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
+
+// SetDeadline implements net.Conn.
+func (c *conn) SetDeadline(t time.Time) error {
+	return c.change(func() { c.in.reader.deadline, c.out.writer.deadline = t, t })
+}
+
+// SetReadDeadline implements net.Conn.
+func (c *conn) SetReadDeadline(t time.Time) error {
+	return c.change(func() { c.in.reader.deadline = t })
+}
+
+// SetWriteDeadline implements net.Conn.
+func (c *conn) SetWriteDeadline(t time.Time) error {
+	return c.change(func() { c.out.writer.deadline = t })
+}
+
+type listener struct {
+	host *Host
+	at   netip.AddrPort
+	// backlog is closed by Close. When it is full, dials are refused.
+	backlog chan *conn
+}
+
+// Listen listens for streams at an address of the host.
+func (h *Host) Listen(_ context.Context, network, address string) (net.Listener, error) {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	at, err := h.bindLocked(address)
+	if err == nil && h.net.listeners[at] != nil {
+		err = syscall.EADDRINUSE
+	}
+	if err != nil {
+		return nil, &net.OpError{Op: "listen", Net: network, Addr: net.TCPAddrFromAddrPort(at), Err: err}
+	}
+	l := &listener{host: h, at: at, backlog: make(chan *conn, 128)}
+	h.net.listeners[at], h.sockets[l] = l, struct{}{}
+	return l, nil
+}
+
+// Accept implements net.Listener.
+func (l *listener) Accept() (net.Conn, error) {
+	if c, ok := <-l.backlog; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+// Close implements net.Listener.
+func (l *listener) Close() error {
+	n := l.host.net
+	n.mu.Lock()
+	if n.listeners[l.at] == l {
+		delete(n.listeners, l.at)
+		delete(l.host.sockets, l)
+		close(l.backlog)
+	}
+	n.mu.Unlock()
+	for c := range l.backlog {
+		_ = c.Close() // never fails
+	}
+	return nil
+}
+
+// Addr implements net.Listener.
+func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.at) }
