@@ -8,6 +8,7 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
@@ -155,15 +156,15 @@ func (k *Keeper) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServ
 	return handler(srv, s)
 }
 
-// limitedStream counts what a stream moves. One goroutine receives, and one sends after the first
-// message has come.
+// limitedStream counts what a stream moves. One goroutine receives. Another one may send, also before
+// the first message has come.
 type limitedStream struct {
 	grpc.ServerStream
 	keeper *Keeper
 	method string
 	begun  bool
-	meters []*meter
 	close  func()
+	meters atomic.Pointer[[]*meter] // nil until the first message has passed
 }
 
 // RecvMsg implements grpc.ServerStream.
@@ -172,7 +173,7 @@ func (s *limitedStream) RecvMsg(m any) error {
 		return err //nolint:wrapcheck // gRPC reads it
 	}
 	if s.begun {
-		return sleep(s.Context(), charge(s.meters, size(m)))
+		return s.pay(m)
 	}
 	s.begun = true
 	meters, err := s.keeper.of(s.Context(), s.method, m)
@@ -186,13 +187,23 @@ func (s *limitedStream) RecvMsg(m any) error {
 	if err != nil {
 		return err
 	}
-	s.meters, s.close = meters, closed
+	s.close = closed
+	s.meters.Store(&meters)
 	return nil
+}
+
+// pay charges a message, and waits for as long as that is over the limits.
+func (s *limitedStream) pay(m any) error {
+	meters := s.meters.Load()
+	if meters == nil {
+		return nil
+	}
+	return sleep(s.Context(), charge(*meters, size(m)))
 }
 
 // SendMsg implements grpc.ServerStream.
 func (s *limitedStream) SendMsg(m any) error {
-	if err := sleep(s.Context(), charge(s.meters, size(m))); err != nil {
+	if err := s.pay(m); err != nil {
 		return err
 	}
 	return s.ServerStream.SendMsg(m) //nolint:wrapcheck // gRPC reads it
