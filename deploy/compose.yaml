@@ -10,7 +10,7 @@
 #   docker compose -f deploy/compose.yaml exec n1 hawser agent list
 x-node: &node
   image: ${HAWSER_IMAGE:-hawser}
-  restart: on-failure
+  restart: unless-stopped
   stop_grace_period: 60s
   depends_on:
     keys: {condition: service_completed_successfully}
@@ -39,7 +39,7 @@ x-settings: &settings
 
 x-agent: &agent
   image: ${HAWSER_SUPPORT_IMAGE:-hawser-support}
-  restart: on-failure
+  restart: unless-stopped
   depends_on:
     support-rights: {condition: service_completed_successfully}
   environment:

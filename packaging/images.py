@@ -39,6 +39,9 @@ def build_hawser(tag: str, processor: str) -> None:
     """Build the image of the program."""
     with tempfile.TemporaryDirectory() as staged:
         stage(Path(staged), "linux", processor)
+        authorities = Path(staged, "ca-certificates.crt")
+        authorities.write_text(run(GO, "-C", "tools", "run", "./authorities"))
+        authorities.chmod(0o644)
         Path(staged, "data").mkdir(mode=0o700)
         build(tag, "packaging/Dockerfile", Path(staged), processor)
 

@@ -9,8 +9,10 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ .Release.Name }}-nodes
-  # Nodes found the cluster together. An update still restarts one after the other.
+  # No node is ready without a second one, so OrderedReady would never start the second.
+  # upgrade.yaml and maxUnavailable keep an update from taking a node while another one is down.
   podManagementPolicy: Parallel
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}
   selector:
     matchLabels: {{- include "hawser.labels" . | nindent 6 }}
   template:
@@ -21,36 +23,16 @@ spec:
       {{- end }}
     spec:
       terminationGracePeriodSeconds: 60
-      automountServiceAccountToken: false
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ . }}
-        {{- end }}
-      {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      {{- include "hawser.pod" . | nindent 6 }}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: {{ .Values.topologyKey }}
               labelSelector:
                 matchLabels: {{- include "hawser.labels" . | nindent 18 }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       containers:
         - name: hawser
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "hawser.container" . | nindent 10 }}
           args: [server]
           env:
             - name: HAWSER_NAME
@@ -96,23 +78,13 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secret, mountPath: /secret, readOnly: true}
             {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
-      volumes:
-        - name: secret
-          secret: {secretName: {{ .Values.secretName }}, defaultMode: 0440}
-        {{- if .Values.tls.secretName }}
-        - name: tls
-          secret: {secretName: {{ .Values.tls.secretName }}, defaultMode: 0440}
-        {{- end }}
+      {{- include "hawser.volumes" . | nindent 6 }}
   volumeClaimTemplates:
     - metadata:
         name: data
