@@ -66,7 +66,7 @@ linters:
           deny:
             - {pkg: github.com/hashicorp/memberlist, desc: gossip is the only code that knows memberlist}
         pebble-in-engine:
-          files: ["!**/internal/engine/**", "!$test"]
+          files: ["!**/internal/engine/**", "!**/internal/disk/**", "!**/internal/simdisk/**", "!$test"]
           deny:
             - {pkg: github.com/cockroachdb/pebble, desc: internal/engine is the only code that knows pebble}
         cli-in-cmd:
@@ -106,6 +106,8 @@ linters:
           msg: print in cmd only
         - pattern: ^(os\.(Exit|Getenv|LookupEnv|Environ)|log\.(Fatal|Panic).*)$
           msg: exit and read the environment in cmd only
+        - pattern: ^(os\.(Open.*|Create.*|ReadFile|WriteFile|ReadDir|DirFS|CopyFS|Mkdir.*|Remove.*|Rename|Stat|Lstat|SameFile|Link|Symlink|Readlink|Truncate|Chmod|Chown|Lchown|Chtimes)|filepath\.(Walk.*|Glob)|durable\.(WriteFile|SyncDir)|vfs\.Default)$
+          msg: a node has one file system; use its disk.FS, or disk.OS for a file that the operator gives
     exhaustive:
       default-signifies-exhaustive: false
     errorlint:
@@ -146,6 +148,13 @@ linters:
       - path-except: ^(fsm|txn)/
         linters: [forbidigo]
         text: replicas
+      # What runs in a node reaches the data directory through disk.FS alone.
+      - path-except: ^(cluster|fsm|gossip|internal/(engine|seal))/
+        linters: [forbidigo]
+        text: one file system
+      - path: ^cluster/backup/
+        linters: [forbidigo]
+        text: one file system
       # A function literal that is handed on with t is the body of a test.
       - path: _test\.go
         linters: [thelper]

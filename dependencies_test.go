@@ -12,6 +12,7 @@ import (
 	"go/token"
 	"io"
 	"maps"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -120,6 +121,9 @@ func TestDependencies_LibrariesStayAtHome(t *testing.T) {
 			continue
 		}
 		for _, imported := range g[p] {
+			if imported == "github.com/cockroachdb/pebble/v2/vfs" && (p == module+"/internal/disk" || p == module+"/internal/simdisk") {
+				continue // the engine's file system is that of the whole node
+			}
 			for library, home := range homes {
 				if hasPrefix(imported, library) && !hasPrefix(p, module+"/"+home) {
 					t.Errorf("%s imports %s, which belongs to %s", p, imported, home)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -17,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/access"
 	words "github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/setting"
 	"github.com/hawserdb/hawser/internal/textfile"
 )
@@ -133,20 +132,20 @@ func (n *Node) enforceAccess(ctx context.Context, record *access.Record) error {
 // adminToken returns the operator's token, or one of its own that is on the disk already.
 func (n *Node) adminToken() (string, error) {
 	if n.cfg.AdminTokenFile != "" {
-		return readAdminToken(n.cfg.AdminTokenFile)
+		return readAdminToken(disk.OS, n.cfg.AdminTokenFile)
 	}
 	path := filepath.Join(n.dir.Path(), adminTokenFile)
-	token, err := readAdminToken(path)
+	token, err := readAdminToken(n.dir.FS(), path)
 	if errors.Is(err, fs.ErrNotExist) {
 		token = words.NewToken()
-		err = durable.WriteFile(path, []byte(token+"\n"))
+		err = disk.WriteFile(n.dir.FS(), path, []byte(token+"\n"))
 	}
 	return token, err
 }
 
 // readAdminToken returns the token in a file. Errors have nothing of its content.
-func readAdminToken(path string) (string, error) {
-	text, err := os.ReadFile(path)
+func readAdminToken(files disk.FS, path string) (string, error) {
+	text, err := disk.ReadFile(files, path)
 	if err != nil {
 		return "", fmt.Errorf("token of the first administrator: %w; \"hawser cluster prepare\" makes one", err)
 	}
@@ -161,17 +160,17 @@ func readAdminToken(path string) (string, error) {
 // while the node ran.
 func (n *Node) tellAdministrator(record *access.Record, isNew bool) {
 	path := filepath.Join(n.dir.Path(), adminTokenFile)
-	own, err := readAdminToken(path)
+	own, err := readAdminToken(n.dir.FS(), path)
 	switch {
 	case err == nil && isGood(record, own):
 		n.log.Warn("access control is on; this file has the token of the first administrator: keep it in a safe place, and delete the file",
 			"file", path, "next", string(hawser.Suggest("hawser token create NAME", nil, "--token-file", path)))
 	case err == nil: // another node led when the cluster took one, or it was replaced
-		if err := os.Remove(path); err != nil {
+		if err := n.dir.FS().Remove(path); err != nil {
 			n.log.Warn("this token is not good, and its file can go", "file", path, "error", err)
 		}
 	case n.cfg.AdminTokenFile != "":
-		token, err := readAdminToken(n.cfg.AdminTokenFile)
+		token, err := readAdminToken(disk.OS, n.cfg.AdminTokenFile)
 		switch {
 		case err != nil: // nobody needs the file any more
 		case !isGood(record, token):

@@ -35,7 +35,7 @@ func (c *core) sound() error {
 // vet asks the other members whether they have had the state in dir too, which
 // was fetched from one of them.
 func (c *core) vet(ctx context.Context, dir string) error {
-	marks, err := fsm.ReadMarks(dir, fsm.Options{Keys: c.node.keys})
+	marks, err := fsm.ReadMarks(dir, fsm.Options{FS: c.node.dir.FS(), Keys: c.node.keys})
 	if err != nil || marks.Audited.Index == 0 {
 		return err
 	}

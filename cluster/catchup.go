@@ -28,7 +28,7 @@ import (
 func (c *core) openCatchUp() error {
 	n := c.node
 	source, err := catchup.NewSource(catchup.SourceConfig{
-		Dir: filepath.Join(n.dir.Path(), "send", "catchup"), Checkpoint: n.machine.Checkpoint, Keys: n.keys,
+		Dir: filepath.Join(n.dir.Path(), "send", "catchup"), FS: n.dir.FS(), Checkpoint: n.machine.Checkpoint, Keys: n.keys,
 		BytesPerSecond: n.cfg.Tuning.FetchBytesPerSecond, Pacer: &n.machine.Disk().Pacer, Logger: n.part("catchup"),
 	})
 	if err != nil {
@@ -36,7 +36,7 @@ func (c *core) openCatchUp() error {
 	}
 	c.source = source
 	c.catchUp = catchup.New(catchup.Config{
-		Dir: filepath.Join(n.dir.Path(), "fetch"), Members: (*members)(c), Reach: c.reach, Adopt: c.adopt,
+		Dir: filepath.Join(n.dir.Path(), "fetch"), FS: n.dir.FS(), Members: (*members)(c), Reach: c.reach, Adopt: c.adopt,
 		Free: func() (uint64, error) { s, err := n.space(); return s.free, err }, Keys: n.keys, Halt: n.halt, Logger: n.part("catchup"),
 	})
 	return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/pemfile"
 )
 
@@ -43,7 +44,7 @@ func (c Config) Check(ctx context.Context) []error {
 			add(c.checkSpace(there))
 		}
 		if err == nil {
-			add(consensus.CheckQuarantine(c.DataDir))
+			add(consensus.CheckQuarantine(disk.OS, c.DataDir))
 			add(c.checkEncryption(ctx, state))
 		}
 	}
@@ -68,7 +69,7 @@ func (c Config) Check(ctx context.Context) []error {
 
 // checkSpace looks at the disk that has the directory there.
 func (c Config) checkSpace(there string) error {
-	free, total, err := membership.FreeSpace(there)
+	free, total, err := disk.Space(disk.OS, there)
 	if err != nil {
 		return fmt.Errorf("free space: %w", err)
 	}
@@ -92,7 +93,7 @@ func (c Config) checkAdminToken() error {
 	if c.AdminTokenFile == "" || c.BootstrapExpect == 0 {
 		return nil
 	}
-	_, err := readAdminToken(c.AdminTokenFile)
+	_, err := readAdminToken(disk.OS, c.AdminTokenFile)
 	return err
 }
 

@@ -241,7 +241,7 @@ func (c *core) openRaft() (*consensus.Replica, error) {
 func (c *core) raftConfig() consensus.Config {
 	n := c.node
 	return consensus.Config{
-		ID: n.id, Dir: n.dir.Path(), LogStore: n.cfg.LogStore, Machine: timedMachine{n.machine, n.writes}, Keys: n.keys,
+		ID: n.id, Dir: n.dir.Path(), FS: n.dir.FS(), LogStore: n.cfg.LogStore, Machine: timedMachine{n.machine, n.writes}, Keys: n.keys,
 		Logger: n.part("raft"), Halt: n.halt, Timeouts: n.cfg.Tuning.Raft, Retention: n.retention(),
 		OnApplied:       c.applied,
 		OnAppend:        n.writes.appended,

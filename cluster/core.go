@@ -6,7 +6,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -86,7 +85,7 @@ type core struct {
 // newCore builds the core of n and starts raft.
 func newCore(n *Node) (*core, error) {
 	c := &core{node: n, gate: rebuild.New(), disks: newDiskWatch(n.cfg.MinFreeDisk)}
-	if err := os.RemoveAll(c.copies()); err != nil {
+	if err := n.dir.FS().RemoveAll(c.copies()); err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: c.copies(), Err: err}
 	}
 	hub, err := watch.New(watch.Config{View: func() (watch.View, error) { return n.machine.View() }})

@@ -7,12 +7,12 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/seal"
 	"github.com/hawserdb/hawser/internal/throttle"
@@ -48,15 +48,15 @@ func (n *Node) openEncryption(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	keys, err := loadKeys(n.dir.Path(), n.dir.Node().State(), secrets)
+	keys, err := loadKeys(n.dir.FS(), n.dir.Path(), n.dir.Node().State(), secrets)
 	if err != nil || keys == nil && !source.IsSet() {
 		return err
 	}
 	dir, log := n.dir.Path(), n.part("encryption")
 	if keys == nil {
-		_, err := os.Lstat(filepath.Join(dir, "state"))
+		_, err := n.dir.FS().Lstat(filepath.Join(dir, "state"))
 		hasData := !errors.Is(err, fs.ErrNotExist)
-		if keys, err = seal.Create(dir, secrets, hasData); err != nil {
+		if keys, err = seal.Create(n.dir.FS(), dir, secrets, hasData); err != nil {
 			return &halt.Error{Reason: halt.Directory, Where: dir, Err: err}
 		}
 		log.Info("the files of this node are encrypted from now on", "key", keys.SecretID(), "encrypts_old_files", hasData)
@@ -75,8 +75,8 @@ func (n *Node) openEncryption(ctx context.Context) error {
 }
 
 // loadKeys returns the keys of a data directory, nil if it has never been encrypted.
-func loadKeys(dir string, state membership.State, secrets seal.Secrets) (*seal.Keys, error) {
-	keys, err := seal.Load(dir, secrets)
+func loadKeys(files disk.FS, dir string, state membership.State, secrets seal.Secrets) (*seal.Keys, error) {
+	keys, err := seal.Load(files, dir, secrets)
 	if err == nil && keys == nil && state.Encrypted() {
 		err = errors.New("it is encrypted, and the file \"keys\" is missing, without which nobody can read it")
 	}
@@ -94,7 +94,7 @@ func loadKeys(dir string, state membership.State, secrets seal.Secrets) (*seal.K
 func (c Config) checkEncryption(ctx context.Context, state membership.State) error {
 	secrets, err := c.encryptionKey().Read(ctx)
 	if err == nil {
-		_, err = loadKeys(c.DataDir, state, secrets)
+		_, err = loadKeys(disk.OS, c.DataDir, state, secrets)
 	}
 	return err
 }

@@ -6,11 +6,11 @@ package cluster
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // copies is the directory for copies of the state that are being read.
@@ -29,18 +29,19 @@ func (c *core) lastCopy(ctx context.Context) (service.LastCopy, error) {
 		view, err := c.node.machine.View()
 		return service.LastCopy{View: view, Committed: applied, Last: applied, Close: func() error { return nil }}, err
 	}
-	if err := os.MkdirAll(c.copies(), 0o700); err != nil {
+	files := c.node.dir.FS()
+	if err := files.MkdirAll(c.copies(), 0o700); err != nil {
 		return service.LastCopy{}, err
 	}
-	dir, err := os.MkdirTemp(c.copies(), "")
+	dir, err := disk.MakeTempDir(files, c.copies(), "")
 	if err != nil {
 		return service.LastCopy{}, err
 	}
 	machine, err := c.copyMachine(dir)
 	if err != nil {
-		return service.LastCopy{}, errors.Join(err, os.RemoveAll(dir))
+		return service.LastCopy{}, errors.Join(err, files.RemoveAll(dir))
 	}
-	remove := func() error { return errors.Join(machine.Discard(), os.RemoveAll(dir)) }
+	remove := func() error { return errors.Join(machine.Discard(), files.RemoveAll(dir)) }
 	committed, _ := machine.Applied()
 	last, err := raft.ReplayTo(ctx, machine)
 	if err != nil {
@@ -60,7 +61,7 @@ func (c *core) copyMachine(dir string) (*fsm.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	machine, err := fsm.Open(filepath.Join(dir, "state"), fsm.Options{Logger: c.node.part("copy"), Keys: c.node.keys})
+	machine, err := fsm.Open(filepath.Join(dir, "state"), fsm.Options{FS: c.node.dir.FS(), Logger: c.node.part("copy"), Keys: c.node.keys})
 	if err != nil {
 		return nil, err
 	}

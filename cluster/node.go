@@ -26,6 +26,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/trail"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/gossip"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/exchange"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/seal"
@@ -57,6 +58,8 @@ type Tuning struct {
 	Ports gossip.Ports
 	// Wall reads the wall clock from which the voters make the cluster's clock; nil is time.Now.
 	Wall func() time.Time
+	// FS has the data directory in place of the machine's file system; nil is that.
+	FS disk.FS
 }
 
 // Node is one node of a cluster. Its methods may be called from any goroutine.
@@ -206,7 +209,7 @@ func (n *Node) open(ctx context.Context) error { //nolint:contextcheck // what i
 
 func (n *Node) openDirectory() error {
 	dir, err := membership.OpenDirectory(n.cfg.DataDir, n.cfg.Name, membership.DirectoryOptions{
-		Halt: n.halt, BallastBytes: n.cfg.Tuning.BallastBytes,
+		FS: n.cfg.Tuning.FS, Halt: n.halt, BallastBytes: n.cfg.Tuning.BallastBytes,
 	})
 	if err != nil {
 		return err
@@ -220,7 +223,7 @@ func (n *Node) openDirectory() error {
 	}
 	n.board, n.busiest, n.writes = condition.NewBoard(n.part("conditions")), newBusiest(), newWriteTimes()
 	// Before the engine: a damaged one can take long to open.
-	if err := consensus.CheckQuarantine(dir.Path()); err != nil {
+	if err := consensus.CheckQuarantine(dir.FS(), dir.Path()); err != nil {
 		return err
 	}
 	if _, err := dir.EnsureBallast(); err != nil {
@@ -231,7 +234,7 @@ func (n *Node) openDirectory() error {
 
 func (n *Node) openMachine() error {
 	machine, err := fsm.Open(filepath.Join(n.dir.Path(), "state"), fsm.Options{
-		Logger: n.part("state"), Halt: n.halt, Keys: n.keys, CacheBytes: n.cfg.Tuning.CacheBytes, MemTableBytes: n.cfg.Tuning.MemTableBytes,
+		FS: n.dir.FS(), Logger: n.part("state"), Halt: n.halt, Keys: n.keys, CacheBytes: n.cfg.Tuning.CacheBytes, MemTableBytes: n.cfg.Tuning.MemTableBytes,
 	})
 	n.machine = machine
 	if err != nil {
@@ -370,7 +373,7 @@ func (n *Node) quarantine(err error) {
 	if !ok || stopped.Reason != halt.Damaged && stopped.Reason != halt.Diverged || n.dir == nil {
 		return
 	}
-	if err := consensus.Quarantine(n.dir.Path(), err); err != nil {
+	if err := consensus.Quarantine(n.dir.FS(), n.dir.Path(), err); err != nil {
 		n.log.Error("could not write the quarantine file", "error", err)
 	}
 }

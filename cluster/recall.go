@@ -61,7 +61,7 @@ type recall struct {
 }
 
 func newRecall(c *core) (*recall, error) {
-	marks, err := membership.OpenMarks(c.node.dir.Path())
+	marks, err := membership.OpenMarks(c.node.dir.FS(), c.node.dir.Path())
 	if err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: c.node.dir.Path(), Err: err}
 	}
@@ -194,7 +194,7 @@ func (r *recall) judge(member string, raft *consensus.Replica, answer *peerpb.Re
 	default:
 		return nil
 	}
-	r.core.node.halt(errors.Join(err, consensus.Quarantine(dir, err)))
+	r.core.node.halt(errors.Join(err, consensus.Quarantine(r.core.node.dir.FS(), dir, err)))
 	return err
 }
 

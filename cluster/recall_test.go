@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/salvage"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/long"
 )
@@ -143,7 +144,7 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 	c.AwaitReady(1)
 	c.AwaitReady(2)
 	// The history of the older term gives way. On a busy machine the lost one has seen many elections.
-	_, lostTerm := consensus.ReadFloor(c.Config(0).DataDir)
+	_, lostTerm := consensus.ReadFloor(disk.OS, c.Config(0).DataDir)
 	c.Eventually("the cluster is in a newer term than the lost saves", func() error {
 		status, err := c.Client().Cluster().Status(t.Context())
 		if err == nil && status.Term <= lostTerm {
@@ -158,7 +159,7 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 	wantStop(t, c, 0, halt.Contradicted)
 
 	for range 2 { // the first time has changed nothing
-		node, err := salvage.Open(t.Context(), c.Config(0).DataDir, t.TempDir(), nil, nil)
+		node, err := salvage.Open(t.Context(), disk.OS, c.Config(0).DataDir, t.TempDir(), nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -19,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -46,7 +45,7 @@ func RecoverToken(dir, identity string) (token string, err error) {
 	if err := access.CheckIdentity(identity); err != nil {
 		return "", err
 	}
-	if _, err := os.Stat(filepath.Join(dir, "node.json")); err != nil {
+	if _, err := disk.OS.Stat(filepath.Join(dir, "node.json")); err != nil {
 		return "", fmt.Errorf("%s is not the data directory of a node: %w", dir, err)
 	}
 	token = access.NewToken()
@@ -55,14 +54,14 @@ func RecoverToken(dir, identity string) (token string, err error) {
 	_, _ = rand.Read(id) // documented never to fail
 	text, err := json.Marshal(recovered{ID: id, SHA256: hash[:], Identity: identity})
 	if err == nil {
-		err = durable.WriteFile(filepath.Join(dir, recoveredFile), text)
+		err = disk.WriteFile(disk.OS, filepath.Join(dir, recoveredFile), text)
 	}
 	return token, err
 }
 
 // hasRecovered reports whether there is such a token, for which the node's readiness waits.
 func (n *Node) hasRecovered() bool {
-	_, err := os.Stat(filepath.Join(n.dir.Path(), recoveredFile))
+	_, err := n.dir.FS().Stat(filepath.Join(n.dir.Path(), recoveredFile))
 	return err == nil
 }
 
@@ -70,7 +69,7 @@ func (n *Node) hasRecovered() bool {
 func (n *Node) recoverAccess(ctx context.Context) {
 	defer n.recovering.Store(false)
 	path := filepath.Join(n.dir.Path(), recoveredFile)
-	text, err := os.ReadFile(path)
+	text, err := disk.ReadFile(n.dir.FS(), path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -87,7 +86,7 @@ func (n *Node) recoverAccess(ctx context.Context) {
 		err := n.admitRecovered(ctx, r)
 		if err == nil || hawser.CodeOf(err).Retry() == hawser.RetryNever {
 			n.log.Warn("a recovered administrator was brought into the cluster", "identity", r.Identity, "error", err)
-			if err := os.Remove(path); err != nil {
+			if err := n.dir.FS().Remove(path); err != nil {
 				n.log.Error("remove the file, or the next start brings it again", "file", path, "error", err)
 			}
 			return

@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // renewEvery is how often the files are looked at that may change while a node runs.
@@ -50,7 +52,7 @@ func follow(ctx context.Context, r renewable, told <-chan struct{}) {
 // content once, and to read it again could take for ever.
 func isPiped(paths ...string) bool {
 	return slices.ContainsFunc(paths, func(path string) bool {
-		info, err := os.Stat(path)
+		info, err := disk.OS.Stat(path)
 		return err == nil && info.Mode()&os.ModeNamedPipe != 0
 	})
 }

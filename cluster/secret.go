@@ -13,14 +13,15 @@ import (
 	"sync/atomic"
 
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // secret is the cluster secret. It follows its file: while the secret is changed, that has
 // the next one, too, so that nodes whose files have changed and others know each other.
 type secret struct {
-	node *Node
-	path string
+	node  *Node
+	files disk.FS
+	path  string
 	// told has capacity 1 and asks for the file to be read.
 	told    chan struct{}
 	current atomic.Pointer[peer.Secret]
@@ -30,16 +31,16 @@ type secret struct {
 
 // openSecret reads the secret. A node that starts alone makes one.
 func (n *Node) openSecret() (*secret, error) {
-	s := &secret{node: n, path: n.cfg.SecretFile, told: make(chan struct{}, 1)}
+	s := &secret{node: n, files: disk.OS, path: n.cfg.SecretFile, told: make(chan struct{}, 1)}
 	if s.path == "" {
-		s.path = filepath.Join(n.dir.Path(), "secret")
-		if _, err := os.Stat(s.path); errors.Is(err, os.ErrNotExist) {
-			if err := durable.WriteFile(s.path, []byte(peer.NewSecret()+"\n")); err != nil {
+		s.files, s.path = n.dir.FS(), filepath.Join(n.dir.Path(), "secret")
+		if _, err := s.files.Stat(s.path); errors.Is(err, os.ErrNotExist) {
+			if err := disk.WriteFile(s.files, s.path, []byte(peer.NewSecret()+"\n")); err != nil {
 				return nil, fmt.Errorf("cluster secret: %w", err)
 			}
 		}
 	}
-	read, err := peer.ReadSecret(s.path)
+	read, err := peer.ReadSecretOn(s.files, s.path)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +72,7 @@ func (s *secret) renew(ctx context.Context) (changed bool, err error) {
 	if isPiped(s.path) {
 		return false, s.share(c)
 	}
-	read, err := peer.ReadSecret(s.path)
+	read, err := peer.ReadSecretOn(s.files, s.path)
 	switch {
 	case err != nil:
 		return false, err

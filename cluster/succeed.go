@@ -21,5 +21,5 @@ func (n *Node) succeeded(by peer.Identity) {
 	}
 	dir := n.dir.Path()
 	err := salvage.Superseded(dir, n.id, fmt.Sprintf("node %s says that its cluster has taken the place of this node's", by))
-	n.halt(errors.Join(err, consensus.Quarantine(dir, err)))
+	n.halt(errors.Join(err, consensus.Quarantine(n.dir.FS(), dir, err)))
 }

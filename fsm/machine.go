@@ -33,7 +33,7 @@ type Options struct {
 	Halt halt.Func
 	// MaxLevel replaces the constant of that name, for tests; 0 keeps it.
 	MaxLevel uint32
-	// FS replaces the file system, for tests; nil keeps it.
+	// FS is the file system; nil for the machine's.
 	FS engine.FS
 	// Keys encrypt the state; nil leaves it plain.
 	Keys *seal.Keys

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/seal"
 	"github.com/hawserdb/hawser/internal/throttle"
@@ -45,6 +46,8 @@ const (
 type Config struct {
 	// Dir is for the fetch, on the file system of the state. Owned.
 	Dir string
+	// FS is the file system that has Dir; nil for the machine's.
+	FS disk.FS
 	// Members are the other members.
 	Members Members
 	// Reach returns what the replica has: the last index of its log, or of its
@@ -90,15 +93,16 @@ type CatchUp struct {
 
 // New returns a CatchUp, which refuses what leaders want to send until Start.
 func New(cfg Config) *CatchUp {
+	cfg.FS = disk.OrOS(cfg.FS)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	if cfg.readMeta == nil {
-		cfg.readMeta = func(dir string) (fsm.Meta, error) { return fsm.ReadMeta(dir, fsm.Options{Keys: cfg.Keys}) }
+		cfg.readMeta = func(dir string) (fsm.Meta, error) { return fsm.ReadMeta(dir, fsm.Options{FS: cfg.FS, Keys: cfg.Keys}) }
 	}
 	c := &CatchUp{cfg: cfg, wake: make(chan struct{}, 1)}
 	c.fetch = fetcher{
-		dir: cfg.Dir, remote: cfg.Members, keys: cfg.Keys, free: cfg.Free, readMeta: cfg.readMeta, afterStep: cfg.afterStep,
+		fs: cfg.FS, dir: cfg.Dir, remote: cfg.Members, keys: cfg.Keys, free: cfg.Free, readMeta: cfg.readMeta, afterStep: cfg.afterStep,
 	}
 	return c
 }

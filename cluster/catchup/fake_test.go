@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // content is the files of a made-up engine.
@@ -76,7 +77,7 @@ func (c content) same(t *testing.T, dir string) {
 		if e.Name() == lockName {
 			continue
 		}
-		f, err := encrypting.Open(filepath.Join(dir, e.Name()))
+		f, err := encrypting.Open(disk.OS, filepath.Join(dir, e.Name()))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -226,7 +227,7 @@ func (n *net) Read(ctx context.Context, node, id, file string, offset int64, tak
 // fetcher returns a fetcher into dir, as after a start.
 func (n *net) fetcher(dir string) *fetcher {
 	return &fetcher{
-		dir: dir, remote: n, free: func() (uint64, error) { return 1 << 40, nil }, readMeta: readMeta,
+		fs: disk.OS, dir: dir, remote: n, free: func() (uint64, error) { return 1 << 40, nil }, readMeta: readMeta,
 		keys: encrypting,
 	}
 }

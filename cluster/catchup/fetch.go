@@ -7,13 +7,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"reflect"
 	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/seal"
 )
 
@@ -54,6 +54,7 @@ func (p Progress) String() string {
 // fetcher fetches checkpoints into a directory, each attempt going on from
 // where the one before ended. It is for one goroutine, but for progress.
 type fetcher struct {
+	fs     disk.FS
 	dir    string
 	remote Remote
 	// keys encrypt what is fetched; nil leaves it plain.
@@ -163,7 +164,7 @@ func (f *fetcher) checkSpace(m *Manifest) error {
 func (f *fetcher) present(m *Manifest) int64 {
 	var sum int64
 	for _, file := range m.Files {
-		if info, err := os.Lstat(filepath.Join(f.files(), file.Name)); err == nil {
+		if info, err := f.fs.Lstat(filepath.Join(f.files(), file.Name)); err == nil {
 			sum += min(info.Size(), file.Size)
 		}
 	}
@@ -176,7 +177,7 @@ func (f *fetcher) complete(m *Manifest) error {
 	if err := f.syncFiles(); err != nil {
 		return err
 	}
-	there, _, err := listFiles(f.keys, f.files())
+	there, _, err := listFiles(f.fs, f.keys, f.files())
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 var errCut = errors.New("cut here")
@@ -271,7 +272,7 @@ func TestFetch_GivesUpASilentSource(t *testing.T) {
 			dir := t.TempDir()
 			synctest.Test(t, func(t *testing.T) {
 				f := &fetcher{
-					dir: filepath.Join(dir, "fetch"), remote: silent{m},
+					fs: disk.OS, dir: filepath.Join(dir, "fetch"), remote: silent{m},
 					free: func() (uint64, error) { return 1 << 40, nil }, readMeta: func(string) (fsm.Meta, error) { return fsm.Meta{}, nil },
 				}
 				begin := time.Now()

@@ -10,10 +10,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 func (f *fetcher) manifestPath() string { return filepath.Join(f.dir, "manifest") }
@@ -21,7 +20,7 @@ func (f *fetcher) manifestPath() string { return filepath.Join(f.dir, "manifest"
 // readManifest returns the manifest of the fetch under way, nil if there is
 // none that can be used.
 func (f *fetcher) readManifest() *Manifest {
-	b, err := os.ReadFile(f.manifestPath())
+	b, err := disk.ReadFile(f.fs, f.manifestPath())
 	if err != nil {
 		return nil
 	}
@@ -38,7 +37,7 @@ func (f *fetcher) begin(have, m *Manifest) error {
 	if err := f.makeFiles(); err != nil {
 		return err
 	}
-	entries, err := os.ReadDir(f.files())
+	entries, err := f.fs.ReadDir(f.files())
 	if err != nil {
 		return err
 	}
@@ -47,7 +46,7 @@ func (f *fetcher) begin(have, m *Manifest) error {
 			continue
 		}
 		delete(f.verified, e.Name())
-		if err := os.RemoveAll(filepath.Join(f.files(), e.Name())); err != nil {
+		if err := f.fs.RemoveAll(filepath.Join(f.files(), e.Name())); err != nil {
 			return err
 		}
 	}
@@ -62,7 +61,7 @@ func (f *fetcher) begin(have, m *Manifest) error {
 	if err := f.step("clear"); err != nil {
 		return err
 	}
-	if err := durable.WriteFile(f.manifestPath(), m.encode()); err != nil {
+	if err := disk.WriteFile(f.fs, f.manifestPath(), m.encode()); err != nil {
 		return err
 	}
 	return f.step("manifest")
@@ -82,23 +81,23 @@ func (f *fetcher) makeFiles() error {
 	if f.verified == nil {
 		f.verified = map[string]File{}
 	}
-	if err := os.MkdirAll(f.files(), 0o700); err != nil {
+	if err := f.fs.MkdirAll(f.files(), 0o700); err != nil {
 		return err
 	}
 	// A lock that the engine left.
-	if err := os.Remove(filepath.Join(f.files(), lockName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := f.fs.Remove(filepath.Join(f.files(), lockName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return errors.Join(durable.SyncDir(f.dir), durable.SyncDir(filepath.Dir(f.dir)))
+	return errors.Join(disk.SyncDir(f.fs, f.dir), disk.SyncDir(f.fs, filepath.Dir(f.dir)))
 }
 
-func (f *fetcher) syncFiles() error { return durable.SyncDir(f.files()) }
+func (f *fetcher) syncFiles() error { return disk.SyncDir(f.fs, f.files()) }
 
 // remove forgets the fetch. The manifest goes first.
 func (f *fetcher) remove() error {
 	f.verified = nil
 	f.progress.Store(nil)
-	return errors.Join(os.RemoveAll(f.manifestPath()), os.RemoveAll(f.dir))
+	return errors.Join(f.fs.RemoveAll(f.manifestPath()), f.fs.RemoveAll(f.dir))
 }
 
 // file gets what is missing of one file and verifies all of it. Bytes found on
@@ -106,19 +105,19 @@ func (f *fetcher) remove() error {
 func (f *fetcher) file(ctx context.Context, m *Manifest, file *File, before int64) error {
 	path := filepath.Join(f.files(), file.Name)
 	if f.verified[file.Name] == *file {
-		if size, err := f.keys.Size(path); err == nil && size == file.Size {
+		if size, err := f.keys.Size(f.fs, path); err == nil && size == file.Size {
 			return nil
 		}
 	}
 	delete(f.verified, file.Name)
 	err := f.fill(ctx, m, file, before)
 	if errors.Is(err, errBadBeginning) {
-		if err = os.Remove(path); err == nil {
+		if err = f.fs.Remove(path); err == nil {
 			err = f.fill(ctx, m, file, before)
 		}
 	}
 	if errors.Is(err, errWrongBytes) {
-		err = errors.Join(err, os.Remove(path))
+		err = errors.Join(err, f.fs.Remove(path))
 	}
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/seal"
 )
 
@@ -47,7 +48,7 @@ func (s *Source) prepare(ctx context.Context, o *offer) {
 }
 
 func (s *Source) make(ctx context.Context, o *offer) (*Manifest, error) {
-	if err := os.MkdirAll(s.cfg.Dir, 0o700); err != nil {
+	if err := s.cfg.FS.MkdirAll(s.cfg.Dir, 0o700); err != nil {
 		return nil, err
 	}
 	meta, err := s.cfg.Checkpoint(o.dir)
@@ -58,7 +59,7 @@ func (s *Source) make(ctx context.Context, o *offer) (*Manifest, error) {
 	if meta.Index == 0 {
 		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "checkpoint", Msg: "this node has no state yet"}
 	}
-	if m.Files, o.infos, err = listFiles(s.cfg.Keys, o.dir); err != nil {
+	if m.Files, o.infos, err = listFiles(s.cfg.FS, s.cfg.Keys, o.dir); err != nil {
 		return nil, err
 	}
 	o.total.Store(m.Bytes())
@@ -78,8 +79,8 @@ func (s *Source) make(ctx context.Context, o *offer) (*Manifest, error) {
 }
 
 // listFiles returns the files of a checkpoint, ascending, without their sums.
-func listFiles(keys *seal.Keys, dir string) (files []File, infos []os.FileInfo, err error) {
-	entries, err := os.ReadDir(dir) // ascending
+func listFiles(on disk.FS, keys *seal.Keys, dir string) (files []File, infos []os.FileInfo, err error) {
+	entries, err := on.ReadDir(dir) // ascending
 	if err != nil {
 		return nil, nil, err
 	}
@@ -94,7 +95,7 @@ func listFiles(keys *seal.Keys, dir string) (files []File, infos []os.FileInfo, 
 		if err := consensus.CheckFileName(e.Name()); err != nil || !info.Mode().IsRegular() {
 			return nil, nil, errors.Join(fmt.Errorf("checkpoint %s holds %q, which cannot be sent", dir, e.Name()), err)
 		}
-		size, err := keys.Size(filepath.Join(dir, e.Name()))
+		size, err := keys.Size(on, filepath.Join(dir, e.Name()))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -121,7 +122,7 @@ func (s *Source) known(o *offer) func(name string, info os.FileInfo) ([sha256.Si
 				continue
 			}
 			there := other.infos[i]
-			if os.SameFile(there, info) && there.Size() == info.Size() && there.ModTime().Equal(info.ModTime()) {
+			if s.cfg.FS.SameFile(there, info) && there.Size() == info.Size() && there.ModTime().Equal(info.ModTime()) {
 				return other.manifest.Files[i].Sum, true
 			}
 		}
@@ -135,7 +136,7 @@ func findFile(files []File, name string) (int, bool) {
 
 // hashFile reads one file, at the rate for hashing.
 func (s *Source) hashFile(ctx context.Context, o *offer, f *File) (sum [sha256.Size]byte, err error) {
-	src, err := s.cfg.Keys.Open(filepath.Join(o.dir, f.Name))
+	src, err := s.cfg.Keys.Open(s.cfg.FS, filepath.Join(o.dir, f.Name))
 	if err != nil {
 		return sum, err
 	}
@@ -174,7 +175,7 @@ func (s *Source) Read(ctx context.Context, id, name string, offset int64, send f
 	if offset < 0 || offset > f.Size {
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "read checkpoint", Key: name, Msg: fmt.Sprintf("has %d bytes, asked for from %d", f.Size, offset)}
 	}
-	src, err := s.cfg.Keys.Open(filepath.Join(o.dir, f.Name))
+	src, err := s.cfg.Keys.Open(s.cfg.FS, filepath.Join(o.dir, f.Name))
 	if err != nil {
 		return &hawser.Error{Code: hawser.CodeNotFound, Op: "read checkpoint", Key: name, Err: err}
 	}

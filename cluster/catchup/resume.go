@@ -25,7 +25,7 @@ func (f *fetcher) resume(file *File, have io.Writer) (target, int64, error) {
 		return f.resumePlain(file, have)
 	}
 	path := filepath.Join(f.files(), file.Name)
-	if there, err := f.keys.Open(path); err == nil {
+	if there, err := f.keys.Open(f.fs, path); err == nil {
 		if size, err := there.Size(); err == nil && size == file.Size {
 			n, err := io.Copy(have, io.NewSectionReader(there, 0, size))
 			if err == nil {
@@ -38,9 +38,9 @@ func (f *fetcher) resume(file *File, have io.Writer) (target, int64, error) {
 		}
 	}
 	counted := &counter{w: have}
-	dst, err := f.keys.Resume(path, filepath.Join(f.dir, "part"), counted)
+	dst, err := f.keys.Resume(f.fs, path, filepath.Join(f.dir, "part"), counted)
 	if errors.Is(err, fs.ErrNotExist) {
-		dst, err = f.keys.Create(path)
+		dst, err = f.keys.Create(f.fs, path)
 	}
 	if err != nil {
 		return nil, 0, err
@@ -50,21 +50,17 @@ func (f *fetcher) resume(file *File, have io.Writer) (target, int64, error) {
 
 // resumePlain is resume for a file that is not encrypted.
 func (f *fetcher) resumePlain(file *File, have io.Writer) (target, int64, error) {
-	root, err := os.OpenRoot(f.files())
+	dst, err := f.fs.OpenInside(f.files(), file.Name, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, 0, err
 	}
-	defer func() { _ = root.Close() }()
-	dst, err := root.OpenFile(file.Name, os.O_CREATE|os.O_RDWR, 0o600)
+	info, err := dst.Stat()
 	if err != nil {
-		return nil, 0, err
+		return nil, 0, errors.Join(err, dst.Close())
 	}
-	offset, err := dst.Seek(0, io.SeekEnd)
-	if err == nil && offset > file.Size {
+	offset := info.Size()
+	if offset > file.Size {
 		offset, err = 0, dst.Truncate(0)
-	}
-	if err == nil {
-		_, err = dst.Seek(0, io.SeekStart)
 	}
 	if err == nil {
 		_, err = io.CopyN(have, dst, offset)

@@ -6,6 +6,7 @@ package catchup
 import (
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/seal"
 )
@@ -21,7 +22,7 @@ func TestFetch_Encrypted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if encrypting, err = seal.Create(t.TempDir(), secrets, false); err != nil {
+	if encrypting, err = seal.Create(disk.OS, t.TempDir(), secrets, false); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { encrypting = nil }()

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/pacer"
 	"github.com/hawserdb/hawser/internal/seal"
 	"github.com/hawserdb/hawser/internal/throttle"
@@ -39,6 +40,8 @@ type SourceConfig struct {
 	// Dir is for the checkpoints, on the file system of the state. The source
 	// owns all that is in it, and removes it when it is made.
 	Dir string
+	// FS is the file system that has Dir; nil for the machine's.
+	FS disk.FS
 	// Checkpoint makes a checkpoint in a directory that does not exist.
 	Checkpoint func(dir string) (fsm.Meta, error)
 	// BytesPerSecond bounds what is sent; hashing may read four times as much.
@@ -52,6 +55,7 @@ type SourceConfig struct {
 }
 
 func (c SourceConfig) withDefaults() SourceConfig {
+	c.FS = disk.OrOS(c.FS)
 	if c.BytesPerSecond <= 0 {
 		c.BytesPerSecond = 64 << 20
 	}
@@ -101,7 +105,7 @@ type offer struct {
 // NewSource returns a source, having removed what an earlier one left.
 func NewSource(cfg SourceConfig) (*Source, error) {
 	cfg = cfg.withDefaults()
-	if err := os.RemoveAll(cfg.Dir); err != nil {
+	if err := cfg.FS.RemoveAll(cfg.Dir); err != nil {
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
@@ -124,7 +128,7 @@ func (s *Source) Close() error {
 	s.mu.Unlock()
 	s.stop()
 	s.running.Wait()
-	return os.RemoveAll(s.cfg.Dir)
+	return s.cfg.FS.RemoveAll(s.cfg.Dir)
 }
 
 // tellEvery is how often Manifest tells how far the preparation is.
@@ -234,7 +238,7 @@ func (s *Source) makeRoomLocked(now time.Time) error {
 // dropLocked removes a checkpoint. Open files of it can still be read.
 func (s *Source) dropLocked(o *offer) {
 	delete(s.offered, o.id)
-	if err := os.RemoveAll(o.dir); err != nil {
+	if err := s.cfg.FS.RemoveAll(o.dir); err != nil {
 		s.cfg.Logger.Warn("could not remove a checkpoint", "dir", o.dir, "error", err)
 	}
 }

@@ -31,7 +31,7 @@ var ErrNotNeeded = errors.New("the replica has what the checkpoint holds")
 func Adopt(cfg Config, dir string, meta fsm.Meta) error {
 	cfg = cfg.withDefaults()
 	r := &Replica{cfg: cfg, logger: cfg.Logger}
-	r.latch = newLatch(cfg.Dir, cfg.Timeouts.Hang, cfg.Logger, func(error) {})
+	r.latch = newLatch(cfg.FS, cfg.Dir, cfg.Timeouts.Hang, cfg.Logger, func(error) {})
 	err := r.open()
 	if err == nil {
 		r.logs.onConfiguration = nil
@@ -54,7 +54,7 @@ func (r *Replica) adopt(dir string, meta fsm.Meta) error {
 	if err := r.fsm.step("term"); err != nil {
 		return err
 	}
-	return r.fsm.Restore(&received{dir: dir, meta: meta})
+	return r.fsm.Restore(&received{files: r.cfg.FS, dir: dir, meta: meta})
 }
 
 // adoptable returns an error unless the checkpoint may replace machine and log.

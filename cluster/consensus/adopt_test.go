@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/long"
 )
 
@@ -67,7 +68,7 @@ func adopting(t *testing.T, kind string, stale uint64) (g *group, adopt func(dir
 		}
 		defer func() { _ = m.Discard() }()
 		return Adopt(Config{
-			ID: "A", Dir: a.dir, LogStore: kind, Machine: m, Logger: testLogger(t), segmentSize: 1 << 20,
+			ID: "A", Dir: a.dir, LogStore: kind, Machine: m, Logger: testLogger(t), Retention: Retention{SegmentBytes: 1 << 20},
 			afterStep: func(step string) error {
 				if step == cut {
 					return errCut
@@ -107,7 +108,7 @@ func TestAdopt_SurvivesAKillAtEveryStep(t *testing.T) {
 						}
 						a = g.start("A")
 					}
-					if exists(intentPath(a.dir)) {
+					if exists(disk.OS, intentPath(a.dir)) {
 						t.Error("the intent stayed")
 					}
 					s := &script{t, plain(t, g.hub, "C")}
@@ -217,7 +218,7 @@ func TestReplica_LeaderGoesOnAfterASkippedInstall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = Adopt(Config{ID: "n3", Dir: away.dir, Machine: m, Logger: testLogger(t), segmentSize: 1 << 20}, dir, meta)
+	err = Adopt(Config{ID: "n3", Dir: away.dir, Machine: m, Logger: testLogger(t), Retention: Retention{SegmentBytes: 1 << 20}}, dir, meta)
 	if err := errors.Join(err, m.Close()); err != nil {
 		t.Fatal(err)
 	}

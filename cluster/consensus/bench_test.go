@@ -17,7 +17,7 @@ func BenchmarkStoreLogs(b *testing.B) {
 		for _, size := range []int{256, 4 << 10, 256 << 10} {
 			b.Run(fmt.Sprintf("%s/%dB", kind, size), func(b *testing.B) {
 				c := logConfig(b, b.TempDir(), kind)
-				c.segmentSize = 64 << 20
+				c.Retention.SegmentBytes = 64 << 20
 				l := mustOpenLog(b, c)
 				defer func() { _ = l.Close() }()
 				data := make([]byte, size)
@@ -39,7 +39,7 @@ func BenchmarkStoreLogs(b *testing.B) {
 func BenchmarkPropose(b *testing.B) {
 	for _, inflight := range []int{1, 16} {
 		b.Run(fmt.Sprintf("inflight=%d", inflight), func(b *testing.B) {
-			g := newGroup(b, 3, func(c *Config) { c.segmentSize = 64 << 20 })
+			g := newGroup(b, 3, func(c *Config) { c.Retention.SegmentBytes = 64 << 20 })
 			m := g.leader()
 			g.propose(m, 1, 1024)
 			done, sent := m.count(), 0

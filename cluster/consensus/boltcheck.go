@@ -9,7 +9,8 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
-	"os"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // checkBolt looks at the file of a bbolt database before bbolt does, which
@@ -20,8 +21,8 @@ import (
 // The two meta pages must be valid and of consecutive transactions: a meta
 // page's 64 bytes lie in one sector, so a crash does not tear them. The tree
 // below the newer one must be whole, see [boltTree].
-func checkBolt(path string) error {
-	f, err := os.Open(path)
+func checkBolt(files disk.FS, path string) error {
+	f, err := disk.Open(files, path)
 	if err != nil {
 		return damaged(path, "%w", err)
 	}

@@ -39,7 +39,7 @@ func (r *Replica) checkParts() error {
 
 // finishSwap carries out what is left of an install that a crash interrupted.
 func (r *Replica) finishSwap(meta fsm.Meta) error {
-	intent, err := readIntent(r.cfg.Dir)
+	intent, err := readIntent(r.cfg.FS, r.cfg.Dir)
 	if err != nil || intent == (entryID{}) {
 		return err
 	}
@@ -50,7 +50,7 @@ func (r *Replica) finishSwap(meta fsm.Meta) error {
 			return err
 		}
 	}
-	return removeIntent(r.cfg.Dir)
+	return removeIntent(r.cfg.FS, r.cfg.Dir)
 }
 
 // checkLog checks that the log reaches the machine from both sides.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/hashicorp/raft-wal/types"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/seal"
 )
@@ -67,6 +67,8 @@ type Config struct {
 	// Dir is the node's data directory. The replica owns the files listed in
 	// the package comment.
 	Dir string
+	// FS is the file system that has Dir; nil for the machine's.
+	FS disk.FS
 	// LogStore is LogWAL (default) or LogBoltDB. A directory keeps its kind.
 	LogStore string
 	// Machine gets what is committed. The replica does not close it.
@@ -106,10 +108,7 @@ type Config struct {
 	// Retention; zero values mean the defaults.
 	Retention Retention
 
-	// For tests: the file system under the wal and the size of its segments.
-	walFS       types.VFS
-	segmentSize int
-	// Called after each durable step of a swap; an error ends it there.
+	// For tests: called after each durable step of a swap; an error ends it there.
 	afterStep func(step string) error
 }
 
@@ -150,6 +149,8 @@ type Retention struct {
 	KeepBehindBytes int64
 	// CacheBytes of the newest log are held in memory; default 16 MiB.
 	CacheBytes int64
+	// SegmentBytes is the size of a file of the wal; default 64 MiB.
+	SegmentBytes int64
 	// CheckEvery is how often the above is looked at; default 1 s.
 	CheckEvery time.Duration
 }
@@ -161,6 +162,7 @@ func orDefault[T int64 | time.Duration](v *T, def T) {
 }
 
 func (c Config) withDefaults() Config {
+	c.FS = disk.OrOS(c.FS)
 	if c.LogStore == "" {
 		c.LogStore = LogWAL
 	}
@@ -177,6 +179,7 @@ func (c Config) withDefaults() Config {
 	orDefault(&r.KeepBytes, 1<<30)
 	orDefault(&r.KeepBehindBytes, 8<<30)
 	orDefault(&r.CacheBytes, 16<<20)
+	orDefault(&r.SegmentBytes, 64<<20)
 	orDefault(&r.CheckEvery, time.Second)
 	return c
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -24,7 +25,7 @@ func (panicking) Apply([]fsm.Entry) ([]fsm.Applied, error) { panic("a defect") }
 func TestMachineFSM_DefectIsNoDamage(t *testing.T) {
 	dir := t.TempDir()
 	var halted error
-	l := newLatch(dir, time.Minute, testLogger(t), func(err error) { halted = err })
+	l := newLatch(disk.OS, dir, time.Minute, testLogger(t), func(err error) { halted = err })
 	f := &machineFSM{machine: panicking{}, latch: l, dir: dir}
 	if answers := f.ApplyBatch([]*raft.Log{{Index: 1, Term: 1, Type: raft.LogCommand}}); len(answers) != 1 {
 		t.Fatalf("%d answers", len(answers))
@@ -32,7 +33,7 @@ func TestMachineFSM_DefectIsNoDamage(t *testing.T) {
 	if stopped, ok := errors.AsType[*halt.Error](halted); !ok || stopped.Reason != halt.Engine {
 		t.Errorf("halted with %v", halted)
 	}
-	if err := CheckQuarantine(dir); err != nil {
+	if err := CheckQuarantine(disk.OS, dir); err != nil {
 		t.Errorf("the directory is closed: %v", err)
 	}
 }

@@ -35,7 +35,7 @@
 //
 // # Files
 //
-//	stable.db     term and vote (stablestore.go)
+//	stable.db     term and vote (stablestore.go, boltfile.go)
 //	wal/          the log (logwal.go): NAME.wal, meta, mark
 //	log.db, mark  the log where LogStore is "boltdb" (logbolt.go)
 //	committed     the newest entry known to be committed (floor.go)

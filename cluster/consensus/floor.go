@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // floor has the entries that this replica has known to be committed, kept across restarts: the
@@ -28,7 +30,7 @@ import (
 //	| index (u64, LE) | term (u64, LE)  | CRC32C (u32)    |
 //	+-----------------+-----------------+-----------------+
 type floor struct {
-	f *os.File
+	f disk.File
 
 	mu     sync.Mutex
 	last   entryID
@@ -43,8 +45,8 @@ const (
 
 // openFloor opens the floor in the data directory dir, or makes one that knows
 // nothing. A record that makes no sense counts as none: a crash cut the write.
-func openFloor(dir string) (*floor, error) {
-	f, err := os.OpenFile(filepath.Join(dir, floorFile), os.O_RDWR|os.O_CREATE, 0o600)
+func openFloor(files disk.FS, dir string) (*floor, error) {
+	f, err := files.OpenFile(filepath.Join(dir, floorFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -67,8 +69,8 @@ func parseFloor(b []byte) *floor {
 
 // ReadFloor returns index and term of the newest entry that the replica in the
 // data directory dir has known to be committed, zeros if that is not known.
-func ReadFloor(dir string) (index, term uint64) {
-	b, err := os.ReadFile(filepath.Join(dir, floorFile))
+func ReadFloor(files disk.FS, dir string) (index, term uint64) {
+	b, err := disk.ReadFile(files, filepath.Join(dir, floorFile))
 	if err != nil {
 		return 0, 0
 	}
@@ -79,8 +81,8 @@ func ReadFloor(dir string) (index, term uint64) {
 // FloorContradicts reports whether the replica in the data directory dir knows a committed
 // entry that cannot be in one history with the entry of the given index and term, committed
 // elsewhere. See [Replica.Contradicts].
-func FloorContradicts(dir string, index, term uint64) bool {
-	b, err := os.ReadFile(filepath.Join(dir, floorFile))
+func FloorContradicts(files disk.FS, dir string, index, term uint64) bool {
+	b, err := disk.ReadFile(files, filepath.Join(dir, floorFile))
 	if err != nil {
 		return false
 	}

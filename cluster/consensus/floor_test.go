@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 func termsOf(from, to, term uint64) (logs []*raft.Log) {
@@ -23,7 +25,7 @@ func termsOf(from, to, term uint64) (logs []*raft.Log) {
 // lags contradicts none.
 func TestFloor_Contradicts(t *testing.T) {
 	open := func() *floor {
-		f, err := openFloor(t.TempDir())
+		f, err := openFloor(disk.OS, t.TempDir())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +58,7 @@ func TestFloor_Contradicts(t *testing.T) {
 // Claim: the floor is there after a restart, and a record that was cut counts as none.
 func TestFloor_Lasts(t *testing.T) {
 	dir := t.TempDir()
-	f, err := openFloor(dir)
+	f, err := openFloor(disk.OS, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,10 +66,10 @@ func TestFloor_Lasts(t *testing.T) {
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if index, term := ReadFloor(dir); index != 20 || term != 1026 {
+	if index, term := ReadFloor(disk.OS, dir); index != 20 || term != 1026 {
 		t.Errorf("entry %d of term %d", index, term)
 	}
-	if f, err = openFloor(dir); err != nil {
+	if f, err = openFloor(disk.OS, dir); err != nil {
 		t.Fatal(err)
 	}
 	if got := f.contradicts(entryID{15, 1}); got != (entryID{11, 1026}) {
@@ -79,7 +81,7 @@ func TestFloor_Lasts(t *testing.T) {
 	if err := os.Truncate(filepath.Join(dir, floorFile), floorRecord-1); err != nil {
 		t.Fatal(err)
 	}
-	if f, err = openFloor(dir); err != nil || f.newest() != (entryID{}) {
+	if f, err = openFloor(disk.OS, dir); err != nil || f.newest() != (entryID{}) {
 		t.Errorf("cut short: %v, %v", f.newest(), err)
 	}
 	_ = f.Close()

@@ -141,7 +141,7 @@ func (f *machineFSM) Restore(rc io.ReadCloser) error {
 	if index, _ := f.machine.Applied(); index >= id.index {
 		return fmt.Errorf("checkpoint at %d is behind the machine, which applied %d", id.index, index)
 	}
-	if err := writeIntent(f.dir, id); err != nil {
+	if err := writeIntent(f.latch.files, f.dir, id); err != nil {
 		return f.latch.fail(halt.Wrap(halt.Engine, intentPath(f.dir), err))
 	}
 	if err := f.step("intent"); err != nil {
@@ -152,7 +152,7 @@ func (f *machineFSM) Restore(rc io.ReadCloser) error {
 		if _, ok := errors.AsType[*halt.Error](err); ok {
 			return f.latch.fail(err)
 		}
-		return errors.Join(err, removeIntent(f.dir)) // refused, nothing changed
+		return errors.Join(err, removeIntent(f.latch.files, f.dir)) // refused, nothing changed
 	}
 	if f.onSwapped != nil {
 		f.onSwapped()
@@ -170,7 +170,7 @@ func (f *machineFSM) swapped(id entryID, conf configMark) error {
 		err = f.step("reset")
 	}
 	if err == nil {
-		err = removeIntent(f.dir)
+		err = removeIntent(f.latch.files, f.dir)
 	}
 	if err != nil {
 		return f.latch.fail(halt.Wrap(halt.Log, f.dir, fmt.Errorf("empty the log after a checkpoint: %w", err)))

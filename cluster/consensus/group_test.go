@@ -199,7 +199,7 @@ func (g *group) open(id string) (*member, error) {
 	cfg := Config{
 		ID: id, Dir: m.dir, Machine: m.machine, Streams: g.hub.listen(g.t, id), Logger: testLogger(g.t).With("node", id),
 		Halt: m.halt, OnApplied: m.applied, OnLeadership: m.led, OnConfiguration: m.configured, Timeouts: fast,
-		segmentSize: 1 << 20, Keys: encrypting,
+		Retention: Retention{SegmentBytes: 1 << 20}, Keys: encrypting,
 	}
 	if g.tune != nil {
 		g.tune(&cfg)

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/logbridge"
 )
@@ -38,7 +39,7 @@ func checkpointAt(t testing.TB, index, term uint64) (*raft.SnapshotMeta, []byte)
 	if _, err := m.Apply(apply); err != nil {
 		t.Fatal(err)
 	}
-	s, err := newSnapshotStore(dir, m, nil, nil)
+	s, err := newSnapshotStore(disk.OS, dir, m, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,7 +246,7 @@ func TestReplica_CrashBetweenSwapAndReset(t *testing.T) {
 					t.Fatal(err)
 				}
 				if intent {
-					if err := writeIntent(a.dir, entryID{5, 3}); err != nil {
+					if err := writeIntent(disk.OS, a.dir, entryID{5, 3}); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -258,13 +259,13 @@ func TestReplica_CrashBetweenSwapAndReset(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					if exists(intentPath(a.dir)) {
+					if exists(disk.OS, intentPath(a.dir)) {
 						t.Error("the intent stayed")
 					}
 					eventually(t, "A follows", func() bool { return s.next(6) })
 					return
 				}
-				if he, ok := errors.AsType[*halt.Error](err); !ok || he.Reason != halt.Damaged || !exists(filepath.Join(a.dir, QuarantineFile)) {
+				if he, ok := errors.AsType[*halt.Error](err); !ok || he.Reason != halt.Damaged || !exists(disk.OS, filepath.Join(a.dir, QuarantineFile)) {
 					t.Errorf("%v", err)
 				}
 			})

@@ -7,10 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // To install a checkpoint is two steps, each atomic and durable: the machine
@@ -24,22 +23,22 @@ const intentFile = "swap-intent"
 func intentPath(dir string) string { return filepath.Join(dir, intentFile) }
 
 // writeIntent says durably that the machine is about to be swapped to id.
-func writeIntent(dir string, id entryID) error {
+func writeIntent(files disk.FS, dir string, id entryID) error {
 	text := fmt.Appendf(nil, "%d %d", id.index, id.term)
-	return durable.WriteFile(intentPath(dir), appendCRC(text))
+	return disk.WriteFile(files, intentPath(dir), appendCRC(text))
 }
 
 // removeIntent says durably that it is done.
-func removeIntent(dir string) error {
-	if err := os.Remove(intentPath(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+func removeIntent(files disk.FS, dir string) error {
+	if err := files.Remove(intentPath(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return durable.SyncDir(dir)
+	return disk.SyncDir(files, dir)
 }
 
 // readIntent returns the zero entryID if there is no intent.
-func readIntent(dir string) (entryID, error) {
-	b, err := os.ReadFile(intentPath(dir))
+func readIntent(files disk.FS, dir string) (entryID, error) {
+	b, err := disk.ReadFile(files, intentPath(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return entryID{}, nil
 	}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"runtime"
 	"runtime/debug"
 	"sync"
@@ -35,7 +34,8 @@ import (
 // fails while raft runs does not return: it waits until the replica closes and
 // then ends raft's goroutine.
 type latch struct {
-	dir string
+	files disk.FS
+	dir   string
 	// disk is told of every write that returned. Reads do not count: what the kernel holds in
 	// memory is read from a disk that hangs too.
 	disk    *disk.Progress
@@ -53,8 +53,8 @@ type latch struct {
 	err error // guarded by mu; set before stopped is closed
 }
 
-func newLatch(dir string, hang time.Duration, logger *slog.Logger, h halt.Func) *latch {
-	return &latch{dir: dir, disk: &disk.Progress{}, hang: hang, logger: logger, halt: h, stopped: make(chan struct{}), parked: make(chan struct{})}
+func newLatch(files disk.FS, dir string, hang time.Duration, logger *slog.Logger, h halt.Func) *latch {
+	return &latch{files: files, dir: dir, disk: &disk.Progress{}, hang: hang, logger: logger, halt: h, stopped: make(chan struct{}), parked: make(chan struct{})}
 }
 
 // Err returns the failure, nil while there is none.
@@ -76,7 +76,7 @@ func (l *latch) fail(err error) error {
 	close(l.stopped)
 	l.mu.Unlock()
 	if he, ok := errors.AsType[*halt.Error](err); ok && he.Reason == halt.Damaged {
-		if qerr := Quarantine(l.dir, err); qerr != nil {
+		if qerr := Quarantine(l.files, l.dir, err); qerr != nil {
 			l.logger.Error("could not write the quarantine file", "err", qerr)
 		}
 	}
@@ -157,13 +157,13 @@ func panicked(where string, p any) error {
 	return damaged(where, "%w", err)
 }
 
-// readThrough reads the file at path, if it is one, and returns the error.
+// readThrough reads the mapped file at path, if it is one, and returns the error.
 func readThrough(path string) error {
-	info, err := os.Stat(path)
+	info, err := disk.OS.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {
 		return err
 	}
-	f, err := os.Open(path)
+	f, err := disk.Open(disk.OS, path)
 	if err != nil {
 		return err
 	}

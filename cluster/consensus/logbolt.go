@@ -5,14 +5,14 @@ package consensus
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"time"
 
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/halt"
 )
 
 // lockWait bounds the wait for another process that has a bbolt file open.
@@ -31,20 +31,23 @@ type boltLog struct{ *raftboltdb.BoltStore }
 func (boltLog) IsMonotonic() bool { return false }
 
 // openBoltLog opens or makes the log in the file path and returns its size.
-func openBoltLog(path, markPath string) (backend, int64, error) {
-	if !exists(markPath) {
-		if err := prepareBoltLog(path, markPath); err != nil {
+func openBoltLog(files disk.FS, path, markPath string) (backend, int64, error) {
+	if !files.IsNative() {
+		return nil, 0, &halt.Error{Reason: halt.Directory, Where: path, Err: errors.New("a log in a bbolt file needs the file system of the machine")}
+	}
+	if !exists(files, markPath) {
+		if err := prepareBoltLog(files, path, markPath); err != nil {
 			return nil, 0, err
 		}
 	}
-	if err := checkBolt(path); err != nil {
+	if err := checkBolt(files, path); err != nil {
 		return nil, 0, err
 	}
 	b, err := raftboltdb.New(boltOptions(path))
 	if err != nil {
 		return nil, 0, err
 	}
-	info, err := os.Stat(path)
+	info, err := files.Stat(path)
 	if err != nil {
 		return nil, 0, errors.Join(err, b.Close())
 	}
@@ -53,13 +56,13 @@ func openBoltLog(path, markPath string) (backend, int64, error) {
 
 // prepareBoltLog makes a log without entries and its mark. It takes a log that is there for
 // one that could not get its mark, as on a full disk, if there is no entry in it.
-func prepareBoltLog(path, markPath string) error {
-	if !exists(path) {
-		if err := createBolt(path, nil); err != nil {
+func prepareBoltLog(files disk.FS, path, markPath string) error {
+	if !exists(files, path) {
+		if err := createBolt(files, path, nil); err != nil {
 			return err
 		}
 	}
-	if err := checkBolt(path); err != nil {
+	if err := checkBolt(files, path); err != nil {
 		return err
 	}
 	b, err := raftboltdb.New(boltOptions(path))
@@ -73,17 +76,17 @@ func prepareBoltLog(path, markPath string) error {
 	if last != 0 {
 		return damaged(markPath, "the end mark of the log is missing, but %s ends at entry %d", path, last)
 	}
-	return createMark(markPath)
+	return createMark(files, markPath)
 }
 
 // createBolt makes a bbolt file that fill has written to: after a crash it is
 // there in full or not at all.
-func createBolt(path string, fill func(*raftboltdb.BoltStore) error) error {
+func createBolt(files disk.FS, path string, fill func(*boltDB) error) error {
 	tmp := path + ".tmp"
-	if err := os.RemoveAll(tmp); err != nil {
+	if err := files.RemoveAll(tmp); err != nil {
 		return err
 	}
-	b, err := raftboltdb.New(boltOptions(tmp))
+	b, err := openBolt(files, tmp)
 	if err != nil {
 		return err
 	}
@@ -95,8 +98,8 @@ func createBolt(path string, fill func(*raftboltdb.BoltStore) error) error {
 	if err := b.Close(); err != nil {
 		return err
 	}
-	if err := os.Rename(tmp, path); err != nil {
+	if err := files.Rename(tmp, path); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(path))
+	return disk.SyncDir(files, filepath.Dir(path))
 }

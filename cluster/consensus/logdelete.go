@@ -91,7 +91,7 @@ func (s *logStore) mayDelete(lo, hi, first, last uint64) error {
 // in the place of entry at, although entries up to committed cannot change.
 func (s *logStore) contradicted(at, committed uint64) error {
 	err := Contradicted(s.latch.dir, fmt.Sprintf("entries up to %d are committed here, and the leader has others from %d on", committed, at))
-	return errors.Join(err, Quarantine(s.latch.dir, err))
+	return errors.Join(err, Quarantine(s.latch.files, s.latch.dir, err))
 }
 
 // Contradicted returns the error of a replica whose committed entries are not those of

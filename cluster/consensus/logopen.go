@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
@@ -42,7 +41,7 @@ func (c Config) checkKind() error {
 	if c.LogStore == LogBoltDB {
 		other = filepath.Join(c.Dir, walDir)
 	}
-	if exists(other) {
+	if exists(c.FS, other) {
 		return &halt.Error{
 			Reason: halt.Directory, Where: other, Hint: "start with the log store that the directory was made with",
 			Err: fmt.Errorf("the log store is %q, but the directory holds another kind of log", c.LogStore),
@@ -51,8 +50,8 @@ func (c Config) checkKind() error {
 	return nil
 }
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
+func exists(files disk.FS, path string) bool {
+	_, err := files.Stat(path)
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
@@ -64,7 +63,7 @@ func openLog(c Config, l *latch, progress logProgress) (*logStore, error) {
 	open := func() (err error) { b, bytes, err = openWAL(path, c); return err }
 	if c.LogStore == LogBoltDB {
 		path = filepath.Join(c.Dir, boltFile)
-		open = func() (err error) { b, bytes, err = openBoltLog(path, c.markPath()); return err }
+		open = func() (err error) { b, bytes, err = openBoltLog(c.FS, path, c.markPath()); return err }
 	}
 	if err := guarded(path, "open the log", open); err != nil {
 		return nil, openError(err, path)
@@ -105,7 +104,7 @@ func openReason(err error, reason halt.Reason) halt.Reason {
 func (s *logStore) recover(markPath string, bytes int64) error {
 	var at position
 	var err error
-	if s.mark, at, err = openMark(markPath); err != nil {
+	if s.mark, at, err = openMark(s.latch.files, markPath); err != nil {
 		return err
 	}
 	if s.first, err = s.backend.FirstIndex(); err != nil {

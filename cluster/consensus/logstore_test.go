@@ -17,9 +17,9 @@ import (
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
-	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -52,7 +52,7 @@ func (h *halts) reason() halt.Reason {
 
 func logConfig(t testing.TB, dir, kind string) Config {
 	t.Helper()
-	c := Config{Dir: dir, LogStore: kind, Logger: testLogger(t), segmentSize: 64 << 10, Keys: encrypting}
+	c := Config{Dir: dir, LogStore: kind, Logger: testLogger(t), Retention: Retention{SegmentBytes: 64 << 10}, Keys: encrypting}
 	return c.withDefaults()
 }
 
@@ -69,7 +69,7 @@ func openTestLog(t testing.TB, c Config) (*testLog, error) {
 	}
 	l := &testLog{halts: &halts{}, at: &fakeProgress{}}
 	var err error
-	l.logStore, err = openLog(c, newLatch(c.Dir, c.Timeouts.Hang, c.Logger, l.halts.halt), l.at)
+	l.logStore, err = openLog(c, newLatch(c.FS, c.Dir, c.Timeouts.Hang, c.Logger, l.halts.halt), l.at)
 	return l, err
 }
 
@@ -257,39 +257,26 @@ func TestLogStore_VerifiesBeforeStoring(t *testing.T) {
 
 // sickFS fails fsyncs from a moment on and counts writes.
 type sickFS struct {
-	types.VFS
 	sick   atomic.Bool
 	writes atomic.Int64
 }
 
-func (s *sickFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	f, err := s.VFS.Create(dir, name, size)
-	return &sickFile{f, s}, err
-}
-
-type sickFile struct {
-	types.WritableFile
-	fs *sickFS
-}
-
-func (f *sickFile) WriteAt(b []byte, off int64) (int, error) {
-	f.fs.writes.Add(1)
-	return f.WritableFile.WriteAt(b, off)
-}
-
-func (f *sickFile) Sync() error {
-	if f.fs.sick.Load() {
+func (s *sickFS) hook(call string, _ int) error {
+	if call == "write" {
+		s.writes.Add(1)
+	}
+	if call == "sync" && s.sick.Load() {
 		return syscall.EIO
 	}
-	return f.WritableFile.Sync()
+	return nil
 }
 
 // After one failed fsync nothing is written, read or deleted any more, even
 // when the disk would work again (raft#614, #612).
 func TestLogStore_NothingAfterTheFirstFailure(t *testing.T) {
-	sick := &sickFS{VFS: walfs.New()}
+	sick := &sickFS{}
 	c := logConfig(t, t.TempDir(), LogWAL)
-	c.walFS = sick
+	c.FS = hooked(sick.hook)
 	l := mustOpenLog(t, c)
 	l.store(t, entries(1, 3, 1, 10))
 	sick.sick.Store(true)
@@ -325,7 +312,7 @@ func (h hangingBackend) StoreLogs([]*raft.Log) error { <-h.release; return nil }
 func TestLogStore_HangHalts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := &halts{}
-		l := newLatch(t.TempDir(), 10*time.Second, testLogger(t), h.halt)
+		l := newLatch(disk.OS, t.TempDir(), 10*time.Second, testLogger(t), h.halt)
 		release := make(chan struct{})
 		s := &logStore{backend: hangingBackend{release: release}, latch: l, progress: &fakeProgress{}, path: "wal"}
 		done := make(chan error)
@@ -379,15 +366,15 @@ func TestLogStore_NeverAnswersWrongBytes(t *testing.T) {
 			dir := t.TempDir()
 			h := &halts{}
 			s := &logStore{
-				backend: wrongBackend{answer: answer}, latch: newLatch(dir, time.Minute, testLogger(t), h.halt),
+				backend: wrongBackend{answer: answer}, latch: newLatch(disk.OS, dir, time.Minute, testLogger(t), h.halt),
 				progress: &fakeProgress{}, path: "wal", first: 1, last: 10,
 			}
 			var out raft.Log
 			if err := s.GetLog(5, &out); err == nil || err == raft.ErrLogNotFound { //nolint:errorlint // the contract
 				t.Fatalf("%v, %+v", err, out)
 			}
-			if h.reason() != halt.Damaged || CheckQuarantine(dir) == nil {
-				t.Errorf("halted with %v; quarantine: %v", h.reason(), CheckQuarantine(dir))
+			if h.reason() != halt.Damaged || CheckQuarantine(disk.OS, dir) == nil {
+				t.Errorf("halted with %v; quarantine: %v", h.reason(), CheckQuarantine(disk.OS, dir))
 			}
 		})
 	}

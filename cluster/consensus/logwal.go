@@ -8,36 +8,28 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"sync"
 
 	wal "github.com/hashicorp/raft-wal"
-	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/logbridge"
 )
 
 // openWAL opens the wal in dir and returns about how many bytes it holds.
 func openWAL(dir string, c Config) (backend, int64, error) {
-	if err := prepareWAL(dir); err != nil {
+	if err := prepareWAL(c.FS, dir); err != nil {
 		return nil, 0, err
 	}
-	under := c.walFS
-	if under == nil {
-		under = walfs.New()
-	}
-	under = aheadFS{under}
+	var under types.VFS = walFS{c.FS}
 	if c.Keys != nil {
 		under = sealedVFS{under, c.Keys}
 	}
-	size := c.segmentSize
-	if size == 0 {
-		size = wal.DefaultSegmentSize
-	}
-	meta := &walMeta{path: filepath.Join(dir, walMetaFile)}
+	size := int(c.Retention.SegmentBytes)
+	meta := &walMeta{files: c.FS, path: filepath.Join(dir, walMetaFile)}
 	if err := finishRotation(dir, segment.NewFiler(dir, under), meta, size, c.Keys != nil); err != nil {
 		return nil, 0, fmt.Errorf("directory %s: %w", dir, err)
 	}
@@ -52,7 +44,7 @@ func openWAL(dir string, c Config) (backend, int64, error) {
 		return nil, 0, errors.Join(fmt.Errorf("directory %s: %w", dir, err), vfs.closeAll())
 	}
 	vfs.forget()
-	bytes, err := walBytes(dir, int64(size))
+	bytes, err := walBytes(c.FS, dir, int64(size))
 	if err != nil {
 		return nil, 0, errors.Join(err, w.Close())
 	}
@@ -61,14 +53,17 @@ func openWAL(dir string, c Config) (backend, int64, error) {
 
 // walBytes returns the bytes in all segments but one: the newest is allocated
 // in full ahead of its use.
-func walBytes(dir string, segmentSize int64) (int64, error) {
-	paths, err := filepath.Glob(filepath.Join(dir, "*.wal"))
+func walBytes(files disk.FS, dir string, segmentSize int64) (int64, error) {
+	names, err := files.List(dir)
 	if err != nil {
 		return 0, err
 	}
 	var sum int64
-	for _, p := range paths {
-		info, err := os.Stat(p)
+	for _, name := range names {
+		if filepath.Ext(name) != ".wal" {
+			continue
+		}
+		info, err := files.Stat(filepath.Join(dir, name))
 		if err != nil {
 			return 0, err
 		}

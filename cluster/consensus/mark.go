@@ -10,7 +10,7 @@ import (
 	"hash/crc32"
 	"os"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // mark says where the log ended at least. Both kinds of log cut what looks
@@ -27,7 +27,7 @@ import (
 // checksum is that of the entry; the CRC is over all before it. An index of 0
 // means nothing is known. The 24 bytes lie in one sector.
 type mark struct {
-	f    *os.File
+	f    disk.File
 	path string
 }
 
@@ -63,11 +63,13 @@ func decodeMark(b []byte) (position, error) {
 }
 
 // createMark writes a mark that knows nothing.
-func createMark(path string) error { return durable.WriteFile(path, encodeMark(position{})) }
+func createMark(files disk.FS, path string) error {
+	return disk.WriteFile(files, path, encodeMark(position{}))
+}
 
 // openMark opens an existing mark.
-func openMark(path string) (*mark, position, error) {
-	b, err := os.ReadFile(path)
+func openMark(files disk.FS, path string) (*mark, position, error) {
+	b, err := disk.ReadFile(files, path)
 	if err != nil {
 		return nil, position{}, damaged(path, "read the end mark of the log: %w", err)
 	}
@@ -75,7 +77,7 @@ func openMark(path string) (*mark, position, error) {
 	if err != nil {
 		return nil, position{}, damaged(path, "read the end mark of the log: %w", err)
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY, 0o600)
+	f, err := files.OpenFile(path, os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, position{}, err
 	}

@@ -6,12 +6,13 @@ package consensus
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -24,25 +25,25 @@ const quarantineHint = "this node must not vote again with these files: move the
 
 // Quarantine closes the data directory dir for good: Open refuses it from then
 // on. The first reason stays. A replica does so itself for what it finds.
-func Quarantine(dir string, reason error) error {
+func Quarantine(files disk.FS, dir string, reason error) error {
 	path := filepath.Join(dir, QuarantineFile)
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	f, err := files.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("quarantine %s: %w", dir, err)
 	}
-	_, err = f.WriteString(reason.Error() + "\n")
-	return errors.Join(err, f.Sync(), f.Close(), durable.SyncDir(dir))
+	_, err = io.WriteString(f, reason.Error()+"\n")
+	return errors.Join(err, f.Sync(), f.Close(), disk.SyncDir(files, dir))
 }
 
 // CheckQuarantine returns a *halt.Error if the data directory dir was closed by
 // [Quarantine]: of reason RolledBack, Contradicted or Superseded if it was closed for
 // that, else Damaged.
-func CheckQuarantine(dir string) error {
+func CheckQuarantine(files disk.FS, dir string) error {
 	path := filepath.Join(dir, QuarantineFile)
-	text, err := os.ReadFile(path)
+	text, err := disk.ReadFile(files, path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/seal"
 )
 
@@ -22,11 +23,11 @@ const replayBatch = 64
 // returns index and term of the last one. No raft runs, so nobody says which of the
 // newest are committed: all are taken. dir is a copy of a data directory; opening
 // the log may change files there. Keys are those of the directory.
-func Replay(ctx context.Context, dir string, machine Machine, keys *seal.Keys) (last, term uint64, err error) {
-	cfg := Config{Dir: dir, Machine: machine, LogStore: LogStoreOf(dir), Keys: keys}.withDefaults()
+func Replay(ctx context.Context, files disk.FS, dir string, machine Machine, keys *seal.Keys) (last, term uint64, err error) {
+	cfg := Config{FS: files, Dir: dir, Machine: machine, LogStore: LogStoreOf(files, dir), Keys: keys}.withDefaults()
 	logger := slog.New(slog.DiscardHandler)
 	cfg.Logger = logger
-	r := &Replica{cfg: cfg, logger: logger, latch: newLatch(dir, cfg.Timeouts.Hang, logger, func(error) {})}
+	r := &Replica{cfg: cfg, logger: logger, latch: newLatch(files, dir, cfg.Timeouts.Hang, logger, func(error) {})}
 	if r.logs, err = openLog(cfg, r.latch, (*progress)(r)); err != nil {
 		return 0, 0, err
 	}
@@ -35,7 +36,7 @@ func Replay(ctx context.Context, dir string, machine Machine, keys *seal.Keys) (
 	if err != nil {
 		return 0, 0, err
 	}
-	intent, err := readIntent(dir)
+	intent, err := readIntent(files, dir)
 	if err != nil || intent != (entryID{}) && intent == (entryID{meta.Index, meta.Term}) {
 		return meta.Index, meta.Term, err // a checkpoint was taken over, and the log is of before
 	}
@@ -56,8 +57,8 @@ func Replay(ctx context.Context, dir string, machine Machine, keys *seal.Keys) (
 }
 
 // LogStoreOf returns the kind of log that the data directory dir has, the default if it has none.
-func LogStoreOf(dir string) string {
-	if exists(filepath.Join(dir, boltFile)) {
+func LogStoreOf(files disk.FS, dir string) string {
+	if exists(files, filepath.Join(dir, boltFile)) {
 		return LogBoltDB
 	}
 	return LogWAL

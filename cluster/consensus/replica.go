@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -67,7 +66,7 @@ func Open(cfg Config) (*Replica, error) {
 		cfg: cfg, logger: cfg.Logger,
 		wake: make(chan struct{}, 1), restarts: make(chan string, 1), closing: make(chan struct{}),
 	}
-	r.latch = newLatch(cfg.Dir, cfg.Timeouts.Hang, cfg.Logger, r.halted)
+	r.latch = newLatch(cfg.FS, cfg.Dir, cfg.Timeouts.Hang, cfg.Logger, r.halted)
 	err := r.open()
 	if err == nil {
 		r.taken = snapshotMark{at: time.Now(), applied: r.appliedIndex()}
@@ -75,7 +74,7 @@ func Open(cfg Config) (*Replica, error) {
 	}
 	if err != nil {
 		if he, ok := errors.AsType[*halt.Error](err); ok && he.Reason == halt.Damaged {
-			err = errors.Join(err, Quarantine(cfg.Dir, err))
+			err = errors.Join(err, Quarantine(cfg.FS, cfg.Dir, err))
 		}
 		return nil, errors.Join(err, r.closeStores())
 	}
@@ -99,18 +98,18 @@ func (r *Replica) halted(err error) {
 // open opens the stores and checks that they agree with the machine.
 func (r *Replica) open() error {
 	cfg := r.cfg
-	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+	if err := cfg.FS.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: cfg.Dir, Err: err}
 	}
-	if err := errors.Join(CheckQuarantine(cfg.Dir), cfg.checkKind()); err != nil {
+	if err := errors.Join(CheckQuarantine(cfg.FS, cfg.Dir), cfg.checkKind()); err != nil {
 		return err
 	}
 	stablePath := filepath.Join(cfg.Dir, stableFile)
-	if !exists(cfg.markPath()) && exists(stablePath) {
+	if !exists(cfg.FS, cfg.markPath()) && exists(cfg.FS, stablePath) {
 		return damaged(cfg.markPath(), "the log is missing, but the node took part in elections")
 	}
 	var err error
-	if r.floor, err = openFloor(cfg.Dir); err != nil {
+	if r.floor, err = openFloor(cfg.FS, cfg.Dir); err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: filepath.Join(cfg.Dir, floorFile), Err: err}
 	}
 	if r.logs, err = openLog(cfg, r.latch, (*progress)(r)); err != nil {
@@ -128,7 +127,7 @@ func (r *Replica) open() error {
 	if err := r.checkStart(); err != nil {
 		return err
 	}
-	if r.snaps, err = newSnapshotStore(cfg.Dir, cfg.Machine, cfg.Keys, cfg.Sound); err != nil {
+	if r.snaps, err = newSnapshotStore(cfg.FS, cfg.Dir, cfg.Machine, cfg.Keys, cfg.Sound); err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: cfg.Dir, Err: err}
 	}
 	r.logs.onConfiguration = r.notify

@@ -11,9 +11,6 @@ import (
 	"testing"
 	"time"
 
-	walfs "github.com/hashicorp/raft-wal/fs"
-	"github.com/hashicorp/raft-wal/types"
-
 	hawser "github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/halt"
 )
@@ -103,7 +100,7 @@ func TestReplica_CutOffLeaderRejoins(t *testing.T) {
 
 // little log is kept, so that whoever is away for a moment needs a snapshot.
 func littleLog(c *Config) {
-	c.Retention = Retention{KeepBytes: 1, KeepBehindBytes: 1, CacheBytes: 1 << 20, SnapshotEvery: time.Hour, SnapshotBytes: 1 << 40}
+	c.Retention = Retention{SegmentBytes: 1 << 20, KeepBytes: 1, KeepBehindBytes: 1, CacheBytes: 1 << 20, SnapshotEvery: time.Hour, SnapshotBytes: 1 << 40}
 }
 
 // A follower that is far behind gets the machine's state and goes on from it,
@@ -290,26 +287,15 @@ func TestReplica_RestartsRaftInProcess(t *testing.T) {
 
 // hangFS blocks fsyncs from a moment on, until released.
 type hangFS struct {
-	types.VFS
 	hang    atomic.Bool
 	release chan struct{}
 }
 
-func (h *hangFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	f, err := h.VFS.Create(dir, name, size)
-	return &hangFile{f, h}, err
-}
-
-type hangFile struct {
-	types.WritableFile
-	fs *hangFS
-}
-
-func (f *hangFile) Sync() error {
-	if f.fs.hang.Load() {
-		<-f.fs.release
+func (h *hangFS) hook(call string, _ int) error {
+	if call == "sync" && h.hang.Load() {
+		<-h.release
 	}
-	return f.WritableFile.Sync()
+	return nil
 }
 
 // A leader whose disk hangs (raft#503) does not keep the cluster: it halts, the
@@ -317,8 +303,8 @@ func (f *hangFile) Sync() error {
 func TestReplica_HungDisk(t *testing.T) {
 	disks := map[string]*hangFS{}
 	g := newGroup(t, 3, func(c *Config) {
-		h := &hangFS{VFS: walfs.New(), release: make(chan struct{})}
-		disks[c.ID], c.walFS = h, h
+		h := &hangFS{release: make(chan struct{})}
+		disks[c.ID], c.FS = h, hooked(h.hook)
 		c.Timeouts.Hang, c.Timeouts.Close = 300*time.Millisecond, 500*time.Millisecond
 	})
 	leader := g.leader()
@@ -356,8 +342,8 @@ func TestReplica_HungDisk(t *testing.T) {
 func TestReplica_FailedDisk(t *testing.T) {
 	disks := map[string]*sickFS{}
 	g := newGroup(t, 3, func(c *Config) {
-		s := &sickFS{VFS: walfs.New()}
-		disks[c.ID], c.walFS = s, s
+		s := &sickFS{}
+		disks[c.ID], c.FS = s, hooked(s.hook)
 	})
 	leader := g.leader()
 	g.propose(leader, 2, 10)

@@ -6,11 +6,11 @@ package consensus
 import (
 	"errors"
 	"io"
-	"os"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // sink takes a checkpoint that another replica sends: it is verified and
@@ -54,7 +54,7 @@ func (s *sink) start() error {
 	s.dir, s.pipe, s.done = dir, w, make(chan struct{})
 	go func() {
 		defer close(s.done)
-		s.err = readStream(r, s.store.keys, dir)
+		s.err = readStream(r, s.store.files, s.store.keys, dir)
 		_ = r.CloseWithError(errors.Join(errors.New("checkpoint refused"), s.err))
 	}()
 	return nil
@@ -69,9 +69,9 @@ func (s *sink) Close() error {
 	_ = s.pipe.Close()
 	<-s.done
 	if s.err != nil {
-		return errors.Join(s.err, os.RemoveAll(s.dir))
+		return errors.Join(s.err, s.store.files.RemoveAll(s.dir))
 	}
-	s.store.put(s.ID(), &received{dir: s.dir, meta: s.meta})
+	s.store.put(s.ID(), &received{files: s.store.files, dir: s.dir, meta: s.meta})
 	return nil
 }
 
@@ -82,21 +82,22 @@ func (s *sink) Cancel() error {
 	}
 	_ = s.pipe.CloseWithError(errors.New("transfer broken off"))
 	<-s.done
-	return os.RemoveAll(s.dir)
+	return s.store.files.RemoveAll(s.dir)
 }
 
 // received is a complete checkpoint. raft hands it to FSM.Restore as a reader,
 // which unwraps it: it has nothing to read.
 type received struct {
-	dir  string
-	meta fsm.Meta
+	files disk.FS
+	dir   string
+	meta  fsm.Meta
 }
 
 // Read implements io.Reader.
 func (r *received) Read([]byte) (int, error) { return 0, io.EOF }
 
 // Close implements io.Closer and removes what the machine did not take over.
-func (r *received) Close() error { return os.RemoveAll(r.dir) }
+func (r *received) Close() error { return r.files.RemoveAll(r.dir) }
 
 // unwrapReceived finds the checkpoint below raft's wrappers.
 func unwrapReceived(rc io.ReadCloser) (*received, bool) {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/seal"
 )
 
@@ -30,6 +30,7 @@ const (
 // at a cost that does not depend on the size of the state. To send one is to
 // stream a checkpoint of it.
 type snapshotStore struct {
+	files   disk.FS
 	machine Machine
 	keys    *seal.Keys
 	// sound returns why it is not to be sent; may be nil.
@@ -44,13 +45,13 @@ type snapshotStore struct {
 
 // newSnapshotStore removes what an interrupted transfer left behind. The
 // intent to swap in a received checkpoint is not touched; see intent.go.
-func newSnapshotStore(dir string, m Machine, keys *seal.Keys, sound func() error) (*snapshotStore, error) {
+func newSnapshotStore(files disk.FS, dir string, m Machine, keys *seal.Keys, sound func() error) (*snapshotStore, error) {
 	s := &snapshotStore{
-		machine: m, keys: keys, sound: sound, install: filepath.Join(dir, installDir), send: filepath.Join(dir, sendDir),
+		files: files, machine: m, keys: keys, sound: sound, install: filepath.Join(dir, installDir), send: filepath.Join(dir, sendDir),
 		pending: map[string]*received{},
 	}
 	for _, d := range []string{s.install, s.send} {
-		if err := os.RemoveAll(d); err != nil {
+		if err := s.files.RemoveAll(d); err != nil {
 			return nil, err
 		}
 	}
@@ -63,7 +64,7 @@ func (s *snapshotStore) freshDir(parent string) (string, error) {
 	s.next++
 	dir := filepath.Join(parent, strconv.FormatUint(s.next, 10))
 	s.mu.Unlock()
-	return dir, os.MkdirAll(dir, 0o700)
+	return dir, s.files.MkdirAll(dir, 0o700)
 }
 
 func snapshotID(meta fsm.Meta) string { return fmt.Sprintf("%d-%d", meta.Term, meta.Index) }
@@ -115,9 +116,9 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	}
 	meta, stream, err := s.openCheckpoint(filepath.Join(dir, "checkpoint"))
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("checkpoint to send: %w", err), os.RemoveAll(dir))
+		return nil, nil, errors.Join(fmt.Errorf("checkpoint to send: %w", err), s.files.RemoveAll(dir))
 	}
-	return meta, &outgoing{PipeReader: stream, dir: dir}, nil
+	return meta, &outgoing{PipeReader: stream, files: s.files, dir: dir}, nil
 }
 
 func (s *snapshotStore) openCheckpoint(dir string) (*raft.SnapshotMeta, *io.PipeReader, error) {
@@ -130,7 +131,7 @@ func (s *snapshotStore) openCheckpoint(dir string) (*raft.SnapshotMeta, *io.Pipe
 	if err != nil {
 		return nil, nil, err
 	}
-	files, size, err := listCheckpoint(s.keys, dir)
+	list, size, err := listCheckpoint(s.files, s.keys, dir)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -139,19 +140,20 @@ func (s *snapshotStore) openCheckpoint(dir string) (*raft.SnapshotMeta, *io.Pipe
 		return nil, nil, err
 	}
 	r, w := io.Pipe()
-	go func() { w.CloseWithError(writeStream(w, s.keys, dir, files)) }() // ends when r is read to its end or closed
+	go func() { w.CloseWithError(writeStream(w, s.files, s.keys, dir, list)) }() // ends when r is read to its end or closed
 	return m, r, nil
 }
 
 // outgoing is a checkpoint being read.
 type outgoing struct {
 	*io.PipeReader
-	dir string
+	files disk.FS
+	dir   string
 }
 
 // Close implements io.Closer and removes the checkpoint.
 func (o *outgoing) Close() error {
-	return errors.Join(o.PipeReader.Close(), os.RemoveAll(o.dir))
+	return errors.Join(o.PipeReader.Close(), o.files.RemoveAll(o.dir))
 }
 
 func (s *snapshotStore) put(id string, r *received) {
@@ -170,5 +172,5 @@ func (s *snapshotStore) take(id string) *received {
 
 // close removes what was received and never restored.
 func (s *snapshotStore) close() error {
-	return errors.Join(os.RemoveAll(s.install), os.RemoveAll(s.send))
+	return errors.Join(s.files.RemoveAll(s.install), s.files.RemoveAll(s.send))
 }

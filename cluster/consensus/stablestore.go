@@ -9,8 +9,6 @@ import (
 	"hash/crc32"
 	"sync"
 
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -70,7 +68,7 @@ type stableStore struct {
 	latch *latch
 
 	mu     sync.Mutex
-	db     *raftboltdb.BoltStore
+	db     *boltDB
 	state  hardState // what is in the file
 	staged uint64    // term of the vote that is on its way
 }
@@ -89,20 +87,20 @@ func openStable(path string, create bool, l *latch) (*stableStore, error) {
 }
 
 func (s *stableStore) open(create bool) error {
-	if !exists(s.path) {
+	if !exists(s.latch.files, s.path) {
 		if !create {
 			return damaged(s.path, "the file with term and vote is missing, but the node took part in elections")
 		}
-		first := func(b *raftboltdb.BoltStore) error { return b.Set(recordKey, hardState{}.encode()) }
-		if err := createBolt(s.path, first); err != nil {
+		first := func(b *boltDB) error { return b.Set(recordKey, hardState{}.encode()) }
+		if err := createBolt(s.latch.files, s.path, first); err != nil {
 			return err
 		}
 	}
-	if err := checkBolt(s.path); err != nil {
+	if err := checkBolt(s.latch.files, s.path); err != nil {
 		return err
 	}
 	var err error
-	if s.db, err = raftboltdb.New(boltOptions(s.path)); err != nil {
+	if s.db, err = openBolt(s.latch.files, s.path); err != nil {
 		return err
 	}
 	b, err := s.db.Get(recordKey)

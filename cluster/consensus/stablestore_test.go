@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
 func openTestStable(t testing.TB, dir string) (*stableStore, *halts) {
 	t.Helper()
 	h := &halts{}
-	s, err := openStable(filepath.Join(dir, stableFile), true, newLatch(dir, time.Minute, testLogger(t), h.halt))
+	s, err := openStable(filepath.Join(dir, stableFile), true, newLatch(disk.OS, dir, time.Minute, testLogger(t), h.halt))
 	if err != nil {
 		t.Fatal(err)
 	}

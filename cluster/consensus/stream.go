@@ -13,7 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/seal"
 )
 
@@ -65,12 +65,12 @@ type streamFile struct {
 }
 
 // listCheckpoint returns the files in dir and the exact size of their stream.
-func listCheckpoint(keys *seal.Keys, dir string) ([]streamFile, int64, error) {
-	entries, err := os.ReadDir(dir)
+func listCheckpoint(files disk.FS, keys *seal.Keys, dir string) ([]streamFile, int64, error) {
+	entries, err := files.ReadDir(dir)
 	if err != nil {
 		return nil, 0, err
 	}
-	files, total := make([]streamFile, 0, len(entries)), int64(headerSize+trailerSize)
+	list, total := make([]streamFile, 0, len(entries)), int64(headerSize+trailerSize)
 	for _, e := range entries {
 		if e.Name() == lockName {
 			continue
@@ -82,25 +82,25 @@ func listCheckpoint(keys *seal.Keys, dir string) ([]streamFile, int64, error) {
 		if err := CheckFileName(e.Name()); err != nil || !info.Mode().IsRegular() {
 			return nil, 0, errors.Join(fmt.Errorf("checkpoint %s holds %q, which cannot be sent", dir, e.Name()), err)
 		}
-		size, err := keys.Size(filepath.Join(dir, e.Name()))
+		size, err := keys.Size(files, filepath.Join(dir, e.Name()))
 		if err != nil {
 			return nil, 0, err
 		}
-		files = append(files, streamFile{e.Name(), size})
+		list = append(list, streamFile{e.Name(), size})
 		total += fileFrameSize + int64(len(e.Name())) + size
 	}
-	return files, total, nil
+	return list, total, nil
 }
 
 // writeStream writes the files in dir to w.
-func writeStream(w io.Writer, keys *seal.Keys, dir string, files []streamFile) error {
-	header := binary.LittleEndian.AppendUint32([]byte(streamMagic), uint32(len(files)))
+func writeStream(w io.Writer, files disk.FS, keys *seal.Keys, dir string, list []streamFile) error {
+	header := binary.LittleEndian.AppendUint32([]byte(streamMagic), uint32(len(list)))
 	if _, err := w.Write(appendCRC(header)); err != nil {
 		return err
 	}
 	var sums []byte
-	for _, f := range files {
-		sum, err := writeStreamFile(w, keys, dir, f)
+	for _, f := range list {
+		sum, err := writeStreamFile(w, files, keys, dir, f)
 		if err != nil {
 			return fmt.Errorf("send %s: %w", f.name, err)
 		}
@@ -110,14 +110,14 @@ func writeStream(w io.Writer, keys *seal.Keys, dir string, files []streamFile) e
 	return err
 }
 
-func writeStreamFile(w io.Writer, keys *seal.Keys, dir string, f streamFile) (uint32, error) {
+func writeStreamFile(w io.Writer, files disk.FS, keys *seal.Keys, dir string, f streamFile) (uint32, error) {
 	head := binary.LittleEndian.AppendUint16(nil, uint16(len(f.name)))
 	head = append(head, f.name...)
 	head = binary.LittleEndian.AppendUint64(head, uint64(f.size))
 	if _, err := w.Write(appendCRC(head)); err != nil {
 		return 0, err
 	}
-	src, err := keys.Open(filepath.Join(dir, f.name))
+	src, err := keys.Open(files, filepath.Join(dir, f.name))
 	if err != nil {
 		return 0, err
 	}
@@ -139,19 +139,14 @@ func appendCRC(b []byte) []byte {
 // stream says, only allowed names in dir are created, no more bytes written
 // than were read, and memory stays constant. After an error the caller removes
 // dir.
-func readStream(r io.Reader, keys *seal.Keys, dir string) error {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = root.Close() }()
+func readStream(r io.Reader, files disk.FS, keys *seal.Keys, dir string) error {
 	count, err := readStreamHeader(r)
 	if err != nil {
 		return err
 	}
 	var sums []byte
 	for range count {
-		sum, err := readStreamFile(r, keys, root)
+		sum, err := readStreamFile(r, files, keys, dir)
 		if err != nil {
 			return err
 		}
@@ -160,7 +155,7 @@ func readStream(r io.Reader, keys *seal.Keys, dir string) error {
 	if err := readStreamTrailer(r, crc32.Checksum(sums, castagnoli)); err != nil {
 		return err
 	}
-	return durable.SyncDir(dir)
+	return disk.SyncDir(files, dir)
 }
 
 func readStreamHeader(r io.Reader) (uint32, error) {
@@ -178,13 +173,13 @@ func readStreamHeader(r io.Reader) (uint32, error) {
 	return count, nil
 }
 
-func readStreamFile(r io.Reader, keys *seal.Keys, root *os.Root) (uint32, error) {
+func readStreamFile(r io.Reader, files disk.FS, keys *seal.Keys, dir string) (uint32, error) {
 	f, err := readFileHead(r)
 	if err != nil {
 		return 0, fmt.Errorf("read a file's head: %w", err)
 	}
-	dst, err := keys.CreateWith(filepath.Join(root.Name(), f.name), func(string) (seal.Raw, error) {
-		return root.OpenFile(f.name, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+	dst, err := keys.CreateWith(filepath.Join(dir, f.name), func(string) (seal.Raw, error) {
+		return files.OpenInside(dir, f.name, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	})
 	if err != nil {
 		return 0, err

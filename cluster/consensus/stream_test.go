@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 func writeFiles(t testing.TB, files map[string]string) string {
@@ -26,12 +28,12 @@ func writeFiles(t testing.TB, files map[string]string) string {
 
 func streamOf(t testing.TB, dir string) []byte {
 	t.Helper()
-	files, size, err := listCheckpoint(nil, dir)
+	files, size, err := listCheckpoint(disk.OS, nil, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var b bytes.Buffer
-	if err := writeStream(&b, nil, dir, files); err != nil {
+	if err := writeStream(&b, disk.OS, nil, dir, files); err != nil {
 		t.Fatal(err)
 	}
 	if int64(b.Len()) != size {
@@ -49,7 +51,7 @@ var sampleFiles = map[string]string{
 func TestStream_RoundTrip(t *testing.T) {
 	b := streamOf(t, writeFiles(t, sampleFiles))
 	dir := t.TempDir()
-	if err := readStream(bytes.NewReader(b), nil, dir); err != nil {
+	if err := readStream(bytes.NewReader(b), disk.OS, nil, dir); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range sampleFiles {
@@ -65,14 +67,14 @@ func TestStream_NoticesEveryChange(t *testing.T) {
 	for i := range b {
 		changed := bytes.Clone(b)
 		changed[i] ^= 1 << (i % 8)
-		if readStream(bytes.NewReader(changed), nil, t.TempDir()) == nil {
+		if readStream(bytes.NewReader(changed), disk.OS, nil, t.TempDir()) == nil {
 			t.Errorf("a flip in byte %d was not noticed", i)
 		}
-		if readStream(bytes.NewReader(b[:i]), nil, t.TempDir()) == nil {
+		if readStream(bytes.NewReader(b[:i]), disk.OS, nil, t.TempDir()) == nil {
 			t.Errorf("a cut at byte %d was not noticed", i)
 		}
 	}
-	if readStream(bytes.NewReader(append(b, 0)), nil, t.TempDir()) == nil {
+	if readStream(bytes.NewReader(append(b, 0)), disk.OS, nil, t.TempDir()) == nil {
 		t.Error("a byte too many was not noticed")
 	}
 }
@@ -91,7 +93,7 @@ func hostile(name string, size uint64, data string) []byte {
 // A sender that lies about names or sizes writes nothing outside, and nothing
 // that is not a file of a checkpoint.
 func TestStream_TrustsNothing(t *testing.T) {
-	if err := readStream(bytes.NewReader(hostile("000001.sst", 2, "ok")), nil, t.TempDir()); err != nil {
+	if err := readStream(bytes.NewReader(hostile("000001.sst", 2, "ok")), disk.OS, nil, t.TempDir()); err != nil {
 		t.Fatal(err) // the forger works
 	}
 	for _, name := range []string{
@@ -103,7 +105,7 @@ func TestStream_TrustsNothing(t *testing.T) {
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := readStream(bytes.NewReader(hostile(name, 2, "ok")), nil, dir); err == nil {
+		if err := readStream(bytes.NewReader(hostile(name, 2, "ok")), disk.OS, nil, dir); err == nil {
 			t.Errorf("%q was taken", name)
 		}
 		for _, d := range []string{parent, dir} {
@@ -114,7 +116,7 @@ func TestStream_TrustsNothing(t *testing.T) {
 		}
 	}
 	for _, size := range []uint64{1 << 63, 1<<63 - 1, 1 << 40} {
-		if err := readStream(bytes.NewReader(hostile("000001.sst", size, "ok")), nil, t.TempDir()); err == nil {
+		if err := readStream(bytes.NewReader(hostile("000001.sst", size, "ok")), disk.OS, nil, t.TempDir()); err == nil {
 			t.Errorf("size %d was taken", size)
 		}
 	}
@@ -122,7 +124,7 @@ func TestStream_TrustsNothing(t *testing.T) {
 
 // What the engine cannot have made is not sent, loudly.
 func TestStream_SendsOnlyWhatMayBeReceived(t *testing.T) {
-	if _, _, err := listCheckpoint(nil, writeFiles(t, map[string]string{"notes.txt": ""})); err == nil {
+	if _, _, err := listCheckpoint(disk.OS, nil, writeFiles(t, map[string]string{"notes.txt": ""})); err == nil {
 		t.Error("a stray file was listed")
 	}
 }
@@ -139,7 +141,7 @@ func FuzzReadStream(f *testing.F) {
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		_ = readStream(bytes.NewReader(b), nil, dir)
+		_ = readStream(bytes.NewReader(b), disk.OS, nil, dir)
 		left, err := os.ReadDir(parent)
 		if err != nil || len(left) != 1 {
 			t.Fatalf("%v, %v", left, err)

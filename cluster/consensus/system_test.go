@@ -13,94 +13,31 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
-	walfs "github.com/hashicorp/raft-wal/fs"
-	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// refusingFS answers the calls named in refuse with errno, as the kernel does. Those of the
-// kernel that raft-wal returns for a full disk are bare, not within an *fs.PathError.
+// refusingFS answers the calls named in refuse with errno, as the kernel does. Those that
+// an allocation returns for a full disk are bare, not within an *fs.PathError.
 type refusingFS struct {
-	types.VFS
 	refuse atomic.Pointer[string]
 	errno  syscall.Errno
 }
 
 func newRefusingFS(errno syscall.Errno) *refusingFS {
-	f := &refusingFS{VFS: walfs.New(), errno: errno}
+	f := &refusingFS{errno: errno}
 	f.set("")
 	return f
 }
 
 func (f *refusingFS) set(call string) { f.refuse.Store(&call) }
 
-func (f *refusingFS) check(call string) error {
+func (f *refusingFS) hook(call string, _ int) error {
 	if *f.refuse.Load() == call {
 		return f.errno
 	}
 	return nil
-}
-
-func (f *refusingFS) ListDir(dir string) ([]string, error) {
-	if err := f.check("list"); err != nil {
-		return nil, err
-	}
-	return f.VFS.ListDir(dir)
-}
-
-func (f *refusingFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	if err := f.check("create"); err != nil { // the name is there, the space is not
-		return nil, errors.Join(err, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
-	}
-	w, err := f.VFS.Create(dir, name, size)
-	return refusingFile{w, f}, err
-}
-
-func (f *refusingFS) OpenWriter(dir, name string) (types.WritableFile, error) {
-	if err := f.check("open"); err != nil {
-		return nil, err
-	}
-	w, err := f.VFS.OpenWriter(dir, name)
-	if err != nil {
-		return nil, err
-	}
-	return refusingFile{w, f}, nil
-}
-
-func (f *refusingFS) OpenReader(dir, name string) (types.ReadableFile, error) {
-	if err := f.check("open"); err != nil {
-		return nil, err
-	}
-	r, err := f.VFS.OpenReader(dir, name)
-	if err != nil {
-		return nil, err
-	}
-	return refusingReader{r, f}, nil
-}
-
-type refusingFile struct {
-	types.WritableFile
-	fs *refusingFS
-}
-
-func (f refusingFile) ReadAt(b []byte, at int64) (int, error) {
-	if err := f.fs.check("read"); err != nil {
-		return 0, err
-	}
-	return f.WritableFile.ReadAt(b, at)
-}
-
-type refusingReader struct {
-	types.ReadableFile
-	fs *refusingFS
-}
-
-func (f refusingReader) ReadAt(b []byte, at int64) (int, error) {
-	if err := f.fs.check("read"); err != nil {
-		return 0, err
-	}
-	return f.ReadableFile.ReadAt(b, at)
 }
 
 // checkSystem requires an error that stops the node, gives an advice and is no damage.
@@ -131,9 +68,9 @@ func TestLogStore_RefusedCallsAreNoDamage(t *testing.T) {
 		{"read", syscall.EIO, true},
 	} {
 		t.Run(tt.call+" "+tt.errno.Error(), func(t *testing.T) {
-			disk := newRefusingFS(tt.errno)
+			refusing := newRefusingFS(tt.errno)
 			c := logConfig(t, shmDir(t), LogWAL)
-			c.walFS = disk
+			c.FS = hooked(refusing.hook)
 			last := uint64(0)
 			if tt.old {
 				last = 40
@@ -143,10 +80,10 @@ func TestLogStore_RefusedCallsAreNoDamage(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			disk.set(tt.call)
+			refusing.set(tt.call)
 			_, err := openTestLog(t, c)
 			checkSystem(t, err, tt.errno)
-			disk.set("")
+			refusing.set("")
 			l := mustOpenLog(t, c)
 			defer func() { _ = l.Close() }()
 			if _, end := l.bounds(); end != last {
@@ -160,11 +97,11 @@ func TestLogStore_RefusedCallsAreNoDamage(t *testing.T) {
 // Claim: a disk that is full when the log needs its next file stops the node and says so;
 // when there is room, the log goes on with every entry that was acknowledged.
 func TestLogStore_FullDiskWhileAFileIsFilled(t *testing.T) {
-	disk := newRefusingFS(syscall.ENOSPC)
+	refusing := newRefusingFS(syscall.ENOSPC)
 	c := logConfig(t, shmDir(t), LogWAL)
-	c.walFS = disk
+	c.FS = hooked(refusing.hook)
 	l := mustOpenLog(t, c)
-	disk.set("create")
+	refusing.set("create")
 	acknowledged := uint64(0)
 	var err error
 	for err == nil {
@@ -179,10 +116,10 @@ func TestLogStore_FullDiskWhileAFileIsFilled(t *testing.T) {
 	_ = l.Close()
 	_, err = openTestLog(t, c) // the disk is still full
 	checkSystem(t, err, syscall.ENOSPC)
-	if err := CheckQuarantine(c.Dir); err != nil {
+	if err := CheckQuarantine(disk.OS, c.Dir); err != nil {
 		t.Fatal(err)
 	}
-	disk.set("")
+	refusing.set("")
 	l = mustOpenLog(t, c)
 	defer func() { _ = l.Close() }()
 	_, last := l.bounds()
@@ -194,18 +131,18 @@ func TestLogStore_FullDiskWhileAFileIsFilled(t *testing.T) {
 
 // Claim: a read that fails while the node runs stops it, and leaves its directory usable.
 func TestLogStore_FailedReadIsNoDamage(t *testing.T) {
-	disk := newRefusingFS(syscall.EIO)
+	refusing := newRefusingFS(syscall.EIO)
 	c := logConfig(t, shmDir(t), LogWAL)
-	c.walFS, c.Retention.CacheBytes = disk, 1
+	c.FS, c.Retention.CacheBytes = hooked(refusing.hook), 1
 	l := mustOpenLog(t, c)
 	defer func() { _ = l.Close() }()
 	l.store(t, entries(1, 40, 1, 5000))
-	disk.set("read")
+	refusing.set("read")
 	checkSystem(t, l.GetLog(3, &raft.Log{}), syscall.EIO)
 	if l.halts.reason() != halt.Log {
 		t.Errorf("halted with %v", l.halts.reason())
 	}
-	if err := CheckQuarantine(c.Dir); err != nil {
+	if err := CheckQuarantine(disk.OS, c.Dir); err != nil {
 		t.Error(err)
 	}
 }
@@ -280,7 +217,7 @@ func TestStores_UsedAfterClose(t *testing.T) {
 		if l.halts.Load() != nil || h.Load() != nil {
 			t.Errorf("%s: the node was stopped: %v %v", kind, l.halts.reason(), h.reason())
 		}
-		if err := CheckQuarantine(c.Dir); err != nil {
+		if err := CheckQuarantine(disk.OS, c.Dir); err != nil {
 			t.Error(err)
 		}
 	}

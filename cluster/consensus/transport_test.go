@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/logbridge"
 )
 
@@ -57,7 +58,7 @@ func transportConfig(t testing.TB, h *hub, id string) Config {
 func ours(t testing.TB, h *hub, id string, r receiver) *transport {
 	t.Helper()
 	c := transportConfig(t, h, id)
-	tr := newTransport(c, newLatch(c.Dir, time.Minute, c.Logger, func(error) {}), r)
+	tr := newTransport(c, newLatch(disk.OS, c.Dir, time.Minute, c.Logger, func(error) {}), r)
 	t.Cleanup(func() { _ = tr.stop() })
 	return tr
 }
@@ -485,7 +486,7 @@ func TestStreams_GiveUpAStalledPeer(t *testing.T) {
 	h := newHub()
 	c := transportConfig(t, h, "A")
 	c.Timeouts.Stall = 50 * time.Millisecond
-	tr := newTransport(c, newLatch(c.Dir, time.Minute, c.Logger, func(error) {}), &fakeReceiver{})
+	tr := newTransport(c, newLatch(disk.OS, c.Dir, time.Minute, c.Logger, func(error) {}), &fakeReceiver{})
 	defer func() { _ = tr.stop() }()
 	got := make(chan error, 1)
 	go func() {

@@ -10,16 +10,16 @@ import (
 	"path/filepath"
 	"testing"
 
-	walfs "github.com/hashicorp/raft-wal/fs"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // Claim: whatever is appended, and also after it was opened again, a file has the same bytes with
 // zeros written ahead as without them, and does not grow by them.
-func TestAheadFS_ChangesNoBytes(t *testing.T) {
+func TestAheadFile_ChangesNoBytes(t *testing.T) {
 	const size = 2 << 20
 	random := rand.New(rand.NewPCG(1, 2))
-	dir, disk := t.TempDir(), aheadFS{walfs.New()}
-	f, err := disk.Create(dir, "log", size)
+	dir, segments := t.TempDir(), walFS{disk.OS}
+	f, err := segments.Create(dir, "log", size)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,14 +47,14 @@ func TestAheadFS_ChangesNoBytes(t *testing.T) {
 		if err := f.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if f, err = disk.OpenWriter(dir, "log"); err != nil {
+		if f, err = segments.OpenWriter(dir, "log"); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
 // Claim: most short appends go where zeros were written before, and long ones have none written.
-func TestAheadFS_WritesAheadOfShortAppends(t *testing.T) {
+func TestAheadFile_WritesAheadOfShortAppends(t *testing.T) {
 	for _, tt := range []struct {
 		name                     string
 		length, appends, written int
@@ -63,8 +63,8 @@ func TestAheadFS_WritesAheadOfShortAppends(t *testing.T) {
 		{"long", aheadMost + 1, 10, 10 * (aheadMost + 1)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			disk := &countingFS{VFS: walfs.New()}
-			f, err := aheadFS{disk}.Create(t.TempDir(), "log", 8<<20)
+			counted := &counts{}
+			f, err := walFS{hooked(counted.hook)}.Create(t.TempDir(), "log.wal", 8<<20)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -74,7 +74,7 @@ func TestAheadFS_WritesAheadOfShortAppends(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if got := int(disk.bytes.Load()); got > tt.written+aheadBytes || got < tt.written-aheadBytes {
+			if got := int(counted.bytes.Load()); got > tt.written+aheadBytes || got < tt.written-aheadBytes {
 				t.Errorf("%d bytes were written, want %d", got, tt.written)
 			}
 		})

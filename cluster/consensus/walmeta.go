@@ -10,12 +10,11 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // walMeta keeps raft-wal's list of segments in one small file:
@@ -26,7 +25,10 @@ import (
 // that carries no checksum over its content, that raft-wal takes for a new
 // log when it is lost or empty (and then deletes every segment as unused),
 // and that raft-wal never closes.
-type walMeta struct{ path string }
+type walMeta struct {
+	files disk.FS
+	path  string
+}
 
 var _ types.MetaStore = (*walMeta)(nil)
 
@@ -61,7 +63,7 @@ func decodeWalMeta(b []byte) (types.PersistentState, error) {
 
 // Load implements types.MetaStore. The file exists: opening the log made it.
 func (m *walMeta) Load(string) (types.PersistentState, error) {
-	b, err := os.ReadFile(m.path)
+	b, err := disk.ReadFile(m.files, m.path)
 	if err != nil {
 		return types.PersistentState{}, damaged(m.path, "read the list of log files: %w", err)
 	}
@@ -78,7 +80,7 @@ func (m *walMeta) CommitState(state types.PersistentState) error {
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(m.path, b)
+	return disk.WriteFile(m.files, m.path, b)
 }
 
 // GetStable implements types.MetaStore; it is never used.
@@ -93,19 +95,19 @@ func (m *walMeta) Close() error { return nil }
 // prepareWAL makes dir a log without entries if it is new, and otherwise
 // refuses it when files that every log has are missing. The mark is made
 // last, so a crash on the way leaves a directory that counts as new.
-func prepareWAL(dir string) error {
+func prepareWAL(files disk.FS, dir string) error {
 	meta, mk := filepath.Join(dir, walMetaFile), filepath.Join(dir, markFile)
-	_, err := os.Stat(mk)
+	_, err := files.Stat(mk)
 	if err == nil {
 		return nil
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := files.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	names, err := os.ReadDir(dir) // Glob would take a folder that cannot be read for an empty one
+	names, err := files.ReadDir(dir)
 	if err != nil {
 		return err
 	}
@@ -118,11 +120,11 @@ func prepareWAL(dir string) error {
 	if err != nil {
 		return err
 	}
-	if err := durable.WriteFile(meta, b); err != nil {
+	if err := disk.WriteFile(files, meta, b); err != nil {
 		return err
 	}
-	if err := createMark(mk); err != nil {
+	if err := createMark(files, mk); err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(dir))
+	return disk.SyncDir(files, filepath.Dir(dir))
 }

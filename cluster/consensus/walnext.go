@@ -168,7 +168,7 @@ func finishRotation(dir string, filer *segment.Filer, meta *walMeta, size int, a
 	last := w.LastIndex()
 	full, _, err := w.Sealed()
 	if err = errors.Join(err, w.Close()); err == nil && always && last == 0 {
-		return dropEmpty(filer, dir, *newest)
+		return dropEmpty(meta.files, filer, dir, *newest)
 	}
 	if err != nil || last == 0 || !full && !always {
 		return err

@@ -6,12 +6,12 @@ package consensus
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/seal"
 )
 
@@ -62,8 +62,8 @@ func (readOnly) Sync() error { return nil }
 
 // dropEmpty removes the newest file of an encrypted log, which has no entry, so that raft-wal makes
 // it anew. It refuses one whose entries cannot be read.
-func dropEmpty(filer *segment.Filer, dir string, newest types.SegmentInfo) error {
-	b, err := os.ReadFile(filepath.Join(dir, markFile))
+func dropEmpty(files disk.FS, filer *segment.Filer, dir string, newest types.SegmentInfo) error {
+	b, err := disk.ReadFile(files, filepath.Join(dir, markFile))
 	if err != nil {
 		return err
 	}

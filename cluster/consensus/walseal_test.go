@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/seal"
 )
@@ -22,7 +23,7 @@ func withKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if encrypting, err = seal.Create(t.TempDir(), secrets, false); err != nil {
+	if encrypting, err = seal.Create(disk.OS, t.TempDir(), secrets, false); err != nil {
 		t.Fatal(err)
 	}
 	kinds := logKinds

@@ -8,6 +8,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 const (
@@ -28,12 +31,12 @@ func (d *Directory) EnsureBallast() (bool, error) {
 	if d.ballastBytes < 0 {
 		return false, d.ReleaseBallast()
 	}
-	free, _, err := d.free(d.path)
+	free, _, err := disk.Space(d.files, d.path)
 	if err != nil {
 		return false, err
 	}
 	size := uint64(d.ballastBytes)
-	info, err := os.Stat(d.ballastPath())
+	info, err := d.files.Stat(d.ballastPath())
 	switch {
 	case err == nil && free < size:
 		return false, d.ReleaseBallast()
@@ -51,11 +54,11 @@ func (d *Directory) EnsureBallast() (bool, error) {
 // the ballast takes is not free while there is no ballast either: if it were, a full disk would
 // count as one with room as soon as the ballast is given up, and the node would fill it again.
 func (d *Directory) Space() (free, total uint64, err error) {
-	free, total, err = d.free(d.path)
+	free, total, err = disk.Space(d.files, d.path)
 	if err != nil || d.ballastBytes < 0 {
 		return free, total, err
 	}
-	if _, err := os.Stat(d.ballastPath()); errors.Is(err, fs.ErrNotExist) {
+	if _, err := d.files.Stat(d.ballastPath()); errors.Is(err, fs.ErrNotExist) {
 		free -= min(free, uint64(d.ballastBytes))
 	}
 	return free, total, nil
@@ -64,7 +67,7 @@ func (d *Directory) Space() (free, total uint64, err error) {
 // ReleaseBallast gives the ballast's space back. It is no error if there is none.
 func (d *Directory) ReleaseBallast() error {
 	for _, path := range []string{d.ballastPath() + ".tmp", d.ballastPath()} {
-		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := d.files.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -76,7 +79,7 @@ func (d *Directory) ballastPath() string { return filepath.Join(d.path, ballastN
 // makeBallast writes real bytes: a hole would set nothing aside.
 func (d *Directory) makeBallast() (bool, error) {
 	tmp := d.ballastPath() + ".tmp"
-	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := d.files.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return false, err
 	}
@@ -85,20 +88,20 @@ func (d *Directory) makeBallast() (bool, error) {
 		err = closeErr
 	}
 	if err == nil {
-		err = os.Rename(tmp, d.ballastPath())
+		err = d.files.Rename(tmp, d.ballastPath())
 	}
 	if err == nil {
 		return true, nil
 	}
-	err = errors.Join(err, os.Remove(tmp))
-	if free, _, freeErr := d.free(d.path); freeErr == nil && free < ballastRoom*uint64(d.ballastBytes) {
+	err = errors.Join(err, d.files.Remove(tmp))
+	if free, _, freeErr := disk.Space(d.files, d.path); freeErr == nil && free < ballastRoom*uint64(d.ballastBytes) {
 		return false, nil // somebody else took the space meanwhile
 	}
 	return false, err
 }
 
-func fill(f *os.File, size int64) error {
-	if err := preallocate(f, size); err == nil {
+func fill(f disk.File, size int64) error {
+	if runtime.GOOS == "linux" && f.Allocate(size) == nil { // elsewhere only written bytes are sure to keep their space
 		return f.Sync()
 	}
 	chunk := make([]byte, 1<<20)

@@ -7,18 +7,19 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
 // DirectoryOptions are the parameters of [OpenDirectory].
 type DirectoryOptions struct {
+	// FS is the file system; nil for the machine's.
+	FS disk.FS
 	// Halt is told of a node.json that cannot be written. May be nil.
 	Halt halt.Func
 	// BallastBytes is the size of the ballast file; 0 means 64 MiB, a
@@ -28,13 +29,13 @@ type DirectoryOptions struct {
 
 // Directory is a node's data directory, locked until Close.
 type Directory struct {
+	files  disk.FS
 	path   string
 	shared fs.FileMode
-	lock   *os.File
+	lock   disk.File
 	node   *NodeFile
 
 	ballastBytes int64
-	free         func(path string) (free, total uint64, err error)
 }
 
 // OpenDirectory opens the data directory at path for the node name, and makes
@@ -50,15 +51,16 @@ func OpenDirectory(path, name string, opts DirectoryOptions) (*Directory, error)
 	if err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: path, Err: err}
 	}
-	shared, err := makePrivate(path)
+	files := disk.OrOS(opts.FS)
+	shared, err := makePrivate(files, path)
 	if err != nil {
 		return nil, err
 	}
-	lock, err := lockDirectory(path)
+	lock, err := lockDirectory(files, path)
 	if err != nil {
 		return nil, err
 	}
-	node, err := openNodeFile(path, name, opts.Halt)
+	node, err := openNodeFile(files, path, name, opts.Halt)
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
@@ -66,11 +68,14 @@ func OpenDirectory(path, name string, opts DirectoryOptions) (*Directory, error)
 	if size == 0 {
 		size = defaultBallastBytes
 	}
-	return &Directory{path: path, shared: shared, lock: lock, node: node, ballastBytes: size, free: FreeSpace}, nil
+	return &Directory{files: files, path: path, shared: shared, lock: lock, node: node, ballastBytes: size}, nil
 }
 
 // Path returns the directory's absolute path.
 func (d *Directory) Path() string { return d.path }
+
+// FS returns the file system that has the directory.
+func (d *Directory) FS() disk.FS { return d.files }
 
 // Shared returns the mode of a directory that others than its owner can use, else 0. A
 // platform chooses it: Kubernetes gives a volume to a group (fsGroup).
@@ -87,7 +92,7 @@ func (d *Directory) Require(names ...string) error {
 		return nil
 	}
 	for _, name := range names {
-		_, err := os.Lstat(filepath.Join(d.path, name))
+		_, err := d.files.Lstat(filepath.Join(d.path, name))
 		if halt.FromSystem(err) {
 			return &halt.Error{Reason: halt.Directory, Where: filepath.Join(d.path, name), Err: err}
 		}
@@ -107,14 +112,14 @@ func (d *Directory) Close() error { return d.lock.Close() }
 // makePrivate makes path a directory that only its owner can use, where it may. It
 // returns the mode of one that others can use too, else 0, and refuses a directory that
 // everybody can write to.
-func makePrivate(path string) (shared fs.FileMode, err error) {
+func makePrivate(files disk.FS, path string) (shared fs.FileMode, err error) {
 	refuse := func(err error, hint string) (fs.FileMode, error) {
 		return 0, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: hint}
 	}
-	if err := os.MkdirAll(path, 0o700); err != nil {
+	if err := files.MkdirAll(path, 0o700); err != nil {
 		return refuse(err, "name another with --data-dir")
 	}
-	info, err := os.Stat(path)
+	info, err := files.Stat(path)
 	if err != nil {
 		return refuse(err, "")
 	}
@@ -122,11 +127,11 @@ func makePrivate(path string) (shared fs.FileMode, err error) {
 	if runtime.GOOS == "windows" || mode&0o077 == 0 {
 		return 0, nil
 	}
-	entries, err := os.ReadDir(path)
+	entries, err := files.ReadDir(path)
 	if err != nil {
 		return refuse(err, "")
 	}
-	if isNew(entries) && os.Chmod(path, 0o700) == nil { //nolint:gosec // directories need the x bit
+	if isNew(entries) && files.Chmod(path, 0o700) == nil {
 		return 0, nil
 	}
 	if mode&0o002 != 0 {
@@ -150,8 +155,8 @@ func isNew(entries []fs.DirEntry) bool {
 }
 
 // openNodeFile reads node.json in dir, or writes the first one.
-func openNodeFile(dir, name string, onHalt halt.Func) (*NodeFile, error) {
-	f, err := readNodeFile(dir, name, onHalt)
+func openNodeFile(files disk.FS, dir, name string, onHalt halt.Func) (*NodeFile, error) {
+	f, err := readNodeFile(files, dir, name, onHalt)
 	if err == nil && f.state.Node == "" {
 		err = f.create(dir, name)
 	}
@@ -160,9 +165,9 @@ func openNodeFile(dir, name string, onHalt halt.Func) (*NodeFile, error) {
 
 // readNodeFile reads node.json in dir. Without one the state is empty, unless dir holds data
 // that has lost its own.
-func readNodeFile(dir, name string, onHalt halt.Func) (*NodeFile, error) {
-	f := &NodeFile{path: filepath.Join(dir, nodeFileName), halt: onHalt}
-	info, err := os.Lstat(f.path)
+func readNodeFile(files disk.FS, dir, name string, onHalt halt.Func) (*NodeFile, error) {
+	f := &NodeFile{files: files, path: filepath.Join(dir, nodeFileName), halt: onHalt}
+	info, err := files.Lstat(f.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return f, f.checkNoData(dir)
@@ -176,7 +181,7 @@ func readNodeFile(dir, name string, onHalt halt.Func) (*NodeFile, error) {
 			Err: fmt.Errorf("everybody can write to it (mode %04o)", info.Mode().Perm()),
 		}
 	}
-	if f.state, err = readState(f.path); err != nil {
+	if f.state, err = readState(files, f.path); err != nil {
 		return nil, err
 	}
 	if there := NodeName(f.state.Node); there != name {
@@ -192,7 +197,7 @@ func readNodeFile(dir, name string, onHalt halt.Func) (*NodeFile, error) {
 func (f *NodeFile) checkNoData(dir string) error {
 	var found []string
 	for _, data := range []string{"wal", "log.db", "stable.db", "state"} {
-		if _, err := os.Lstat(filepath.Join(dir, data)); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := f.files.Lstat(filepath.Join(dir, data)); !errors.Is(err, fs.ErrNotExist) {
 			found = append(found, data)
 		}
 	}
@@ -211,10 +216,10 @@ func (f *NodeFile) create(dir, name string) error {
 	f.state = State{Format: format, Node: newNodeID(name)}
 	data, err := encodeState(f.state)
 	if err == nil {
-		err = durable.WriteFile(f.path, data)
+		err = disk.WriteFile(f.files, f.path, data)
 	}
 	if err == nil {
-		err = syncParent(dir)
+		err = syncParent(f.files, dir)
 	}
 	if err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: f.path, Err: err}
@@ -224,8 +229,8 @@ func (f *NodeFile) create(dir, name string) error {
 
 // syncParent makes the name of a directory that may be new durable, where its
 // parent may be opened.
-func syncParent(dir string) error {
-	err := durable.SyncDir(filepath.Dir(dir))
+func syncParent(files disk.FS, dir string) error {
+	err := disk.SyncDir(files, filepath.Dir(dir))
 	if errors.Is(err, fs.ErrPermission) {
 		return nil
 	}

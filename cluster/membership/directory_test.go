@@ -15,6 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -248,7 +251,7 @@ func TestMarkStarted_Foreign(t *testing.T) {
 func TestDirectory_Ballast(t *testing.T) {
 	d := openDirectory(t, t.TempDir(), "n1")
 	free := uint64(1 << 30)
-	d.free = func(string) (uint64, uint64, error) { return free, 1 << 40, nil }
+	d.files = withFree{disk.OS, &free}
 	exists := func() int64 {
 		info, err := os.Stat(filepath.Join(d.Path(), ballastName))
 		if err != nil {
@@ -291,7 +294,7 @@ func TestDirectory_BallastTakesSpace(t *testing.T) {
 	d, err := OpenDirectory(t.TempDir(), "n1", DirectoryOptions{})
 	must(t, err)
 	defer d.Close()
-	before, total, err := FreeSpace(d.Path())
+	before, total, err := disk.Space(disk.OS, d.Path())
 	if err != nil || before == 0 || total < before {
 		t.Fatal(before, total, err)
 	}
@@ -308,4 +311,14 @@ func TestDirectory_BallastTakesSpace(t *testing.T) {
 	if info.Size() != 64<<20 || allocated(info) < 64<<20 {
 		t.Fatalf("ballast has %d bytes, %d of them on disk", info.Size(), allocated(info))
 	}
+}
+
+// withFree is a file system that says of itself that so many bytes are free.
+type withFree struct {
+	disk.FS
+	free *uint64
+}
+
+func (w withFree) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{AvailBytes: *w.free, TotalBytes: 1 << 40}, nil
 }

@@ -7,17 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"runtime"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
 // InspectDirectory returns the errors of [OpenDirectory] and [Directory.Require] for files,
-// and changes nothing. A node may run in the directory. The state is empty if the directory
-// is new. There is the directory itself or, before it is made, the nearest one above it, ""
-// if that cannot be told.
+// on the machine's file system, and changes nothing. A node may run in the directory. The state is
+// empty if the directory is new. There is the directory itself or, before it is made, the nearest
+// one above it, "" if that cannot be told.
 func InspectDirectory(path, name string, files ...string) (state State, there string, err error) {
 	path, err = filepath.Abs(path)
 	if err != nil {
@@ -36,18 +36,18 @@ func InspectDirectory(path, name string, files ...string) (state State, there st
 	if err := inspectMode(path, info); err != nil {
 		return State{}, there, err
 	}
-	node, err := readNodeFile(path, name, nil)
+	node, err := readNodeFile(disk.OS, path, name, nil)
 	if err != nil {
 		return State{}, there, err
 	}
-	d := &Directory{path: path, node: node}
+	d := &Directory{files: disk.OS, path: path, node: node}
 	return node.state, there, errors.Join(d.Require(files...), checkFiles(path))
 }
 
 // nearest returns path, or the nearest directory above it that there is.
 func nearest(path string) (string, fs.FileInfo, error) {
 	for {
-		info, err := os.Stat(path)
+		info, err := disk.OS.Stat(path)
 		above := filepath.Dir(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && above != path:
@@ -68,7 +68,7 @@ func inspectMode(path string, info fs.FileInfo) error {
 	if runtime.GOOS == "windows" || mode&0o002 == 0 {
 		return nil
 	}
-	entries, err := os.ReadDir(path)
+	entries, err := disk.OS.ReadDir(path)
 	if err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: path, Err: err}
 	}
@@ -81,7 +81,7 @@ func inspectMode(path string, info fs.FileInfo) error {
 // checkFiles returns an error for the first file in a data directory that this user may not
 // use, as after a start by root. Files may go while it looks.
 func checkFiles(dir string) error {
-	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error { //nolint:forbidigo // rights are those of the machine
 		if entry != nil && entry.Name() == lostAndFound {
 			return fs.SkipDir
 		}

@@ -13,26 +13,25 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
 const lockFileName = "lock"
 
-var errLocked = errors.New("in use")
-
 // lockDirectory takes the directory's lock, which the process holds until the
 // returned file is closed, however it ends. The file holds the process id, for
 // the message that somebody else gets.
-func lockDirectory(dir string) (*os.File, error) {
+func lockDirectory(files disk.FS, dir string) (disk.File, error) {
 	path := filepath.Join(dir, lockFileName)
 	refuse := func(err error, hint string) error {
 		return &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: hint}
 	}
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := files.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, refuse(err, "")
 	}
-	if err := lockFile(f); errors.Is(err, errLocked) {
+	if err := f.Lock(); errors.Is(err, disk.ErrLocked) {
 		holder := "another process"
 		if pid := lockHolder(f); pid > 0 {
 			holder = fmt.Sprintf("process %d", pid)
@@ -51,7 +50,7 @@ func lockDirectory(dir string) (*os.File, error) {
 	return f, nil
 }
 
-func lockHolder(f *os.File) int {
+func lockHolder(f disk.File) int {
 	data, err := io.ReadAll(io.LimitReader(io.NewSectionReader(f, 0, 32), 32))
 	if err != nil {
 		return 0
@@ -63,7 +62,7 @@ func lockHolder(f *os.File) int {
 	return pid
 }
 
-func writeHolder(f *os.File) error {
+func writeHolder(f disk.File) error {
 	if err := f.Truncate(0); err != nil {
 		return err
 	}
@@ -74,7 +73,7 @@ func writeHolder(f *os.File) error {
 // InUse reports whether the process runs that was the last to open the data directory dir. It
 // does not touch the lock, for which a node that starts meanwhile would not wait.
 func InUse(dir string) bool {
-	f, err := os.Open(filepath.Join(dir, lockFileName))
+	f, err := disk.Open(disk.OS, filepath.Join(dir, lockFileName))
 	if err != nil {
 		return false
 	}

@@ -7,12 +7,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // Mark says how far a node has come at least: its log had the entry Index, which was
@@ -31,7 +34,7 @@ func (m Mark) Behind(known Mark) bool { return m.Index < known.Index || m.Term <
 // them back or lose them, which only makes this node know less. They are safe for
 // concurrent use.
 type Marks struct {
-	file *os.File
+	file disk.File
 	// saving is held while the file is written, and guards saved, which is in it.
 	saving sync.Mutex
 	saved  map[string]Mark
@@ -44,12 +47,12 @@ const marksFileName = "marks"
 
 // OpenMarks opens the marks in the data directory dir. A file that makes no sense
 // counts as empty.
-func OpenMarks(dir string) (*Marks, error) {
-	f, err := os.OpenFile(filepath.Join(dir, marksFileName), os.O_RDWR|os.O_CREATE, 0o600)
+func OpenMarks(files disk.FS, dir string) (*Marks, error) {
+	f, err := files.OpenFile(filepath.Join(dir, marksFileName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(f.Name())
+	text, err := io.ReadAll(f)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -59,8 +62,8 @@ func OpenMarks(dir string) (*Marks, error) {
 }
 
 // ReadMarks returns the marks in the data directory dir, which it does not change.
-func ReadMarks(dir string) map[string]Mark {
-	text, err := os.ReadFile(filepath.Join(dir, marksFileName))
+func ReadMarks(files disk.FS, dir string) map[string]Mark {
+	text, err := disk.ReadFile(files, filepath.Join(dir, marksFileName))
 	if err != nil {
 		return map[string]Mark{} // a node of an earlier version remembers nothing
 	}

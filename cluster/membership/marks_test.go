@@ -7,12 +7,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // Marks only go up, and are there after a restart, also when the text became shorter.
 func TestMarks_Last(t *testing.T) {
 	dir := t.TempDir()
-	m, err := OpenMarks(dir)
+	m, err := OpenMarks(disk.OS, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +28,7 @@ func TestMarks_Last(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if m, err = OpenMarks(dir); err != nil {
+	if m, err = OpenMarks(disk.OS, dir); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = m.Close() }()
@@ -41,7 +43,7 @@ func TestMarks_Last(t *testing.T) {
 // Bytes that a crash cut or changed count as nothing known, and never as marks.
 func TestMarks_DamagedCountForNothing(t *testing.T) {
 	dir := t.TempDir()
-	m, err := OpenMarks(dir)
+	m, err := OpenMarks(disk.OS, dir)
 	if err != nil {
 		t.Fatal(err)
 	}

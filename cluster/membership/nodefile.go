@@ -11,9 +11,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/durable"
 	"github.com/hawserdb/hawser/internal/halt"
 )
@@ -40,8 +40,9 @@ const (
 
 // NodeFile is the [Store] in node.json. Get it from [Directory.Node].
 type NodeFile struct {
-	path string
-	halt halt.Func
+	files disk.FS
+	path  string
+	halt  halt.Func
 
 	mu     sync.Mutex // held while the file is written: updates are rare, and must not overtake each other
 	state  State
@@ -80,7 +81,7 @@ func (f *NodeFile) Update(change func(*State) error) error {
 	if bytes.Equal(before, after) && !f.late {
 		return nil
 	}
-	err = durable.WriteFile(f.path, after)
+	err = disk.WriteFile(f.files, f.path, after)
 	f.late = halt.Full(err) && errors.Is(err, durable.ErrKept) && f.state.sameButBook(next)
 	if err != nil && !f.late {
 		f.broken = &halt.Error{Reason: halt.Directory, Where: f.path, Err: err}
@@ -157,8 +158,8 @@ func decodeState(data []byte) (State, error) {
 }
 
 // readState reads and decodes the node.json at path.
-func readState(path string) (State, error) {
-	f, err := os.Open(path)
+func readState(files disk.FS, path string) (State, error) {
+	f, err := disk.Open(files, path)
 	if err != nil {
 		return State{}, &halt.Error{Reason: halt.Directory, Where: path, Err: err}
 	}

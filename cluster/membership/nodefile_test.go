@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -170,7 +171,7 @@ func TestNodeFile_FullDisk(t *testing.T) {
 	if at, _ := book.Resolve(moved.ID); at != moved.Peer || len(halted) != 0 {
 		t.Errorf("%s is at %q, halted: %v", moved.ID, at, halted)
 	}
-	if s, err := readState(path); err != nil || len(s.Book) != 0 {
+	if s, err := readState(disk.OS, path); err != nil || len(s.Book) != 0 {
 		t.Errorf("the file holds %+v, %v", s, err)
 	}
 	if err := os.Remove(path + ".tmp"); err != nil {
@@ -179,7 +180,7 @@ func TestNodeFile_FullDisk(t *testing.T) {
 	if err := book.Learn(moved); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := readState(path); err != nil || !slices.Equal(s.Book, []Address{moved}) {
+	if s, err := readState(disk.OS, path); err != nil || !slices.Equal(s.Book, []Address{moved}) {
 		t.Errorf("with room again the file holds %+v, %v", s, err)
 	}
 	full()
@@ -223,7 +224,7 @@ func TestNodeFile_Update(t *testing.T) {
 		t.Fatal(err)
 	}
 	got.Book = append(got.Book, Address{ID: "n9-00000009", Peer: "x:1"}) // a caller's copy is its own
-	if s, err := readState(path); err != nil || !reflect.DeepEqual(s, d.Node().State()) || len(s.Book) != 1 {
+	if s, err := readState(disk.OS, path); err != nil || !reflect.DeepEqual(s, d.Node().State()) || len(s.Book) != 1 {
 		t.Fatalf("the file holds %+v, %v", s, err)
 	}
 	// Something that cannot be replaced by a file.

@@ -24,7 +24,7 @@ type sim struct {
 	addrs []string
 	at    map[string]*proc // who answers at an address
 	procs []*proc          // every process that was not crashed, zombies too
-	shelf map[string][]*disk
+	shelf map[string][]*simDisk
 	cut   map[string]bool // addresses that are isolated
 	disks int
 
@@ -71,7 +71,7 @@ func (s *sim) proceed(t *task) {
 	}
 }
 
-type disk struct {
+type simDisk struct {
 	id    string
 	addr  string
 	state State
@@ -82,7 +82,7 @@ type disk struct {
 
 type proc struct {
 	s         *sim
-	d         *disk
+	d         *simDisk
 	f         *Founder
 	crashed   bool
 	stepping  bool
@@ -97,7 +97,7 @@ var errCrashed = errors.New("process crashed")
 func newSim(t *testing.T, n int) *sim {
 	t.Helper()
 	s := &sim{
-		t: t, at: map[string]*proc{}, shelf: map[string][]*disk{}, cut: map[string]bool{},
+		t: t, at: map[string]*proc{}, shelf: map[string][]*simDisk{}, cut: map[string]bool{},
 		script: map[int]func(*proc){}, elected: map[ClusterID]bool{}, confs: map[ClusterID][]string{}, lines: map[ClusterID]string{},
 	}
 	for i := range n {
@@ -109,14 +109,14 @@ func newSim(t *testing.T, n int) *sim {
 	return s
 }
 
-func (s *sim) newDisk(addr string) *disk {
+func (s *sim) newDisk(addr string) *simDisk {
 	s.disks++
 	id := fmt.Sprintf("%s-%08x", addr[:5], s.disks)
-	return &disk{id: id, addr: addr, state: State{Format: format, Node: id}}
+	return &simDisk{id: id, addr: addr, state: State{Format: format, Node: id}}
 }
 
 // start runs a process on d at addr, with the whole start line.
-func (s *sim) start(addr string, d *disk, line ...string) *proc {
+func (s *sim) start(addr string, d *simDisk, line ...string) *proc {
 	s.note("start %s", d.id)
 	if len(line) == 0 {
 		line = s.addrs
@@ -306,10 +306,10 @@ func (s *sim) check() {
 		if len(conf) == 1 {
 			continue
 		}
-		if s.majority(conf, func(d *disk) bool { id, _ := d.state.Identity(); return id == x }) {
+		if s.majority(conf, func(d *simDisk) bool { id, _ := d.state.Identity(); return id == x }) {
 			able[s.lines[x]]++
 		}
-		if s.elected[x] && s.majority(conf, func(d *disk) bool { return d.raft == x }) {
+		if s.elected[x] && s.majority(conf, func(d *simDisk) bool { return d.raft == x }) {
 			ruling[s.lines[x]]++
 		}
 	}
@@ -320,7 +320,7 @@ func (s *sim) check() {
 	}
 }
 
-func (s *sim) majority(conf []string, is func(*disk) bool) bool {
+func (s *sim) majority(conf []string, is func(*simDisk) bool) bool {
 	n := 0
 	for _, id := range conf {
 		if s.inService(id, is) {
@@ -331,7 +331,7 @@ func (s *sim) majority(conf []string, is func(*disk) bool) bool {
 }
 
 // inService reports whether id's disk runs, or waits at its address for a restart.
-func (s *sim) inService(id string, is func(*disk) bool) bool {
+func (s *sim) inService(id string, is func(*simDisk) bool) bool {
 	for _, p := range s.procs {
 		if p.d.id == id && is(p.d) {
 			return true

@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"syscall"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -18,18 +18,18 @@ import (
 type Stopped struct {
 	Path  string
 	State State
-	lock  *os.File
+	lock  disk.File
 }
 
 // OpenStopped locks the data directory at path, so that its node does not start
 // meanwhile, and reads who that is. It changes nothing there but the process id in
 // the lock. Errors are *halt.Error, as those of [OpenDirectory].
-func OpenStopped(path string) (*Stopped, error) {
+func OpenStopped(files disk.FS, path string) (*Stopped, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: path, Err: err}
 	}
-	state, err := readState(filepath.Join(path, nodeFileName))
+	state, err := readState(files, filepath.Join(path, nodeFileName))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return nil, &halt.Error{
 			Reason: halt.Directory, Where: path, Err: fmt.Errorf("it is no data directory of a node: there is no %s", nodeFileName),
@@ -39,7 +39,7 @@ func OpenStopped(path string) (*Stopped, error) {
 	if err != nil {
 		return nil, err
 	}
-	lock, err := lockDirectory(path)
+	lock, err := lockDirectory(files, path)
 	if err != nil && !errors.Is(err, syscall.EROFS) { // nobody runs on a disk that takes no writes
 		return nil, err
 	}

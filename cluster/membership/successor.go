@@ -5,11 +5,10 @@ package membership
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -19,13 +18,14 @@ type Successor struct {
 	Path string
 	// State is who the node is: its cluster and generation are new and above those before.
 	State State
-	lock  *os.File
+	files disk.FS
+	lock  disk.File
 }
 
 // CreateSuccessor makes the data directory at path, which must be empty or not exist, for the
 // node name. before is the newest state of the cluster whose place is taken, and generation
 // the one that this cluster has reached. Errors are *halt.Error.
-func CreateSuccessor(path, name string, before State, generation uint64) (*Successor, error) {
+func CreateSuccessor(files disk.FS, path, name string, before State, generation uint64) (*Successor, error) {
 	refuse := func(err error, hint string) (*Successor, error) {
 		return nil, &halt.Error{Reason: halt.Directory, Where: path, Err: err, Hint: hint}
 	}
@@ -45,21 +45,21 @@ func CreateSuccessor(path, name string, before State, generation uint64) (*Succe
 	if err != nil {
 		return refuse(err, "")
 	}
-	if _, err := makePrivate(path); err != nil {
+	if _, err := makePrivate(files, path); err != nil {
 		return nil, err
 	}
-	entries, err := os.ReadDir(path)
+	entries, err := files.ReadDir(path)
 	if err != nil {
 		return refuse(err, "")
 	}
 	if !isNew(entries) {
 		return refuse(errors.New("it is not empty"), "name a new directory")
 	}
-	lock, err := lockDirectory(path)
+	lock, err := lockDirectory(files, path)
 	if err != nil {
 		return nil, err
 	}
-	return &Successor{Path: path, lock: lock, State: State{
+	return &Successor{Path: path, files: files, lock: lock, State: State{
 		Format: format, Node: newNodeID(name), ClusterID: id, Started: true,
 		Generation: max(generation+1, uint64(max(now.Unix(), 1))),
 	}}, nil
@@ -69,10 +69,10 @@ func CreateSuccessor(path, name string, before State, generation uint64) (*Succe
 func (s *Successor) Finish() error {
 	data, err := encodeState(s.State)
 	if err == nil {
-		err = durable.WriteFile(filepath.Join(s.Path, nodeFileName), data)
+		err = disk.WriteFile(s.files, filepath.Join(s.Path, nodeFileName), data)
 	}
 	if err == nil {
-		err = syncParent(s.Path)
+		err = syncParent(s.files, s.Path)
 	}
 	if err != nil {
 		return errors.Join(&halt.Error{Reason: halt.Directory, Where: s.Path, Err: err}, s.Discard())
@@ -83,11 +83,11 @@ func (s *Successor) Finish() error {
 // Discard removes what was written. The directory itself stays.
 func (s *Successor) Discard() error {
 	errs := []error{s.lock.Close()}
-	entries, err := os.ReadDir(s.Path)
+	entries, err := s.files.ReadDir(s.Path)
 	errs = append(errs, err)
 	for _, entry := range entries {
 		if entry.Name() != lostAndFound {
-			errs = append(errs, os.RemoveAll(filepath.Join(s.Path, entry.Name())))
+			errs = append(errs, s.files.RemoveAll(filepath.Join(s.Path, entry.Name())))
 		}
 	}
 	return errors.Join(errs...)

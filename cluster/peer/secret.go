@@ -14,12 +14,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"runtime"
 	"unicode"
 	"unicode/utf16"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 const (
@@ -58,8 +58,11 @@ type Secret struct {
 // everybody may read or write (not on Windows) and a secret that is empty,
 // short or cut off. Errors match [hawser.ErrInvalid] and never hold any part
 // of the secret.
-func ReadSecret(path string) (Secret, error) {
-	text, mode, err := readSecret(path)
+func ReadSecret(path string) (Secret, error) { return ReadSecretOn(disk.OS, path) }
+
+// ReadSecretOn is [ReadSecret] on the file system files.
+func ReadSecretOn(files disk.FS, path string) (Secret, error) {
+	text, mode, err := readSecret(files, path)
 	if err != nil {
 		return Secret{}, err
 	}
@@ -73,8 +76,8 @@ func ReadSecret(path string) (Secret, error) {
 	return secret, nil
 }
 
-func readSecret(path string) ([]byte, fs.FileMode, error) {
-	f, err := os.Open(path)
+func readSecret(files disk.FS, path string) ([]byte, fs.FileMode, error) {
+	f, err := disk.Open(files, path)
 	if err != nil {
 		return nil, 0, secretError(path, err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/seal"
 )
@@ -58,7 +59,7 @@ type Loss struct {
 // copies each to a new folder in scratch, or beside the directory if that is "". Of the best one it
 // reads everything. Errors name a directory that is in use, is none of a node, or is of another
 // cluster than the first.
-func Compare(ctx context.Context, dirs []string, scratch string, secrets seal.Secrets, logger *slog.Logger) (_ *Comparison, err error) {
+func Compare(ctx context.Context, files disk.FS, dirs []string, scratch string, secrets seal.Secrets, logger *slog.Logger) (_ *Comparison, err error) {
 	c := &Comparison{}
 	defer func() {
 		if err != nil {
@@ -66,7 +67,7 @@ func Compare(ctx context.Context, dirs []string, scratch string, secrets seal.Se
 		}
 	}()
 	for _, dir := range dirs {
-		if err := c.add(ctx, dir, scratch, secrets, logger); err != nil {
+		if err := c.add(ctx, files, dir, scratch, secrets, logger); err != nil {
 			return nil, err
 		}
 	}
@@ -92,7 +93,7 @@ func Compare(ctx context.Context, dirs []string, scratch string, secrets seal.Se
 	return nil, fmt.Errorf("no directory can be read whole; take the newest backup: %w", errors.Join(errs...))
 }
 
-func (c *Comparison) add(ctx context.Context, dir, scratch string, secrets seal.Secrets, logger *slog.Logger) error {
+func (c *Comparison) add(ctx context.Context, files disk.FS, dir, scratch string, secrets seal.Secrets, logger *slog.Logger) error {
 	if scratch == "" {
 		path, err := filepath.Abs(dir)
 		if err != nil {
@@ -100,7 +101,7 @@ func (c *Comparison) add(ctx context.Context, dir, scratch string, secrets seal.
 		}
 		scratch = filepath.Dir(path)
 	}
-	n, err := Open(ctx, dir, scratch, secrets, logger)
+	n, err := Open(ctx, files, dir, scratch, secrets, logger)
 	if isDamage(err) {
 		c.Damaged = append(c.Damaged, Damaged{dir, err})
 		return nil
@@ -160,12 +161,12 @@ func (c *Comparison) Loss() (Loss, error) {
 	l := Loss{Voters: members.Voters()}
 	whole := map[string]bool{}
 	for _, n := range c.Nodes {
-		apart := n != best && (n.Committed > best.Last || consensus.FloorContradicts(best.dir.Path, n.Committed, n.committedTerm))
+		apart := n != best && (n.Committed > best.Last || consensus.FloorContradicts(best.files, best.dir.Path, n.Committed, n.committedTerm))
 		if apart {
 			l.Apart = append(l.Apart, n)
 		}
 		whole[n.ID] = whole[n.ID] || !apart && n.Damage == nil && n.asLeft()
-		for id, mark := range membership.ReadMarks(n.dir.Path) {
+		for id, mark := range membership.ReadMarks(n.files, n.dir.Path) {
 			if mark.Index > max(best.Last, l.Known) {
 				l.Known, l.Witness = mark.Index, id
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/salvage"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/released"
@@ -104,7 +105,7 @@ func TestCompare_EverySubsetOfFive(t *testing.T) {
 	long.Medium(t)
 	t.Parallel()
 	dirs, acknowledged := scatter(t, 5)
-	all, err := salvage.Compare(t.Context(), dirs, t.TempDir(), nil, nil)
+	all, err := salvage.Compare(t.Context(), disk.OS, dirs, t.TempDir(), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +130,7 @@ func TestFound_EverySubsetOfThree(t *testing.T) {
 	t.Parallel()
 	dirs, acknowledged := scatter(t, 3)
 	for _, some := range subsets(dirs) {
-		found, err := salvage.Compare(t.Context(), some, t.TempDir(), nil, nil)
+		found, err := salvage.Compare(t.Context(), disk.OS, some, t.TempDir(), nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,7 +144,7 @@ func TestFound_EverySubsetOfThree(t *testing.T) {
 		if err := errors.Join(err, found.Close()); err != nil {
 			t.Fatal(err)
 		}
-		next, err := salvage.Open(t.Context(), into, t.TempDir(), nil, nil)
+		next, err := salvage.Open(t.Context(), disk.OS, into, t.TempDir(), nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -164,7 +165,7 @@ func TestFound_EverySubsetOfThree(t *testing.T) {
 			t.Error(err)
 		}
 		for _, dir := range some {
-			err := consensus.CheckQuarantine(dir)
+			err := consensus.CheckQuarantine(disk.OS, dir)
 			closed, ok := errors.AsType[*halt.Error](err)
 			if !ok || closed.Reason != halt.Superseded || !slices.ContainsFunc(ids, func(id string) bool { return strings.Contains(err.Error(), "node "+id) }) {
 				t.Errorf("%s: %v", dir, err)
@@ -189,7 +190,7 @@ func TestCompare_UnusableDirectories(t *testing.T) {
 	}
 	wantErr := func(text string, dirs ...string) {
 		t.Helper()
-		found, err := salvage.Compare(t.Context(), dirs, t.TempDir(), nil, nil)
+		found, err := salvage.Compare(t.Context(), disk.OS, dirs, t.TempDir(), nil, nil)
 		if stopped, ok := errors.AsType[*halt.Error](err); !ok || found != nil || stopped.Reason != halt.Damaged && stopped.Hint == "" || !strings.Contains(err.Error(), text) {
 			t.Errorf("%v: %v", dirs, err)
 		}
@@ -212,7 +213,7 @@ func TestCompare_UnusableDirectories(t *testing.T) {
 		}
 	}
 	wantErr("take the newest backup", lost)
-	found, err := salvage.Compare(t.Context(), []string{lost, empty}, t.TempDir(), nil, nil)
+	found, err := salvage.Compare(t.Context(), disk.OS, []string{lost, empty}, t.TempDir(), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,7 +229,7 @@ func TestCompare_UnusableDirectories(t *testing.T) {
 // nodes that were killed, with three saves and a message.
 func TestFound_ReleasedDirectory(t *testing.T) {
 	t.Parallel()
-	found, err := salvage.Compare(t.Context(), []string{released.Data(t, "4d792ae")}, t.TempDir(), nil, nil)
+	found, err := salvage.Compare(t.Context(), disk.OS, []string{released.Data(t, "4d792ae")}, t.TempDir(), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

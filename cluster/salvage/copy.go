@@ -12,22 +12,18 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // parts are the files and folders of a data directory that hold state and log.
 var parts = []string{"state", "wal", "log.db", "mark", "swap-intent"}
 
 // copyParts copies the parts that there are from one directory to another.
-func copyParts(ctx context.Context, from, to string) error {
+func copyParts(ctx context.Context, files disk.FS, from, to string) error {
 	for _, part := range parts {
-		root := filepath.Join(from, part)
-		err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-			switch {
-			case errors.Is(err, fs.ErrNotExist) && path == root:
-				return nil
-			case err != nil:
-				return err
-			case ctx.Err() != nil:
+		err := disk.Walk(files, filepath.Join(from, part), func(path string, entry fs.DirEntry) error {
+			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
 			rel, err := filepath.Rel(from, path)
@@ -35,9 +31,9 @@ func copyParts(ctx context.Context, from, to string) error {
 				return err
 			}
 			if entry.IsDir() {
-				return os.Mkdir(filepath.Join(to, rel), 0o700)
+				return files.MkdirAll(filepath.Join(to, rel), 0o700)
 			}
-			return copyFile(path, filepath.Join(to, rel))
+			return copyFile(files, path, filepath.Join(to, rel))
 		})
 		if err != nil {
 			return err
@@ -48,16 +44,16 @@ func copyParts(ctx context.Context, from, to string) error {
 
 // copyFile copies a file. A table of the engine is never written again, so that a
 // second name for it does, where the file system has that.
-func copyFile(from, to string) error {
-	if strings.HasSuffix(from, ".sst") && os.Link(from, to) == nil {
+func copyFile(files disk.FS, from, to string) error {
+	if strings.HasSuffix(from, ".sst") && files.Link(from, to) == nil {
 		return nil
 	}
-	in, err := os.Open(from)
+	in, err := disk.Open(files, from)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = in.Close() }()
-	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	out, err := files.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
@@ -65,7 +61,7 @@ func copyFile(from, to string) error {
 }
 
 // copySparsely copies a file and leaves holes where it has only zeros: the log reserves room ahead.
-func copySparsely(out, in *os.File) error {
+func copySparsely(out, in disk.File) error {
 	buffer := make([]byte, 1<<20)
 	zeros := make([]byte, len(buffer))
 	size := int64(0)

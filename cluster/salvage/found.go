@@ -33,21 +33,21 @@ type Founded struct {
 // once.
 func (c *Comparison) Found(path, name string) (Founded, error) {
 	best := c.Best()
-	dir, err := membership.CreateSuccessor(path, name, best.dir.State, uint64(best.Machine.Info().Generation))
+	dir, err := membership.CreateSuccessor(best.files, path, name, best.dir.State, uint64(best.Machine.Info().Generation))
 	if err != nil {
 		return Founded{}, err
 	}
 	if err := best.fill(dir); err != nil {
 		return Founded{}, errors.Join(fmt.Errorf("make the data directory %s: %w", path, err), dir.Discard())
 	}
-	if err := giveLike(dir.Path, best.dir.Path); err != nil {
+	if err := giveLike(best.files, dir.Path, best.dir.Path); err != nil {
 		return Founded{}, errors.Join(err, dir.Discard())
 	}
 	if err := dir.Finish(); err != nil {
 		return Founded{}, err
 	}
 	f := Founded{Dir: dir.Path, Node: dir.State.Node, Cluster: dir.State.ClusterID, Generation: dir.State.Generation}
-	if err := giveLike(dir.Path, best.dir.Path); err != nil { // node.json too
+	if err := giveLike(best.files, dir.Path, best.dir.Path); err != nil { // node.json too
 		return f, err
 	}
 	return f, c.supersede(f)
@@ -67,13 +67,13 @@ func (n *Node) fill(dir *membership.Successor) (err error) {
 	if err != nil {
 		return err
 	}
-	machine, err := fsm.Open(filepath.Join(dir.Path, "state"), fsm.Options{Keys: keys})
+	machine, err := fsm.Open(filepath.Join(dir.Path, "state"), fsm.Options{FS: n.files, Keys: keys})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, machine.Close()) }()
 	return consensus.Found(consensus.Config{
-		ID: dir.State.Node, Dir: dir.Path, LogStore: consensus.LogStoreOf(n.dir.Path), Machine: machine, Keys: keys, Logger: slog.New(slog.DiscardHandler),
+		ID: dir.State.Node, FS: n.files, Dir: dir.Path, LogStore: consensus.LogStoreOf(n.files, n.dir.Path), Machine: machine, Keys: keys, Logger: slog.New(slog.DiscardHandler),
 	}, checkpoint, meta)
 }
 
@@ -82,11 +82,11 @@ func (c *Comparison) supersede(f Founded) error {
 	var errs []error
 	for _, n := range c.Nodes {
 		why := Superseded(n.dir.Path, n.ID, fmt.Sprintf("cluster %s was recovered as cluster %s, which began with node %s", n.Cluster, f.Cluster, f.Node))
-		if err := consensus.Quarantine(n.dir.Path, why); err != nil {
+		if err := consensus.Quarantine(n.files, n.dir.Path, why); err != nil {
 			errs = append(errs, fmt.Errorf("never start a node with %s again: %w", n.dir.Path, err))
 			continue
 		}
-		errs = append(errs, giveLike(filepath.Join(n.dir.Path, consensus.QuarantineFile), n.dir.Path))
+		errs = append(errs, giveLike(n.files, filepath.Join(n.dir.Path, consensus.QuarantineFile), n.dir.Path))
 	}
 	return errors.Join(errs...)
 }

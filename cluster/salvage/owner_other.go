@@ -5,5 +5,7 @@
 
 package salvage
 
+import "github.com/hawserdb/hawser/internal/disk"
+
 // giveLike does nothing: files belong to whoever runs the program.
-func giveLike(string, string) error { return nil }
+func giveLike(disk.FS, string, string) error { return nil }

@@ -8,17 +8,18 @@ package salvage
 import (
 	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // giveLike gives path, and everything in it, to the owner of like. Only root can have made it for
 // somebody else.
-func giveLike(path, like string) error {
+func giveLike(files disk.FS, path, like string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
-	info, err := os.Stat(like)
+	info, err := files.Stat(like)
 	if err != nil {
 		return err
 	}
@@ -26,10 +27,7 @@ func giveLike(path, like string) error {
 	if !ok || owner.Uid == 0 && owner.Gid == 0 {
 		return nil
 	}
-	return filepath.WalkDir(path, func(path string, _ fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		return os.Lchown(path, int(owner.Uid), int(owner.Gid))
+	return disk.Walk(files, path, func(path string, _ fs.DirEntry) error {
+		return os.Lchown(path, int(owner.Uid), int(owner.Gid)) //nolint:forbidigo // only files of the machine have an owner
 	})
 }

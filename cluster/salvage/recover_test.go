@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/salvage"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/long"
 )
@@ -24,7 +25,7 @@ import (
 func recoverFrom(t *testing.T, c *hawsertest.Cluster, i int) {
 	t.Helper()
 	dir := c.Config(i).DataDir
-	found, err := salvage.Compare(t.Context(), []string{dir}, "", nil, nil)
+	found, err := salvage.Compare(t.Context(), disk.OS, []string{dir}, "", nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/seal"
 )
@@ -35,6 +35,7 @@ type Node struct {
 	Closed error
 
 	committedTerm uint64
+	files         disk.FS
 	dir           *membership.Stopped
 	copy          string
 	keys          *seal.Keys // of the directory, nil if it is plain
@@ -43,15 +44,15 @@ type Node struct {
 // Open reads the data directory dir of a node that does not run. It copies state
 // and log to a new folder in scratch, which needs room for them; Close removes it. Secrets
 // open a directory that is encrypted; the copy is encrypted too.
-func Open(ctx context.Context, dir, scratch string, secrets seal.Secrets, logger *slog.Logger) (*Node, error) {
-	stopped, err := membership.OpenStopped(dir)
+func Open(ctx context.Context, files disk.FS, dir, scratch string, secrets seal.Secrets, logger *slog.Logger) (*Node, error) {
+	stopped, err := membership.OpenStopped(files, dir)
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{Dir: dir, ID: stopped.State.Node, dir: stopped, Closed: consensus.CheckQuarantine(stopped.Path)}
+	n := &Node{Dir: dir, ID: stopped.State.Node, files: files, dir: stopped, Closed: consensus.CheckQuarantine(files, stopped.Path)}
 	n.Cluster, _ = stopped.State.Identity()
-	n.Committed, n.committedTerm = consensus.ReadFloor(stopped.Path)
-	if n.keys, err = seal.Load(stopped.Path, secrets); err != nil {
+	n.Committed, n.committedTerm = consensus.ReadFloor(files, stopped.Path)
+	if n.keys, err = seal.Load(files, stopped.Path, secrets); err != nil {
 		return nil, errors.Join(&halt.Error{Reason: halt.Directory, Where: stopped.Path, Err: err}, n.Close())
 	}
 	if err := n.rebuild(ctx, scratch, logger); err != nil {
@@ -62,16 +63,16 @@ func Open(ctx context.Context, dir, scratch string, secrets seal.Secrets, logger
 
 // rebuild makes the copy and applies its log.
 func (n *Node) rebuild(ctx context.Context, scratch string, logger *slog.Logger) (err error) {
-	if n.copy, err = os.MkdirTemp(scratch, ".hawser-recover-"); err != nil {
+	if n.copy, err = disk.MakeTempDir(n.files, scratch, ".hawser-recover-"); err != nil {
 		return err
 	}
-	if err := copyParts(ctx, n.dir.Path, n.copy); err != nil {
+	if err := copyParts(ctx, n.files, n.dir.Path, n.copy); err != nil {
 		return err
 	}
-	if n.Machine, err = fsm.Open(filepath.Join(n.copy, "state"), fsm.Options{Logger: logger, Keys: n.keys}); err != nil {
+	if n.Machine, err = fsm.Open(filepath.Join(n.copy, "state"), fsm.Options{FS: n.files, Logger: logger, Keys: n.keys}); err != nil {
 		return err
 	}
-	n.Last, n.Term, err = consensus.Replay(ctx, n.copy, n.Machine, n.keys)
+	n.Last, n.Term, err = consensus.Replay(ctx, n.files, n.copy, n.Machine, n.keys)
 	if stopped, ok := errors.AsType[*halt.Error](err); ok && stopped.Reason == halt.Damaged {
 		n.Damage = err
 		applied, term := n.Machine.Applied()
@@ -88,7 +89,7 @@ func (n *Node) Close() error {
 		errs = append(errs, n.Machine.Discard())
 	}
 	if n.copy != "" {
-		errs = append(errs, os.RemoveAll(n.copy))
+		errs = append(errs, n.files.RemoveAll(n.copy))
 	}
 	return errors.Join(append(errs, n.dir.Close())...)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/salvage"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // Of a node whose log is damaged in the middle, what comes before the damage is there,
@@ -25,7 +26,7 @@ func TestOpen_DamagedLog(t *testing.T) {
 	c.Kill(0)
 	dir := c.Config(0).DataDir
 	damage(t, dir, "at-the-damage")
-	node, err := salvage.Open(t.Context(), dir, t.TempDir(), nil, nil)
+	node, err := salvage.Open(t.Context(), disk.OS, dir, t.TempDir(), nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

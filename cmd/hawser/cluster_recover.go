@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/salvage"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 const (
@@ -103,7 +104,7 @@ func (p *program) runRecover(c *cli.Context) (err error) {
 	if err := checkNamedOnce(c.Args().Slice()); err != nil {
 		return err
 	}
-	found, err := salvage.Compare(c.Context, c.Args().Slice(), c.String(flagScratch), secrets, nil)
+	found, err := salvage.Compare(c.Context, disk.OS, c.Args().Slice(), c.String(flagScratch), secrets, nil)
 	if err != nil {
 		return err
 	}

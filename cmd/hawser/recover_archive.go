@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/salvage"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -50,7 +51,7 @@ Examples:
 			if err != nil {
 				return err
 			}
-			node, err := salvage.Open(c.Context, c.String(flagDataDir), filepath.Dir(file), secrets, nil)
+			node, err := salvage.Open(c.Context, disk.OS, c.String(flagDataDir), filepath.Dir(file), secrets, nil)
 			if err != nil {
 				return err
 			}

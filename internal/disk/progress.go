@@ -1,12 +1,6 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package disk tells a slow disk from a hung one.
-//
-// A disk that writes ten megabytes a second needs half a minute for what a busy node holds in
-// memory, and a small write behind that waits as long. Such a node must go on. On a disk that
-// hangs no call returns, whatever it was for. So whoever waits for a call asks whether another
-// one has returned meanwhile.
 package disk
 
 import (
@@ -18,6 +12,11 @@ import (
 
 // Progress notes when the disk did something last. Everything in a node that writes to one
 // disk shares it. It is safe for concurrent use; the zero value is ready.
+//
+// A disk that writes ten megabytes a second needs half a minute for what a busy node holds in
+// memory, and a small write behind that waits as long. Such a node must go on. On a disk that
+// hangs no call returns, whatever it was for. So whoever waits for a call asks whether another
+// one has returned meanwhile.
 type Progress struct {
 	// Pacer tells background work on the disk how long to rest.
 	Pacer pacer.Pacer

@@ -50,7 +50,7 @@ const (
 func OpenHome(dir string, opts Options) (*Home, *DB, error) {
 	h := &Home{fs: opts.FS, dir: dir, opts: opts}
 	if h.fs == nil {
-		h.fs = vfs.Default
+		h.fs = disk.OS
 	}
 	h.opts.ErrorIfMissing = true
 	db, err := h.open()

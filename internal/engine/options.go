@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/openfiles"
 	"github.com/hawserdb/hawser/internal/seal"
@@ -33,7 +34,7 @@ const (
 	bloomBitsPerKey = 10
 )
 
-// FS is the file system under a store; nil is the operating system's.
+// FS is the part of a node's [disk.FS] that a store uses; nil is the operating system's.
 type FS = vfs.FS
 
 // Options configures [Open]. The zero value is ready to use.
@@ -109,7 +110,7 @@ func pebbleOptions(d *DB, cache *pebble.Cache) *pebble.Options {
 	}
 	// Long values are not kept in files of their own (ValueSeparationPolicy): Pebble 2.1.7
 	// panics, also on its own goroutines, when such a file is damaged.
-	if o.FS == nil {
+	if o.FS == nil || o.FS == FS(disk.OS) {
 		p.WithFSDefaults() // watches for writes that do not return
 	}
 	p.FS = &guardedFS{FS: p.FS, d: d}

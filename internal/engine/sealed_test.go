@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/seal"
 	"github.com/hawserdb/hawser/internal/throttle"
@@ -28,7 +29,7 @@ func newKeys(t *testing.T, dir string, plain bool) *seal.Keys {
 	if err != nil {
 		t.Fatal(err)
 	}
-	keys, err := seal.Create(dir, secrets, plain)
+	keys, err := seal.Create(disk.OS, dir, secrets, plain)
 	if err != nil {
 		t.Fatal(err)
 	}

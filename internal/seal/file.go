@@ -7,10 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // Raw is a file as the disk has it. What is only read needs no more than ReadAt and Close.
@@ -82,12 +83,10 @@ type File struct {
 	content content
 }
 
-// Open opens the file at path of the operating system.
-func (k *Keys) Open(path string) (*File, error) { return k.OpenWith(path, osOpener(path)) }
-
-func osOpener(path string) Opener {
-	return func() (Raw, int64, error) {
-		f, err := os.Open(path)
+// Open opens the file at path.
+func (k *Keys) Open(files disk.FS, path string) (*File, error) {
+	return k.OpenWith(path, func() (Raw, int64, error) {
+		f, err := disk.Open(files, path)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -96,7 +95,7 @@ func osOpener(path string) Opener {
 			return nil, 0, errors.Join(err, f.Close())
 		}
 		return f, info.Size(), nil
-	}
+	})
 }
 
 // OpenWith opens the file at path by open, perhaps again when its bytes are renewed.
@@ -233,8 +232,8 @@ func (f *File) Close() error {
 }
 
 // Size returns how many bytes the content of the file at path has.
-func (k *Keys) Size(path string) (int64, error) {
-	f, err := k.Open(path)
+func (k *Keys) Size(files disk.FS, path string) (int64, error) {
+	f, err := k.Open(files, path)
 	if err != nil {
 		return 0, err
 	}

@@ -11,12 +11,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // The file with the data keys, and its copy, which is written first:
@@ -60,7 +59,8 @@ func newDataKey() dataKey {
 // Keys are the data keys of a node, with its open files. They are safe for concurrent use.
 // Nil keys encrypt nothing, and read what is not encrypted.
 type Keys struct {
-	dir string
+	files disk.FS
+	dir   string
 
 	// names is held while a file takes the place of another, and shared while one is removed.
 	names sync.RWMutex
@@ -78,9 +78,9 @@ type Keys struct {
 }
 
 // Exist reports whether the data directory dir has keys.
-func Exist(dir string) bool {
+func Exist(files disk.FS, dir string) bool {
 	for _, name := range []string{keysFile, keysCopy} {
-		if _, err := os.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := files.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
 			return true
 		}
 	}
@@ -89,23 +89,23 @@ func Exist(dir string) bool {
 
 // Load reads the keys of the data directory dir, nil if it has none. Errors match [ErrLocked]
 // if they need another secret.
-func Load(dir string, secrets Secrets) (*Keys, error) {
-	if !Exist(dir) {
+func Load(files disk.FS, dir string, secrets Secrets) (*Keys, error) {
+	if !Exist(files, dir) {
 		return nil, nil
 	}
-	k, err := load(dir, keysFile, secrets)
+	k, err := load(files, dir, keysFile, secrets)
 	if err == nil {
 		return k, nil
 	}
-	if k, other := load(dir, keysCopy, secrets); other == nil {
+	if k, other := load(files, dir, keysCopy, secrets); other == nil {
 		return k, nil
 	}
 	return nil, err
 }
 
-func load(dir, name string, secrets Secrets) (*Keys, error) {
+func load(files disk.FS, dir, name string, secrets Secrets) (*Keys, error) {
 	path := filepath.Join(dir, name)
-	b, err := os.ReadFile(path)
+	b, err := disk.ReadFile(files, path)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func load(dir, name string, secrets Secrets) (*Keys, error) {
 	if !found {
 		return nil, locked(hex.EncodeToString(id), secrets)
 	}
-	k := newKeys(dir, secret)
+	k := newKeys(files, dir, secret)
 	body, err := keysAEAD(secret, b).Open(nil, make([]byte, headSize), b[keysHead:], b[:keysHead])
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, ErrDamaged)
@@ -139,15 +139,15 @@ func locked(id string, given Secrets) error {
 	return fmt.Errorf("%w: it needs key %s, and was given %s: add the missing key on a line of its own", ErrLocked, id, given.IDs())
 }
 
-func newKeys(dir string, secret Secret) *Keys {
-	k := &Keys{dir: dir, secret: secret}
+func newKeys(files disk.FS, dir string, secret Secret) *Keys {
+	k := &Keys{files: files, dir: dir, secret: secret}
 	k.open.files, k.open.writers = map[string]map[*File]struct{}{}, map[string]*Writer{}
 	return k
 }
 
 // Create makes the first keys of a data directory. Plain says that it has files already.
-func Create(dir string, secrets Secrets, plain bool) (*Keys, error) {
-	k := newKeys(dir, secrets[0])
+func Create(files disk.FS, dir string, secrets Secrets, plain bool) (*Keys, error) {
+	k := newKeys(files, dir, secrets[0])
 	return k, k.change(secrets[0], ring{Plain: plain}.with(newDataKey()))
 }
 
@@ -163,7 +163,7 @@ func (k *Keys) change(secret Secret, next ring) error {
 	b = append(b, salt...)
 	b = keysAEAD(secret, b).Seal(b, make([]byte, headSize), body, b)
 	for _, name := range []string{keysCopy, keysFile} {
-		if err := durable.WriteFile(filepath.Join(k.dir, name), b); err != nil {
+		if err := disk.WriteFile(k.files, filepath.Join(k.dir, name), b); err != nil {
 			return fmt.Errorf("write the keys: %w", err)
 		}
 	}
@@ -182,7 +182,7 @@ func (k *Keys) CopyTo(dir string) (*Keys, error) {
 	}
 	k.mu.RLock()
 	defer k.mu.RUnlock()
-	other := newKeys(dir, k.secret)
+	other := newKeys(k.files, dir, k.secret)
 	return other, other.change(k.secret, k.ring)
 }
 

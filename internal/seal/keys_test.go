@@ -11,6 +11,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // Claim: keys are read in the forms in which people have them, and nothing prints them.
@@ -87,34 +89,34 @@ func TestSource_FileOfEverybody(t *testing.T) {
 func TestLoad_NeedsTheRightSecret(t *testing.T) {
 	dir := t.TempDir()
 	first, second := secrets(t, firstKey), secrets(t, secondKey)
-	if k, err := Load(dir, first); k != nil || err != nil {
+	if k, err := Load(disk.OS, dir, first); k != nil || err != nil {
 		t.Fatalf("%v, %v", k, err)
 	}
-	if _, err := Create(dir, first, false); err != nil {
+	if _, err := Create(disk.OS, dir, first, false); err != nil {
 		t.Fatal(err)
 	}
 	for _, wrong := range []Secrets{nil, second} {
-		if _, err := Load(dir, wrong); !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), first[0].ID()) {
+		if _, err := Load(disk.OS, dir, wrong); !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), first[0].ID()) {
 			t.Fatalf("error %v", err)
 		}
 	}
-	if _, err := Load(dir, second); !strings.Contains(err.Error(), "add the missing key") {
+	if _, err := Load(disk.OS, dir, second); !strings.Contains(err.Error(), "add the missing key") {
 		t.Errorf("the error does not say what to do: %v", err)
 	}
-	k, err := Load(dir, append(second, first...))
+	k, err := Load(disk.OS, dir, append(second, first...))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if changed, err := k.Use(append(second, first...)); !changed || err != nil {
 		t.Fatalf("%v, %v", changed, err)
 	}
-	if _, err := Load(dir, first); !errors.Is(err, ErrLocked) {
+	if _, err := Load(disk.OS, dir, first); !errors.Is(err, ErrLocked) {
 		t.Fatalf("the old key still opens: %v", err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, keysFile), []byte("lost"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if k, err = Load(dir, second); err != nil || len(k.ring.Keys) != 2 {
+	if k, err = Load(disk.OS, dir, second); err != nil || len(k.ring.Keys) != 2 {
 		t.Fatalf("%v", err)
 	}
 }

@@ -10,12 +10,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/throttle"
 )
 
@@ -48,10 +47,10 @@ type Renewal struct {
 // its name and content: a crash leaves the old bytes or the new ones. Call it once at a time.
 func (k *Keys) Renew(ctx context.Context, r Renewal) (Share, error) {
 	tmp := filepath.Join(k.dir, renewDir)
-	if err := errors.Join(os.RemoveAll(tmp), os.Mkdir(tmp, 0o700)); err != nil {
+	if err := errors.Join(k.files.RemoveAll(tmp), k.files.MkdirAll(tmp, 0o700)); err != nil {
 		return Share{}, err
 	}
-	defer func() { _ = os.RemoveAll(tmp) }()
+	defer func() { _ = k.files.RemoveAll(tmp) }()
 	newest := k.newest()
 	share, files, err := k.survey(newest, r.Files)
 	if err != nil {
@@ -98,11 +97,11 @@ type outdated struct {
 // survey looks at the headers of all files in folders.
 func (k *Keys) survey(newest []byte, folders []string) (share Share, files []outdated, err error) {
 	for _, folder := range folders {
-		err := filepath.WalkDir(filepath.Join(k.dir, folder), func(path string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() || !Covers(path) {
-				return ignoreMissing(err)
+		err := disk.Walk(k.files, filepath.Join(k.dir, folder), func(path string, entry fs.DirEntry) error {
+			if entry.IsDir() || !Covers(path) {
+				return nil
 			}
-			f, err := os.Open(path)
+			f, err := disk.Open(k.files, path)
 			if err != nil {
 				return ignoreMissing(err)
 			}
@@ -149,16 +148,16 @@ func (k *Keys) renew(ctx context.Context, path, tmp string, rate *throttle.Throt
 	if w != nil {
 		return w.renew(ctx, tmp, rate)
 	}
-	was, err := os.Stat(path)
+	was, err := k.identify(path)
 	if err != nil {
 		return err
 	}
-	from, err := k.Open(path)
+	from, err := k.Open(k.files, path)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = from.Close() }()
-	to, err := k.draft(tmp, path, createFile)
+	to, err := k.draft(tmp, path, creator(k.files))
 	if err != nil {
 		return err
 	}
@@ -171,17 +170,27 @@ func (k *Keys) renew(ctx context.Context, path, tmp string, rate *throttle.Throt
 	}
 	k.names.Lock()
 	defer k.names.Unlock()
-	now, err := os.Stat(path)
-	if err != nil || !os.SameFile(was, now) {
+	now, err := k.identify(path)
+	if err != nil || !k.files.SameFile(was, now) {
 		return err // it was removed meanwhile, or replaced
 	}
-	if err := os.Rename(tmp, path); err != nil {
+	if err := k.files.Rename(tmp, path); err != nil {
 		return err
 	}
-	if err := durable.SyncDir(filepath.Dir(path)); err != nil {
+	if err := disk.SyncDir(k.files, filepath.Dir(path)); err != nil {
 		return err
 	}
 	return k.reopen(path)
+}
+
+// identify describes the file at path, behind a link too, so that SameFile takes it.
+func (k *Keys) identify(path string) (fs.FileInfo, error) {
+	f, err := disk.Open(k.files, path)
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	return info, errors.Join(err, f.Close())
 }
 
 // draft makes a file at tmp that is to take the place of path.
@@ -244,13 +253,13 @@ func (w *Writer) replace(to *Writer, tmp string) error {
 	}
 	w.keys.names.Lock()
 	defer w.keys.names.Unlock()
-	if _, err := os.Lstat(w.path); err != nil {
+	if _, err := w.keys.files.Lstat(w.path); err != nil {
 		return err // it was removed meanwhile
 	}
-	if err := os.Rename(tmp, w.path); err != nil {
+	if err := w.keys.files.Rename(tmp, w.path); err != nil {
 		return err
 	}
-	if w.err = durable.SyncDir(filepath.Dir(w.path)); w.err != nil {
+	if w.err = disk.SyncDir(w.keys.files, filepath.Dir(w.path)); w.err != nil {
 		return w.err // a power cut may bring the old file back, without what would be written now
 	}
 	w.swap.Lock()

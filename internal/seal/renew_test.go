@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/throttle"
 )
 
@@ -28,11 +29,11 @@ func TestRenew_WhileFilesAreUsed(t *testing.T) {
 	if err := os.WriteFile(table, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f, err := k.Open(table)
+	f, err := k.Open(disk.OS, table)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w, err := k.Create(stream)
+	w, err := k.Create(disk.OS, stream)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +93,7 @@ func TestRenew_WhileFilesAreUsed(t *testing.T) {
 	if err := errors.Join(w.Close(), f.Close()); err != nil {
 		t.Fatal(err)
 	}
-	k, err = Load(k.dir, secrets(t, firstKey))
+	k, err = Load(disk.OS, k.dir, secrets(t, firstKey))
 	if err != nil || len(k.ring.Keys) != 1 || k.ring.Plain {
 		t.Fatalf("older keys are still there: %v", err)
 	}

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 const (
@@ -29,7 +31,7 @@ func secrets(t *testing.T, lines string) Secrets {
 
 func newTestKeys(t *testing.T, plain bool) *Keys {
 	t.Helper()
-	k, err := Create(t.TempDir(), secrets(t, firstKey), plain)
+	k, err := Create(disk.OS, t.TempDir(), secrets(t, firstKey), plain)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +47,7 @@ func noise(seed uint64, n int) []byte {
 
 func writeFile(t *testing.T, k *Keys, path string, parts ...[]byte) {
 	t.Helper()
-	w, err := k.Create(path)
+	w, err := k.Create(disk.OS, path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +62,7 @@ func writeFile(t *testing.T, k *Keys, path string, parts ...[]byte) {
 }
 
 func readFileAt(k *Keys, path string) ([]byte, error) {
-	f, err := k.Open(path)
+	f, err := k.Open(disk.OS, path)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +84,7 @@ func TestFile_ReadsWhatWasWritten(t *testing.T) {
 		for _, size := range []int{0, 1, blockSize - 1, blockSize, blockSize + 1, 3 * blockSize, 20*blockSize + 77} {
 			path := filepath.Join(t.TempDir(), name)
 			want := noise(uint64(size), size)
-			w, err := k.Create(path)
+			w, err := k.Create(disk.OS, path)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -104,7 +106,7 @@ func TestFile_ReadsWhatWasWritten(t *testing.T) {
 			if err != nil || !bytes.Equal(got, want) {
 				t.Fatalf("%s of %d bytes: read %d bytes, error %v", name, size, len(got), err)
 			}
-			f, err := k.Open(path)
+			f, err := k.Open(disk.OS, path)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -273,7 +275,7 @@ func TestResume_GoesOnWithWhatThereIs(t *testing.T) {
 			t.Fatal(err)
 		}
 		var have bytes.Buffer
-		w, err := k.Resume(path, aside, &have)
+		w, err := k.Resume(disk.OS, path, aside, &have)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,12 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"regexp"
 	"runtime"
 	"strings"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 const (
@@ -62,7 +63,7 @@ func (s Source) Read(ctx context.Context) (Secrets, error) {
 }
 
 func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
+	f, err := disk.Open(disk.OS, path)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+
+	"github.com/hawserdb/hawser/internal/disk"
 )
 
 // Creator makes an empty file.
@@ -35,13 +37,13 @@ type Writer struct {
 	stream *stream
 }
 
-// Create makes the file at path of the operating system, which must not exist.
-func (k *Keys) Create(path string) (*Writer, error) {
-	return k.CreateWith(path, createFile)
+// Create makes the file at path, which must not exist.
+func (k *Keys) Create(files disk.FS, path string) (*Writer, error) {
+	return k.CreateWith(path, creator(files))
 }
 
-func createFile(path string) (Raw, error) {
-	return os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+func creator(files disk.FS) Creator {
+	return func(path string) (Raw, error) { return files.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600) }
 }
 
 // CreateWith makes the file at path by create, which may be called again for a file that is to
@@ -189,16 +191,16 @@ func (w *Writer) forget() {
 
 // Resume goes on with a table whose writing was broken off, at path. It writes what there is to
 // have, and a new file that begins with that. The old one waits in the file aside meanwhile.
-func (k *Keys) Resume(path, aside string, have io.Writer) (*Writer, error) {
-	if err := os.Rename(path, aside); err != nil {
+func (k *Keys) Resume(files disk.FS, path, aside string, have io.Writer) (*Writer, error) {
+	if err := files.Rename(path, aside); err != nil {
 		return nil, err
 	}
-	old, err := os.Open(aside)
+	old, err := disk.Open(files, aside)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = errors.Join(old.Close(), os.Remove(aside)) }()
-	w, err := k.Create(path)
+	defer func() { _ = errors.Join(old.Close(), files.Remove(aside)) }()
+	w, err := k.Create(files, path)
 	if err != nil {
 		return nil, err
 	}

@@ -1,24 +1,21 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package consensus
+package disk
 
 import (
 	"errors"
 	"os"
-	"syscall"
 
-	"github.com/hashicorp/raft-wal/types"
 	"golang.org/x/sys/unix"
 )
 
-// syncData writes the bytes of f to the disk, and what is needed to read them there.
-func syncData(f types.WritableFile) error {
-	file, isFile := f.(syscall.Conn)
-	if !isFile {
-		return f.Sync()
-	}
-	conn, err := file.SyscallConn()
+// Allocate implements File.
+func (f osFile) Allocate(size int64) error { return unix.Fallocate(int(f.Fd()), 0, 0, size) }
+
+// Datasync implements File.
+func (f osFile) Datasync() error {
+	conn, err := f.SyscallConn()
 	if err != nil {
 		return err
 	}
