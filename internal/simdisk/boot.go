@@ -1,0 +1,126 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package simdisk
+
+import (
+	"io/fs"
+	"syscall"
+	"time"
+)
+
+// boot is the file system from one start of the machine to its crash. Every call goes through look
+// or change, which is where the disk freezes.
+type boot struct {
+	disk *Disk
+	tree *tree
+	// left is the number of changes before the crash, negative for no limit.
+	left int
+	// frozen is closed at the crash, replaced when the next boot begins.
+	frozen, replaced chan struct{}
+}
+
+func newBoot(d *Disk, t *tree) *boot {
+	return &boot{disk: d, tree: t, left: -1, frozen: make(chan struct{}), replaced: make(chan struct{})}
+}
+
+func (b *boot) isFrozenLocked() bool {
+	select {
+	case <-b.frozen:
+		return b == b.disk.now
+	default:
+		return false
+	}
+}
+
+func (b *boot) freezeLocked() {
+	select {
+	case <-b.frozen:
+	default:
+		close(b.frozen)
+	}
+}
+
+// isLiveLocked reports whether the faults of the disk apply.
+func (b *boot) isLiveLocked() bool { return b == b.disk.now && !b.isFrozenLocked() }
+
+// look runs do under the disk's lock, once the boot is not frozen.
+func (b *boot) look(op, path string, do func() error) error {
+	defer b.disk.lock()()
+	return b.runLocked(op, path, do)
+}
+
+// change is look for a call that changes the disk.
+func (b *boot) change(op, path string, do func() error) error {
+	d := b.disk
+	defer d.lock()()
+	if watch := d.watch; watch != nil && b.isLiveLocked() {
+		b.unlocked(func() { watch(op + " " + path) })
+	}
+	if b.isLiveLocked() {
+		if b.left == 0 {
+			b.freezeLocked()
+		} else {
+			b.left, d.changes = b.left-1, d.changes+1
+		}
+	}
+	return b.runLocked(op, path, do)
+}
+
+func (b *boot) runLocked(op, path string, do func() error) error {
+	if b.isFrozenLocked() {
+		b.unlocked(func() { <-b.replaced })
+	}
+	if err := do(); err != nil {
+		return &fs.PathError{Op: op, Path: path, Err: err}
+	}
+	return nil
+}
+
+func (b *boot) unlocked(f func()) {
+	b.disk.mu.Unlock()
+	defer b.disk.mu.Lock()
+	f()
+}
+
+// roomLocked returns how many bytes are free.
+func (b *boot) roomLocked() int64 {
+	if b != b.disk.now {
+		return defaultBytes
+	}
+	return max(0, b.disk.capacity-b.tree.used)
+}
+
+// awaitSync takes the time of a sync.
+func (b *boot) awaitSync() {
+	d := b.disk
+	defer d.lock()()
+	if d.delay <= 0 || !b.isLiveLocked() {
+		return
+	}
+	timer, hurry := time.NewTimer(d.delay-time.Duration(d.delays.Int64N(int64(d.delay/2)+1))), d.hurry
+	defer timer.Stop()
+	b.unlocked(func() {
+		select {
+		case <-timer.C:
+		case <-hurry:
+		case <-b.replaced:
+		}
+	})
+}
+
+// syncLocked makes a file or the names in a directory durable, unless syncs fail.
+func (b *boot) syncLocked(n *inode) error {
+	d := b.disk
+	switch {
+	case d.failing != 0 && b == d.now:
+		d.failing--
+		n.failSync()
+		return syscall.EIO
+	case n.mode.IsDir():
+		b.tree.syncNames(n)
+	default:
+		n.sync()
+	}
+	return nil
+}

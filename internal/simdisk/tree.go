@@ -1,0 +1,199 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package simdisk
+
+import (
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// inode is a file or a directory.
+type inode struct {
+	content
+	mode     fs.FileMode
+	modified time.Time
+	// links counts the names of a file; one without a name takes no space.
+	links    int
+	isLocked bool
+	// names are what a directory has now, storedNames what a power cut keeps.
+	names, storedNames map[string]*inode
+}
+
+func newInode(mode fs.FileMode) *inode {
+	n := &inode{mode: mode, modified: time.Now(), content: content{stored: map[int64]*page{}, cached: map[int64]*cachedPage{}}}
+	if mode.IsDir() {
+		n.names, n.storedNames = map[string]*inode{}, map[string]*inode{}
+	}
+	return n
+}
+
+// place is a name in a directory.
+type place struct {
+	dir  *inode
+	name string
+}
+
+func (p place) inode() *inode { return p.dir.names[p.name] }
+
+// edit gives a place to an inode, or to nothing.
+type edit struct {
+	place
+	to *inode
+}
+
+func (e edit) apply(names map[string]*inode) {
+	if e.to == nil {
+		delete(names, e.name)
+	} else {
+		names[e.name] = e.to
+	}
+}
+
+// tree is all that is on a disk.
+type tree struct {
+	// top is a directory whose only name, "", is the root.
+	top *inode
+	// unsynced are the changes of names that a power cut may take, oldest first. A rename has two edits.
+	unsynced [][]edit
+	used     int64
+}
+
+func newTree() *tree {
+	t := &tree{top: newInode(fs.ModeDir)}
+	t.rename(edit{place{t.top, ""}, newInode(fs.ModeDir | 0o755)})
+	t.syncNames(t.top)
+	return t
+}
+
+// find returns the place of path, whose directory must exist.
+func (t *tree) find(path string) (place, error) {
+	at := place{t.top, ""}
+	for name := range strings.SplitSeq(filepath.ToSlash(filepath.Clean(path)), "/") {
+		switch dir := at.inode(); {
+		case name == "" || name == ".":
+		case dir == nil:
+			return place{}, syscall.ENOENT
+		case !dir.mode.IsDir():
+			return place{}, syscall.ENOTDIR
+		default:
+			at = place{dir, name}
+		}
+	}
+	return at, nil
+}
+
+// existing is find for a path that must exist.
+func (t *tree) existing(path string) (place, error) {
+	at, err := t.find(path)
+	if err == nil && at.inode() == nil {
+		err = syscall.ENOENT
+	}
+	return at, err
+}
+
+// space returns what a file of a size takes.
+func space(size int64) int64 { return (size + pageBytes - 1) / pageBytes * pageBytes }
+
+// link counts a name of n more or less.
+func (t *tree) link(n *inode, by int) {
+	if n == nil {
+		return
+	}
+	if n.links += by; n.links == max(by, 0) { // the first name or the last
+		t.used += int64(by) * space(n.size)
+	}
+}
+
+// rename makes one change of names.
+func (t *tree) rename(edits ...edit) {
+	for _, e := range edits {
+		t.link(e.to, 1)
+		t.link(e.inode(), -1)
+		e.apply(e.dir.names)
+	}
+	t.unsynced = append(t.unsynced, edits)
+}
+
+func (t *tree) syncNames(dir *inode) {
+	t.store(func(e edit) bool { return e.dir == dir })
+}
+
+// store makes the changes of names durable that have a chosen edit, and the earlier changes of the same places.
+func (t *tree) store(chosen func(edit) bool) {
+	isStored, needed := make([]bool, len(t.unsynced)), map[place]bool{}
+	for i, edits := range slices.Backward(t.unsynced) {
+		if isStored[i] = slices.ContainsFunc(edits, func(e edit) bool { return needed[e.place] || chosen(e) }); isStored[i] {
+			for _, e := range edits {
+				needed[e.place] = true
+			}
+		}
+	}
+	var rest [][]edit
+	for i, edits := range t.unsynced {
+		if !isStored[i] {
+			rest = append(rest, edits)
+			continue
+		}
+		for _, e := range edits {
+			e.apply(e.dir.storedNames)
+		}
+	}
+	t.unsynced = rest
+}
+
+// cut is a power cut. keeps decides about each change that was not synced.
+func (t *tree) cut(keeps func() bool) {
+	t.store(func(edit) bool { return keeps() })
+	t.unsynced, t.used = nil, 0
+	t.walk(func(_ string, n *inode) {
+		n.names, n.links = maps.Clone(n.storedNames), 0
+		n.cut(keeps)
+	})
+	t.walk(func(_ string, n *inode) { t.link(n, 1) })
+}
+
+// walk visits every name in order, a directory before its names are read.
+func (t *tree) walk(visit func(path string, n *inode)) {
+	var walk func(path string, n *inode)
+	walk = func(path string, n *inode) {
+		visit(path, n)
+		for _, name := range slices.Sorted(maps.Keys(n.names)) {
+			walk(filepath.Join(path, name), n.names[name])
+		}
+	}
+	walk(string(filepath.Separator), t.top.names[""])
+}
+
+// clone returns a copy in which no file is locked.
+func (t *tree) clone() *tree {
+	copies := map[*inode]*inode{nil: nil}
+	var clone func(n *inode) *inode
+	clone = func(n *inode) *inode {
+		if c, isKnown := copies[n]; isKnown {
+			return c
+		}
+		c := &inode{content: n.clone(), mode: n.mode, modified: n.modified, links: n.links, names: maps.Clone(n.names), storedNames: maps.Clone(n.storedNames)}
+		copies[n] = c
+		for _, names := range []map[string]*inode{c.names, c.storedNames} {
+			for name, child := range names {
+				names[name] = clone(child)
+			}
+		}
+		return c
+	}
+	other := &tree{top: clone(t.top), used: t.used}
+	for _, edits := range t.unsynced {
+		edits = slices.Clone(edits)
+		for i, e := range edits {
+			edits[i] = edit{place{clone(e.dir), e.name}, clone(e.to)}
+		}
+		other.unsynced = append(other.unsynced, edits)
+	}
+	return other
+}
