@@ -71,6 +71,8 @@ type Evidence struct {
 	Idle time.Duration
 	// Hang says why it seems to hang by its own habits, empty if it does not.
 	Hang string
+	// Tail is the end of what it has written to standard error while it runs, empty if nobody knows.
+	Tail string
 	// Unhealthy names the checks of its own that fail, with what they say.
 	Unhealthy []string
 	// ShortOfMemory is what says that it has too little memory, empty for nothing. If it gets
@@ -110,6 +112,9 @@ func Classify(e Evidence, l Limits) (Failure, []string) {
 		if kind = max(kind, Stuck); strings.HasPrefix(check, "memory") {
 			kind = ExhaustedResources
 		}
+	}
+	if last := lastLine(e.Tail); kind != None && last != "" {
+		evidence = append(evidence, "last words: "+last)
 	}
 	if kind == Stuck && e.ShortOfMemory != "" {
 		return ExhaustedResources, append(evidence, "memory: "+e.ShortOfMemory)
@@ -159,12 +164,20 @@ func containsAny(text string, words []string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) })
 }
 
-// lastLine returns the line that says most: the first one of a panic or fatal error,
-// else the last one that is not empty.
+// farewells begin the lines that runtimes and their tools write after a program's last words.
+var farewells = []string{"Node.js v", "(Use `node --trace-", "Bun v", "note: run with `RUST_BACKTRACE", "exit status ", "make: *** "}
+
+// lastLine returns the line that says most: the first one of a panic or fatal error, else the last
+// one that is not empty, no farewell, and no part of a stack trace of JavaScript or Java.
 func lastLine(tail string) (line string) {
 	const most = 200
-	for l := range strings.Lines(tail) {
-		if l = strings.TrimSpace(l); l == "" {
+	inTrace := false
+	for raw := range strings.Lines(tail) {
+		l := strings.TrimSpace(raw)
+		isIndented := raw[0] == ' ' || raw[0] == '\t'
+		inTrace = isIndented && (inTrace || strings.HasPrefix(l, "at ")) || inTrace && (l == "}" || l == "")
+		isFarewell := slices.ContainsFunc(farewells, func(begin string) bool { return strings.HasPrefix(l, begin) })
+		if l == "" || line != "" && (inTrace || isFarewell) {
 			continue
 		}
 		line = l

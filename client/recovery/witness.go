@@ -145,7 +145,7 @@ func (w *Witness) Running(ctx context.Context) Evidence {
 		r.memory.look(w.files, r.pid)
 		w.sampleLocked()
 	}
-	e := Evidence{Ready: r.saves > 0, Well: r.saves > 0, Idle: r.looked.Sub(r.active), ShortOfMemory: r.memory.shortage()}
+	e := Evidence{Ready: r.saves > 0, Well: r.saves > 0, Idle: r.looked.Sub(r.active), ShortOfMemory: r.memory.shortage(), Tail: r.tail.String()}
 	if silence := r.looked.Sub(r.quiet); r.saves >= habitSaves && silence > hang.Limit(w.longest) {
 		e.Hang = fmt.Sprintf("it has not saved, written or computed for %v and %s", silence.Round(time.Second), hang.Seems)
 	}

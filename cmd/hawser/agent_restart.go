@@ -207,32 +207,29 @@ func (p *program) passOn(from *os.File) {
 	}
 }
 
-// witnessed is supervise with a witness. A terminal stays the command's standard error, so the
-// witness does not hear the command there.
+// witnessed is supervise with a witness, which hears the command's standard error.
 func (p *program) witnessed(ctx context.Context, child *exec.Cmd, h held, limit limits, w *recovery.Witness) error {
-	if !isTerminal(p.stderr) {
-		from, to, err := os.Pipe()
-		if err != nil {
-			return err
-		}
-		child.Stderr = to
-		copied := make(chan struct{})
-		go func() {
-			defer close(copied)
-			if _, err := io.Copy(io.MultiWriter(w, p.stderr), from); errors.Is(err, os.ErrDeadlineExceeded) {
-				p.passOn(from)
-			}
-			_ = from.Close()
-		}()
-		defer func() {
-			_ = to.Close()
-			_ = from.SetReadDeadline(time.Now().Add(lastWordsTime)) // else the copy goes on
-			select {
-			case <-copied:
-			case <-time.After(lastWordsTime + passOnTime):
-			}
-		}()
+	from, to, err := errorPipe(p.stderr)
+	if err != nil {
+		return err
 	}
+	child.Stderr = to
+	copied := make(chan struct{})
+	go func() {
+		defer close(copied)
+		if _, err := io.Copy(io.MultiWriter(w, p.stderr), from); errors.Is(err, os.ErrDeadlineExceeded) {
+			p.passOn(from)
+		}
+		_ = from.Close()
+	}()
+	defer func() {
+		_ = to.Close()
+		_ = from.SetReadDeadline(time.Now().Add(lastWordsTime)) // else the copy goes on
+		select {
+		case <-copied:
+		case <-time.After(lastWordsTime + passOnTime):
+		}
+	}()
 	ended, err := start(child)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // onTerminal runs a command whose stdout is a terminal, and returns what the terminal got.
@@ -58,5 +59,20 @@ func TestTerminal_StoredBytesAreEscaped(t *testing.T) {
 	}
 	if got := onTerminal(t, append(at, "lock", "l", "--", "sh", "-c", `test -t 1 && printf '\033[1m'`)...); !strings.Contains(got, "\x1b[1m") {
 		t.Errorf("the command of a lock: %q", got)
+	}
+}
+
+// Claim: the last words of a command are recorded also when a person starts it at a terminal, which the command still sees.
+func TestTerminal_LastWordsAreHeard(t *testing.T) {
+	long.Medium(t)
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 1)
+	at := []string{"--endpoints", c.Endpoint(0), "--timeout", "1m"}
+	const script = `test -t 2 && echo no key at a $0 >&2; exit 77`
+	if got := onTerminal(t, append(at, "agent", "run", "a", "--ttl", "1m", "--restart", "on-failure", "--", "sh", "-c", script, "terminal")...); !strings.Contains(got, "terminal\r\n") {
+		t.Errorf("the terminal shows %q", got)
+	}
+	if got := command(t, nil, append(at, "agent", "decisions", "a")...); !strings.Contains(got.stdout, "last words: no key at a terminal") {
+		t.Errorf("decisions: %+v", got)
 	}
 }

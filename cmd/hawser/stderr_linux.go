@@ -1,0 +1,47 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"errors"
+	"io"
+	"os"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// errorPipe returns the pipe through which a command's standard error passes on its way to stderr.
+// If stderr is a terminal, the pipe is a new terminal, so that the command keeps its colours.
+func errorPipe(stderr io.Writer) (from, to *os.File, err error) {
+	if f, ok := stderr.(*os.File); ok && isTerminal(f) {
+		if from, to, err := terminalLike(f); err == nil { // else the machine has no terminal left
+			return from, to, nil
+		}
+	}
+	return os.Pipe()
+}
+
+// terminalLike returns both ends of a new terminal of the size of model. It passes bytes on unchanged.
+func terminalLike(model *os.File) (from, to *os.File, err error) {
+	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	from = os.NewFile(uintptr(fd), "/dev/ptmx")
+	number, numberErr := unix.IoctlGetUint32(fd, unix.TIOCGPTN)
+	modes, modesErr := unix.IoctlGetTermios(fd, unix.TCGETS)
+	size, sizeErr := unix.IoctlGetWinsize(int(model.Fd()), unix.TIOCGWINSZ)
+	if err = errors.Join(numberErr, modesErr, sizeErr); err == nil {
+		modes.Oflag &^= unix.OPOST
+		err = errors.Join(unix.IoctlSetTermios(fd, unix.TCSETS, modes), unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, size), unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
+	}
+	if err == nil {
+		to, err = os.OpenFile("/dev/pts/"+strconv.Itoa(int(number)), os.O_RDWR|unix.O_NOCTTY, 0)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, from.Close())
+	}
+	return from, to, nil
+}
