@@ -149,7 +149,11 @@ func changeRecord(ctx context.Context, c *client.Client, name string, change fun
 		if err != nil {
 			return err
 		}
-		_, err = c.Agent(RecordName(name)).Save(ctx, data, client.ExpectVersion(version), client.ContentType("application/json"), client.Label("action", r.Last.Action))
+		action := r.Last.Action
+		if r.Quarantined { // lists find the quarantine by this label, whatever was decided since
+			action = "quarantine"
+		}
+		_, err = c.Agent(RecordName(name)).Save(ctx, data, client.ExpectVersion(version), client.ContentType("application/json"), client.Label("action", action))
 		if errors.Is(err, hawser.ErrConflict) && ctx.Err() == nil {
 			continue
 		}
