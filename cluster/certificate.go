@@ -12,8 +12,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
+	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/internal/pemfile"
 )
 
@@ -121,8 +121,11 @@ func (c *certificate) tell(changed bool, err error) {
 		c.log.Warn("the certificate for clients cannot be read again, and stays as it was",
 			"certificate", c.certFile, "key", c.keyFile, "client_ca", c.caFile, "error", err)
 	case changed:
-		c.log.Info("new clients get the new certificate", "certificate", c.certFile, "ends", c.ends(), "client_ca", c.caFile)
+		c.log.Info("new clients get the new certificate", "certificate", c.certFile, "ends", c.lifetime().Ends, "client_ca", c.caFile)
 	}
 }
 
-func (c *certificate) ends() time.Time { return c.current.Load().Leaf.NotAfter }
+func (c *certificate) lifetime() condition.Lifetime {
+	leaf := c.current.Load().Leaf
+	return condition.Lifetime{Begins: leaf.NotBefore, Ends: leaf.NotAfter}
+}

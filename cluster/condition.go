@@ -20,8 +20,6 @@ const (
 	// ten times what a spinning one needs. slowestAppend is the same for the
 	// slowest entry of some seconds.
 	slowAppend, slowestAppend = 100 * time.Millisecond, 500 * time.Millisecond
-	// renewBefore is how long before its end a certificate should be renewed.
-	renewBefore = 14 * 24 * time.Hour
 	// maxApart is by how much clocks may differ.
 	maxApart = time.Second
 	// farBehind is by how many entries a member may be behind.
@@ -116,15 +114,30 @@ func withoutLeader(voters int, missed, join []string) string {
 }
 
 func certificateEnds(s *sight) []condition.Finding {
-	ends := s.certificate
-	switch left := time.Until(ends); {
-	case ends.IsZero(), left > renewBefore:
+	ends := s.certificate.Ends
+	switch now := time.Now(); {
+	case !s.certificate.IsEnding(now):
 		return nil
-	case left <= 0:
+	case now.After(ends):
 		return s.own("its certificate for clients has ended on %s, and clients refuse it: renew the files of --tls-cert and --tls-key", ends.UTC().Format(time.DateTime))
 	default:
 		return s.own("its certificate for clients ends on %s: renew the files of --tls-cert and --tls-key before that", ends.UTC().Format(time.DateTime))
 	}
+}
+
+// tokenEnds names no identity, because more callers may read conditions than may list tokens.
+func tokenEnds(s *sight) []condition.Finding {
+	var due []time.Time
+	for _, t := range s.tokens {
+		if t.IsDue(s.now) {
+			due = append(due, t.Ends)
+		}
+	}
+	if len(due) == 0 {
+		return nil
+	}
+	return []condition.Finding{{Text: fmt.Sprintf("access tokens end soon or have just ended: %d, the first on %s. \"hawser token list\" names them",
+		len(due), due[0].UTC().Format(time.DateTime))}}
 }
 
 func clientsFull(s *sight) []condition.Finding {
@@ -195,16 +208,6 @@ func memberBehind(s *sight) []condition.Finding {
 			return ""
 		}
 		return fmt.Sprintf("is %d log entries behind the leader: look at its disk, its processor and the network to it", m.last.Lag)
-	})
-}
-
-func clocksApart(s *sight) []condition.Finding {
-	return s.each(func(m member) string {
-		apart := time.Unix(0, m.last.Wall).Sub(m.last.Contact)
-		if !m.answers || apart.Abs() <= maxApart {
-			return ""
-		}
-		return fmt.Sprintf("has a clock that differs from the leader's by %v: look at the time synchronisation of both", apart.Round(time.Millisecond))
 	})
 }
 

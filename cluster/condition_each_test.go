@@ -44,6 +44,11 @@ func sound() *sight {
 	}
 }
 
+// lastDay returns a lifetime of 90 days, of which one is left.
+func lastDay() condition.Lifetime {
+	return condition.Lifetime{Begins: time.Now().Add(-89 * 24 * time.Hour), Ends: time.Now().Add(24 * time.Hour)}
+}
+
 // hurting brings each condition about: about is the member concerned, "" for the cluster.
 var hurting = map[string]struct {
 	hurt        func(*sight)
@@ -52,7 +57,8 @@ var hurting = map[string]struct {
 	"storage-full":      {func(s *sight) { s.storageFull = true }, "", "Delete agents, or add space"},
 	"replicas-differ":   {func(s *sight) { s.held = errors.New("no two replicas agree") }, "n1", "no two replicas agree"},
 	"leader-missing":    {func(s *sight) { s.leads, s.leader, s.missed = false, "", []string{"n2", "n3"} }, "n1", "misses n2, n3. Start them"},
-	"certificate-ends":  {func(s *sight) { s.certificate = time.Now().Add(24 * time.Hour) }, "n1", "renew the files of --tls-cert"},
+	"certificate-ends":  {func(s *sight) { s.certificate = lastDay() }, "n1", "renew the files of --tls-cert"},
+	"token-ends":        {func(s *sight) { s.tokens, s.now = []condition.Token{{Lifetime: lastDay()}}, time.Now() }, "", "have just ended: 1,"},
 	"clients-full":      {func(s *sight) { s.clientsFull = true }, "n1", "it has 100 clients"},
 	"disk-low":          {func(s *sight) { s.space.free = 1 << 30 }, "n1", "1024 MiB free, less than the mark of 2048 MiB"},
 	"disk-slow":         {func(s *sight) { s.disk.Slowest = time.Second }, "n1", "takes up to 1s for an entry"},
@@ -67,7 +73,7 @@ var hurting = map[string]struct {
 	"standby-stuck": {func(s *sight) {
 		s.voters, s.members[0].Voter, s.plans = 2, false, []string{"n2 does not follow closely"}
 	}, "n2", "there are 2 of 3 voters (n2 does not follow closely)"},
-	"clocks-apart":    {func(s *sight) { s.members[1].last.Wall += int64(-90 * time.Second) }, "n3", "differs from the leader's by -1m30s"},
+	"clocks-apart":    {func(s *sight) { s.members[1].last.Wall += int64(-90 * time.Second) }, "n3", "is 1m30s behind the clocks of n1 and n2"},
 	"gossip-blocked":  {func(s *sight) { s.members[1].liveness = policy.Dead }, "n3", "open its gossip port"},
 	"versions-differ": {func(s *sight) { s.members[0].version = "0.9" }, "n2", "runs version 0.9, and the leader 1"},
 }

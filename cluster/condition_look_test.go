@@ -4,6 +4,8 @@
 package cluster
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,16 +13,16 @@ import (
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/policy"
-	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Conditions begin and end where the table says, and a node of which nothing is known
 // hurts nobody.
 func TestConditions_AtTheirBounds(t *testing.T) {
-	long.Test(t)
 	const day = 24 * time.Hour
 	ending := func(in time.Duration) func(*sight) {
-		return func(s *sight) { s.certificate = time.Now().Add(in) }
+		return func(s *sight) {
+			s.certificate = condition.Lifetime{Begins: time.Now().Add(-time.Hour), Ends: time.Now().Add(in)}
+		}
 	}
 	for name, test := range map[string]struct {
 		look func(*sight) []condition.Finding
@@ -29,7 +31,9 @@ func TestConditions_AtTheirBounds(t *testing.T) {
 	}{
 		"no certificate":                     {certificateEnds, func(*sight) {}, ""},
 		"a certificate for a month":          {certificateEnds, ending(30 * day), ""},
-		"a certificate that has ended":       {certificateEnds, ending(-day), "clients refuse it"},
+		"a new certificate for a day":        {certificateEnds, ending(day), ""},
+		"a certificate in its last minutes":  {certificateEnds, ending(5 * time.Minute), "before that"},
+		"a certificate that has ended":       {certificateEnds, ending(-time.Minute), "clients refuse it"},
 		"a disk of which nothing is known":   {diskLow, func(s *sight) { s.space, s.mark = space{}, 0 }, ""},
 		"a disk that wrote nothing of late":  {diskSlow, func(s *sight) { s.disk = consensus.Disk{} }, ""},
 		"a disk that is always a bit slow":   {diskSlow, func(s *sight) { s.disk.Append = slowAppend }, "its disk is slow"},
@@ -51,6 +55,36 @@ func TestConditions_AtTheirBounds(t *testing.T) {
 		}
 		if len(found) != 1 || !strings.Contains(found[0].Text, test.want) {
 			t.Errorf("%s: found %v, want one with %q", name, found, test.want)
+		}
+	}
+}
+
+// Claim: when clocks or secrets differ, the members that differ from the majority are named, whoever leads or looks.
+func TestConditions_BlameTheMinority(t *testing.T) {
+	clocks := func(n2, n3 time.Duration) func(*sight) {
+		return func(s *sight) {
+			s.members[0].last.Wall += int64(n2)
+			s.members[1].last.Wall += int64(n3)
+		}
+	}
+	for name, test := range map[string]struct {
+		look func(*sight) []condition.Finding
+		hurt func(*sight)
+		want []string
+	}{
+		"the leader's clock":     {clocksApart, clocks(-time.Hour, -time.Hour), []string{"n1: its clock is 1h0m0s ahead of the clocks of n2 and n3"}},
+		"a follower's clock":     {clocksApart, clocks(time.Hour, 0), []string{"n2: its clock is 1h0m0s ahead of the clocks of n1 and n3"}},
+		"three different clocks": {clocksApart, clocks(time.Hour, -time.Hour), []string{"n2: has a clock that differs", "n3: has a clock that differs"}},
+		"one clock against one": {clocksApart, func(s *sight) {
+			clocks(time.Hour, time.Hour)(s)
+			s.members[1].answers = false
+		}, []string{"n2: has a clock that differs"}},
+	} {
+		s := sound()
+		test.hurt(s)
+		found := test.look(s)
+		if !slices.EqualFunc(found, test.want, func(f condition.Finding, want string) bool { return strings.HasPrefix(f.String(), want) }) {
+			t.Errorf("%s: found %q, want %q", name, fmt.Sprint(found), test.want)
 		}
 	}
 }

@@ -45,11 +45,19 @@ var conditions = []watched{
 	}, false, leaderMissing},
 	{condition.Kind{
 		Name:    "certificate-ends",
-		Help:    "The certificate for clients ends within 14 days, or has ended.",
+		Help:    "The certificate for clients is in the last sixth of its lifetime and ends within 14 days, or has ended.",
 		Follows: "Clients refuse the connection once it has ended.",
 		Do:      "openssl x509 -noout -enddate -in CERTIFICATE\nsystemctl reload hawser   # after the files were renewed",
 		More:    "operations.md#renew-certificates",
 	}, false, certificateEnds},
+	{condition.Kind{
+		Name: "token-ends",
+		Help: "An access token is in the last sixth of its lifetime and ends within 14 days, or has ended within the last day. " +
+			"Tokens for less than a day do not count, nor tokens whose identity has a newer one that lasts longer.",
+		Follows: "Programs that show the token are refused once it has ended.",
+		Do:      "hawser token list\nhawser token create IDENTITY --expires 90d --save-token FILE\nhawser token revoke ID   # if no program needs it",
+		More:    "access.md#replace-a-token",
+	}, true, tokenEnds},
 	{condition.Kind{
 		Name:    "clients-full",
 		Help:    "A node has as many clients as it may.",
@@ -136,9 +144,9 @@ var conditions = []watched{
 	}, true, standbyStuck},
 	{condition.Kind{
 		Name: "clocks-apart", After: 30 * time.Second,
-		Help:    "The clock of a member differs from the leader's by more than a second.",
+		Help:    "The clock of a member differs by more than a second from the clocks of most members, or from the leader's if they do not agree.",
 		Follows: "If a second clock is wrong, versions get wrong times, and retention removes too much or too little.",
-		Do:      "timedatectl status   # on both machines\nsystemctl restart systemd-timesyncd",
+		Do:      "timedatectl status   # on its machine\nsystemctl restart systemd-timesyncd",
 		More:    "operations.md#three-nodes-by-hand",
 	}, true, clocksApart},
 	{condition.Kind{

@@ -136,7 +136,7 @@ func TestConditions_OneVoterIsGone(t *testing.T) {
 // A node reads from its certificate for clients when that ends, and has a metric of it.
 func TestConditions_CertificateEnds(t *testing.T) {
 	long.Test(t)
-	certFile, keyFile, _ := selfSigned(t, t.TempDir()) // for an hour
+	certFile, keyFile, _ := selfSigned(t, t.TempDir()) // in the last hour of a day
 	c := hawsertest.PrepareCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.TLSCert, cfg.TLSKey = certFile, keyFile
 	}))

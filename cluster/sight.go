@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/policy"
@@ -42,8 +43,11 @@ type sight struct {
 	// held has the reason for refusing writes while replicas differ.
 	held  error
 	scrub scrub.Stats
-	// certificate is the end of the one for clients, zero if there is none.
-	certificate time.Time
+	// certificate is that for clients, zero if there is none.
+	certificate condition.Lifetime
+	// tokens are those that end and have no successor, and now is the cluster's clock. Only a leader has them.
+	tokens []condition.Token
+	now    time.Time
 	// unencrypted bytes, of sealable, are not under the newest encryption key.
 	unencrypted, sealable int64
 	// backupOverdue says what is wrong if the newest archive is too old.
@@ -81,13 +85,14 @@ func (c *core) see() *sight {
 	}
 	s.unencrypted, s.sealable = n.encryption.rest()
 	if n.certificate != nil {
-		s.certificate = n.certificate.ends()
+		s.certificate = n.certificate.lifetime()
 	}
 	if s.leader == "" {
 		s.missed, s.join = c.missedVoters()
 	}
 	if s.leads {
 		s.plans, s.members = c.controller.Notes(), c.others()
+		s.tokens, s.now = n.guard.Ending(), c.now()
 	}
 	return s
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/fsm/access"
 	words "github.com/hawserdb/hawser/internal/access"
 )
@@ -16,15 +17,26 @@ type policy struct {
 	enforced bool
 	tokens   map[words.Hash]access.Token
 	rules    *words.Rules
+	// ending are the tokens that end and have no successor.
+	ending []condition.Token
 }
 
 func newPolicy(r *access.Record) *policy {
 	p := &policy{enforced: r.Enforced, tokens: make(map[words.Hash]access.Token, len(r.Tokens)), rules: words.NewRules(r.Rules)}
-	for _, t := range r.Tokens {
+	lives := make([]condition.Token, len(r.Tokens))
+	for i, t := range r.Tokens {
 		p.tokens[t.Hash] = t
+		lives[i].Identity, lives[i].Begins = t.Identity, time.Unix(0, t.Created)
+		if t.Expires != 0 {
+			lives[i].Ends = time.Unix(0, t.Expires)
+		}
 	}
+	p.ending = condition.Unreplaced(lives)
 	return p
 }
+
+// Ending returns the tokens that end and have no successor, without their ids. The caller must not change the slice.
+func (g *Guard) Ending() []condition.Token { return g.current.Load().ending }
 
 // checkProof returns why a caller has not proved who it is, nil if it has.
 func (p *policy) checkProof(c *caller, now time.Time) error {

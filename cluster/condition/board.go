@@ -5,8 +5,10 @@ package condition
 
 import (
 	"cmp"
+	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -49,6 +51,16 @@ func (f Finding) String() string {
 		return f.Text
 	}
 	return f.Node + ": " + f.Text
+}
+
+// WrongClock returns the text of a finding about a clock that is ahead of the clocks of other
+// members, or behind them.
+func WrongClock(ahead time.Duration, others []string) string {
+	side := "ahead of"
+	if ahead < 0 {
+		side = "behind"
+	}
+	return fmt.Sprintf("its clock is %v %s the clocks of %s: look at the time synchronisation of its machine", ahead.Abs(), side, strings.Join(others, " and "))
 }
 
 // Condition is one that holds.

@@ -8,4 +8,6 @@
 // now, and remembers since when. It logs a line when a condition begins and one
 // when it ends, and answers what holds for metrics and for people. It owns no
 // goroutine and judges nothing itself.
+//
+// [Lifetime] and [Token] have the rule by which nodes and the doctor ask for a renewal.
 package condition

@@ -1,0 +1,47 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser/cluster/condition"
+)
+
+// clocksApart names the members whose clocks differ from those of the majority, the leader too.
+func clocksApart(s *sight) (found []condition.Finding) {
+	ahead := map[string]time.Duration{s.node: 0} // of the leader's clock
+	for _, m := range s.members {
+		if m.answers {
+			ahead[m.ID] = time.Unix(0, m.last.Wall).Sub(m.last.Contact)
+		}
+	}
+	ids := slices.Sorted(maps.Keys(ahead))
+	agreeing := func(with string) []string {
+		return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return (ahead[id] - ahead[with]).Abs() > maxApart })
+	}
+	right := s.node
+	for _, id := range ids {
+		if most := agreeing(id); len(most) > len(ids)/2 && len(agreeing(right)) <= len(ids)/2 {
+			right = id
+		}
+	}
+	most := agreeing(right)
+	for _, id := range ids {
+		apart := (ahead[id] - ahead[right]).Round(time.Millisecond)
+		switch {
+		case slices.Contains(most, id):
+		case len(most) > len(ids)/2:
+			found = append(found, condition.Finding{Node: id, Text: condition.WrongClock(apart, most)})
+		default: // nobody knows which clock is right
+			found = append(found, condition.Finding{
+				Node: id, Text: fmt.Sprintf("has a clock that differs from the leader's by %v: look at the time synchronisation of both", apart),
+			})
+		}
+	}
+	return found
+}
