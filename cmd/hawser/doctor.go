@@ -11,14 +11,18 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-const flagBackups = "backups"
+const (
+	flagBackups  = "backups"
+	flagPatience = "patience"
+)
 
 func (p *program) doctor() *cli.Command {
 	return &cli.Command{
 		Name: "doctor", Usage: "examine a cluster: what is wrong, what follows, and what to type",
-		Description: `Asks every node that the endpoints know, and compares what they say. It answers within
-seconds, whatever is dead or hangs. It changes nothing. Where a command has words in
-capitals, fill them in.
+		Description: `Asks every node that the endpoints know, and compares what they say. Then it looks at
+tokens, agents and runs. It answers within seconds, whatever is dead or hangs, and lists
+what it had no time or no right to examine. It changes nothing. Where a command has words
+in capitals, fill them in.
 
 Exit code 0: nothing is wrong; there may be hints. 1: something is. 5: no node answers.
 
@@ -28,7 +32,11 @@ Examples:
    hawser doctor -o json`,
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: flagBackups, Usage: "look for archives of this cluster in `DIR`, too, or in s3://BUCKET/PREFIX"},
-			&cli.StringFlag{Name: flagBackupEvery, Value: "1d", Usage: "with --backups: `TIME` from one archive to the next, such as 6h; two hours later the newest is too old"},
+			&cli.StringFlag{
+				Name: flagBackupEvery, Value: "1d",
+				Usage: "with --backups: `TIME` from one archive to the next, such as 6h; two hours later the newest is too old; the nodes' schedule replaces the default",
+			},
+			&cli.DurationFlag{Name: flagPatience, Value: doctorPatience, Usage: "wait `TIME` for a node, and look at the agents for as long"},
 		}, archiveFlags()...),
 		Action: func(c *cli.Context) error {
 			if err := checkClient(c); err != nil {
@@ -42,7 +50,10 @@ Examples:
 			if err != nil {
 				return err
 			}
-			e := examine(c, secrets, every+backupTime)
+			if c.Duration(flagPatience) <= 0 {
+				return usageErrorf("--%s %s: must be positive", flagPatience, c.Duration(flagPatience))
+			}
+			e := examine(c, secrets, every)
 			if wantsJSON(c) {
 				if err := p.writeJSON(e.examinationView); err != nil {
 					return err
@@ -73,6 +84,8 @@ type examinationView struct {
 	Leader    string      `json:"leader"`
 	Nodes     []nodeView  `json:"nodes"`
 	Findings  []diagnosis `json:"findings"`
+	// BackupEvery is how often the nodes write an archive, such as "6h"; empty if none tells of a schedule.
+	BackupEvery string `json:"backup_every"`
 	// NotExamined says what could not be looked at, and why.
 	NotExamined []string `json:"not_examined"`
 }
@@ -92,7 +105,7 @@ type diagnosis struct {
 	Name string `json:"name"`
 	// Severity is critical, warning or hint.
 	Severity string `json:"severity"`
-	// About is the id of a node or the name of an agent, empty for the cluster.
+	// About is the id of a node, the name of an agent or an identity, empty for the cluster.
 	About   string   `json:"about"`
 	Problem string   `json:"problem"`
 	Follows string   `json:"follows"`
@@ -133,8 +146,11 @@ func (p *program) printExamination(e *examination) error {
 		verb = "answers"
 	}
 	fmt.Fprintf(&text, "%d of %s %s", answer, plural(len(e.Nodes), "node"), verb)
-	if e.Leader != "" {
+	if e.Leader != "" && len(e.serving()) > 0 {
 		fmt.Fprintf(&text, ", %s leads", e.Leader)
+	}
+	if e.BackupEvery != "" {
+		fmt.Fprintf(&text, ", an archive is scheduled every %s", e.BackupEvery)
 	}
 	text.WriteString("\n")
 	for _, d := range e.Findings {

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// doctorPatience is how long a node may take to answer: one that hangs does not hold
-	// up the others. doctorRounds are the most rounds of questions, each to the nodes that
+	// doctorPatience is the default of how long a node may take to answer: one that hangs does not
+	// hold up the others. doctorRounds are the most rounds of questions, each to the nodes that
 	// the last one told of.
 	doctorPatience = 2 * time.Second
 	doctorRounds   = 3
@@ -38,17 +38,28 @@ type examination struct {
 	replies []reply
 	// maxBackupAge is how old the newest archive may be.
 	maxBackupAge time.Duration
+	// trustsSchedule says that the nodes judge the age of their archives.
+	trustsSchedule bool
+	// patience is how long a node may take to answer, and a check to look at the agents.
+	patience time.Duration
 }
 
-// examine asks all nodes, then one of them about the agents.
-func examine(c *cli.Context, secrets seal.Secrets, maxBackupAge time.Duration) *examination {
-	e := &examination{replies: askNodes(c), maxBackupAge: maxBackupAge}
+// examine asks all nodes, then those that serve about tokens and agents. every is the time from one
+// archive to the next, unless the nodes have a schedule and the flag is not set.
+func examine(c *cli.Context, secrets seal.Secrets, every time.Duration) *examination {
+	e := &examination{replies: askNodes(c), maxBackupAge: every + backupTime, patience: c.Duration(flagPatience)}
 	e.NotExamined = []string{}
 	e.lookAtNodes()
 	if e.exitCode() != codeUnavailable {
-		e.lookAtAgents(c)
+		e.lookInside(c)
 	}
-	e.lookAtBackups(c.Context, c.String(flagBackups), secrets, time.Now())
+	if scheduled := e.schedule(); scheduled > 0 {
+		e.BackupEvery = ageText(scheduled)
+		if !c.IsSet(flagBackupEvery) {
+			e.maxBackupAge, e.trustsSchedule = scheduled+backupTime, true
+		}
+	}
+	e.lookAtBackups(c.Context, c.String(flagBackups), secrets, e.now())
 	slices.SortStableFunc(e.Findings, func(a, b diagnosis) int {
 		return slices.Index(severities, a.Severity) - slices.Index(severities, b.Severity)
 	})
@@ -116,27 +127,39 @@ func ask(c *cli.Context, address string) reply {
 		return reply{address: address, err: err}
 	}
 	defer func() { _ = conn.Close() }()
-	ctx, cancel := context.WithTimeout(c.Context, doctorPatience)
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagPatience))
 	defer cancel()
 	status, err := conn.Cluster().Status(ctx)
 	return reply{address: address, status: status, err: err}
 }
 
-// membersOf returns the members as the leader knows them, or else the node that has the
-// newest configuration to tell of.
-func membersOf(replies []reply) []client.Member {
-	var newest *client.Status
+// newestOf returns the status of the leader, or else of the node that knows most. It is zero if no
+// member answers. A node that is cut off may count terms up, so one that serves comes first.
+func newestOf(replies []reply) (newest client.Status) {
+	rank := func(s *client.Status) []uint64 {
+		return []uint64{oneIf(s.ClusterID != ""), oneIf(s.Ready), s.Term, oneIf(s.Leader == s.Self.ID)}
+	}
 	for i := range replies {
-		s := &replies[i].status
-		if replies[i].err != nil || len(s.Members) == 0 {
-			continue
-		}
-		if newest == nil || s.Term > newest.Term || s.Term == newest.Term && s.Leader == s.Self.ID {
-			newest = s
+		if s := &replies[i].status; s.ClusterID != "" && slices.Compare(rank(s), rank(&newest)) > 0 {
+			newest = *s
 		}
 	}
-	if newest == nil {
-		return nil
+	return newest
+}
+
+func oneIf(is bool) uint64 {
+	if is {
+		return 1
 	}
-	return newest.Members
+	return 0
+}
+
+func membersOf(replies []reply) []client.Member { return newestOf(replies).Members }
+
+// now returns the cluster's clock, or this machine's if no leader has answered.
+func (e *examination) now() time.Time {
+	if s := newestOf(e.replies); s.Ready && s.Leader == s.Self.ID && !s.MachineTime.IsZero() {
+		return s.MachineTime
+	}
+	return time.Now()
 }

@@ -5,6 +5,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -50,12 +51,12 @@ func TestDoctor_DeadAndHungNodes(t *testing.T) {
 	c.Freeze(2)
 	c.Eventually("the doctor names both, and the third answers", func() error {
 		got, e = doctor()
-		if got.code != codeError || len(e.Nodes) != 3 {
+		if got.code != codeError || len(e.Nodes) != 3 || !slices.Contains(e.names(), "majority-lost") {
 			return errors.New(got.stdout)
 		}
 		for i, id := range ids {
 			told := slices.ContainsFunc(e.Findings, func(d diagnosis) bool {
-				return (d.Name == "no-answer" || d.Name == "member-silent") && d.About == id && d.Severity == isWarning && len(d.Do) > 0 && d.Follows != ""
+				return (d.Name == "no-answer" || d.Name == "member-silent") && d.About == id && len(d.Do) > 0 && d.Follows != ""
 			})
 			if told != (i > 0) {
 				return errors.New(got.stdout)
@@ -65,7 +66,7 @@ func TestDoctor_DeadAndHungNodes(t *testing.T) {
 	})
 
 	c.Kill(0)
-	if got, _ = doctor(); got.code != codeUnavailable {
+	if got, _ = doctor(); got.code != codeUnavailable || strings.Contains(got.stdout, "Clients use") {
 		t.Errorf("no node answers: code %d, %s", got.code, got.stdout)
 	}
 }
@@ -111,6 +112,7 @@ func TestDoctor_Backups(t *testing.T) {
 	}{
 		{"a new archive", status.ClusterID, time.Now().Add(7 * time.Hour), []string{}},
 		{"an old archive", status.ClusterID, time.Now().Add(9 * time.Hour), []string{"backup-old"}},
+		{"an archive from the future", status.ClusterID, time.Now().Add(-2 * time.Hour), []string{"backup-old"}},
 		{"an archive of another cluster", strings.Repeat("0", 32), time.Now(), []string{"backup-old"}},
 	} {
 		if found := look(test.cluster, test.now); !slices.Equal(found, test.want) {
@@ -159,6 +161,20 @@ func soundReply(id string) reply {
 // Claim: each thing is found when it is there, once, and with its severity.
 func TestExamination_Judges(t *testing.T) {
 	slow := client.Condition{Name: "disk-slow", Node: "n2", Text: "its disk is slow"}
+	silent := func(id string) reply { return reply{address: id + ":7420", err: errors.New("refused")} }
+	cutOff := func(r []reply) {
+		r[0].status.Conditions = []client.Condition{{Name: "member-silent", Node: "n3"}}
+		r[2].status.Conditions = []client.Condition{{Name: "leader-missing", Node: "n3", Critical: true}}
+		r[2].status.Ready, r[2].status.Leader, r[2].status.Term = false, "", 9
+	}
+	clocks := func(n2, n3 string) func([]reply) {
+		return func(r []reply) {
+			const text = "has a clock that differs from the leader's by %s: look at the time synchronisation of both"
+			r[0].status.Conditions = []client.Condition{
+				{Name: "clocks-apart", Node: "n2", Text: fmt.Sprintf(text, n2)}, {Name: "clocks-apart", Node: "n3", Text: fmt.Sprintf(text, n3)},
+			}
+		}
+	}
 	for name, test := range map[string]struct {
 		hurt func(r []reply)
 		want []string
@@ -176,6 +192,26 @@ func TestExamination_Judges(t *testing.T) {
 			r[2] = reply{address: "n3:7420", err: errors.New("refused")}
 			r[0].status.Conditions = []client.Condition{{Name: "member-silent", Node: "n3"}}
 		}, []string{"member-silent n3"}, codeError},
+		"cut off": {cutOff, []string{"member-cut-off n3"}, codeError},
+		"a slow link": {func(r []reply) {
+			r[0].status.Conditions = []client.Condition{{Name: "member-silent", Node: "n3"}}
+		}, []string{"member-cut-off n3"}, codeError},
+		"another secret": {func(r []reply) {
+			cutOff(r)
+			r[2].status.Conditions = append(r[2].status.Conditions, client.Condition{Name: "secrets-differ", Node: "n3"})
+		}, []string{"secrets-differ n3"}, codeError},
+		"a new node with another secret": {func(r []reply) {
+			r[2].status = client.Status{Reason: `node "n1" closed the connection instead of accepting our proof; its cluster secret probably differs`}
+		}, []string{"secrets-differ"}, codeError},
+		"a lost majority": {func(r []reply) {
+			r[0].status.Ready, r[1], r[2] = false, silent("n2"), silent("n3")
+		}, []string{"majority-lost", "not-ready n1", "no-answer n2", "no-answer n3"}, codeError},
+		"a majority that only the doctor misses": {func(r []reply) { r[1], r[2] = silent("n2"), silent("n3") }, []string{"no-answer n2", "no-answer n3"}, codeError},
+		"an expired certificate": {func(r []reply) {
+			r[2] = reply{address: "n3:7420", err: errors.New(`connection error: desc = "tls: x509: certificate has expired or is not yet valid"`)}
+		}, []string{"certificate-ends n3"}, codeError},
+		"the clock of a released leader": {clocks("-1h0m0.002s", "-1h0m0s"), []string{"clocks-apart n1"}, codeError},
+		"two wrong clocks":               {clocks("-1h0m0s", "1h0m0s"), []string{"clocks-apart n2", "clocks-apart n3"}, codeError},
 		"one machine": {func(r []reply) {
 			r[0].status.Members[1].PeerAddress = "n1:7431"
 		}, []string{"voters-together"}, codeOK},
@@ -200,10 +236,13 @@ func TestExamination_SaysWhyNothingAnswers(t *testing.T) {
 		says    string
 	}{
 		{"n3:7420", noTLS, "give --tls-ca"},
+		{"n3:7420", errors.New(`connection error: desc = "error reading server preface: remote error: tls: expired certificate"`), "the certificate of this client"},
+		{"n3:7420", errors.New("context deadline exceeded; last attempt: connect: connection refused"), "process has ended"},
+		{"n3:7420", errors.New("not executed in 1 attempts: context deadline exceeded"), "hangs"},
 		{"n4:7420", errors.New("refused"), "if its node was removed"},
 		{"n3:7420", errors.New("refused"), "does not answer within 2s: refused"},
 	} {
-		e := &examination{replies: []reply{soundReply("n1"), soundReply("n2"), {address: test.address, err: test.err}}}
+		e := &examination{patience: doctorPatience, replies: []reply{soundReply("n1"), soundReply("n2"), {address: test.address, err: test.err}}}
 		e.lookAtNodes()
 		if len(e.Findings) != 1 || !strings.Contains(e.Findings[0].Problem, test.says) {
 			t.Errorf("%s: %v: found %+v, want %q", test.address, test.err, e.Findings, test.says)

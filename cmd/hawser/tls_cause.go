@@ -10,9 +10,16 @@ import (
 
 type tlsCause struct{ text, cause, advice string }
 
+const certificateExpired = "certificate has expired or is not yet valid"
+
 // tlsCauses are what the texts of gRPC, TLS and X.509 mean here, and what to do. They have
 // no types once a call has failed: gRPC keeps the text alone.
 var tlsCauses = []tlsCause{
+	{
+		"remote error: tls: expired certificate",
+		"the node refuses the certificate of this client, which has expired or is not valid yet",
+		"renew the files of --" + flagCert + " and --" + flagKey + ", or set the clock of the node's machine",
+	},
 	{
 		"error reading server preface",
 		"the node has closed a connection without TLS, as one that wants TLS or has too many clients does",
@@ -24,7 +31,7 @@ var tlsCauses = []tlsCause{
 		"leave it out, or start the nodes with --tls-cert and --tls-key",
 	},
 	{
-		"certificate has expired or is not yet valid",
+		certificateExpired,
 		"the certificate of the node has expired or is not valid yet",
 		"renew the files of its --tls-cert and --tls-key, or set the clock of this machine",
 	},

@@ -1,0 +1,293 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+)
+
+const (
+	// A run has stalled when it has recorded nothing for runSilence, and probably hangs after runHang.
+	runSilence, runHang = 30 * time.Second, 10 * time.Minute
+	// An agent has stalled after agentSilence. If it reports nothing, its last habitSaves saves must
+	// have come habitFactor times as fast.
+	agentSilence            = time.Minute
+	habitSaves, habitFactor = 3, 10
+	// manySaves a second are too many. They are counted for savesWindow, and of countedAgents at most.
+	manySaves     = 20
+	savesWindow   = time.Second
+	countedAgents = 100_000
+	// runPrefix is below what durable runs are kept. largestRun is the largest that is read for its steps.
+	runPrefix  = "runs/"
+	largestRun = 1 << 20
+)
+
+// agentChecks each look into one namespace, so many at once. Checks that need not read all agents
+// finish in a cluster of any size.
+var agentChecks = []struct {
+	what   string
+	atOnce int
+	look   func(*survey, context.Context, *client.Client) error
+}{
+	{"agents in quarantine", 1, (*survey).lookAtRecords},
+	{"the health of agents", 1, (*survey).lookAtHealth},
+	{"agents and runs that hang", 1, (*survey).lookAtOwners},
+	{"runs without a worker", 1, (*survey).lookAtRuns},
+	{"what waits for a person", 1, (*survey).lookAtWaiting},
+	{"odd agents", 1, (*survey).lookAtAnomalies},
+	{"how often agents save", 2 * doctorAtOnce, (*survey).lookAtSaves},
+}
+
+// lookAtAgents runs all checks in all namespaces until the time is up.
+func (s *survey) lookAtAgents(ctx context.Context, namespaces []string) {
+	ctx, cancel := context.WithTimeout(ctx, s.patience)
+	defer cancel()
+	var checks sync.WaitGroup
+	for _, check := range agentChecks {
+		checks.Go(func() {
+			var looks errgroup.Group
+			looks.SetLimit(check.atOnce)
+			for _, namespace := range namespaces {
+				looks.Go(func() error { return s.lookInto(ctx, namespace, check.look) })
+			}
+			switch err := looks.Wait(); {
+			case errors.Is(err, context.DeadlineExceeded), errors.Is(err, hawser.ErrDeadline), err != nil && ctx.Err() != nil:
+				s.miss(check.what, errors.New("there was no time for all of them; --"+flagPatience+" gives more"))
+			case err != nil:
+				s.miss(check.what, err)
+			}
+		})
+	}
+	checks.Wait()
+}
+
+func (s *survey) lookInto(ctx context.Context, namespace string, look func(*survey, context.Context, *client.Client) error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	cfg := s.cfg
+	cfg.Namespace = namespace
+	conn, err := client.Dial(cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	return look(s, ctx, conn)
+}
+
+// about returns a diagnosis about an agent, with commands that name it.
+func (s *survey) about(name string, id hawser.AgentID, problem string) diagnosis {
+	var flags []string
+	if id.Namespace != cmp.Or(s.cfg.Namespace, hawser.DefaultNamespace) {
+		flags = []string{"--" + flagNamespace, id.Namespace}
+	}
+	return diagnose(name, id.String(), problem).fill("AGENT", id.Name, flags...)
+}
+
+// lookAtRecords finds agents in quarantine by their records, which only agents have that have failed.
+func (s *survey) lookAtRecords(ctx context.Context, conn *client.Client) error {
+	for a, err := range conn.Agents(ctx, agent.RecordPrefix) {
+		if errors.Is(err, hawser.ErrPermissionDenied) {
+			return nil // rights-missing says so
+		}
+		if err != nil {
+			return err
+		}
+		name, isRecord := strings.CutPrefix(a.ID.Name, agent.RecordPrefix)
+		if !isRecord || a.Version == nil || a.Version.Labels["action"] != "quarantine" {
+			continue
+		}
+		id := hawser.AgentID{Namespace: a.ID.Namespace, Name: name}
+		s.tellWith(s.about("agent-quarantined", id, "it is in quarantine"), func() string {
+			r, err := agent.ReadRecord(ctx, conn, name)
+			if err != nil {
+				return "" // the first command says why
+			}
+			return ": " + r.Reason
+		})
+	}
+	return nil
+}
+
+// lookAtHealth judges the owners that report how they do.
+func (s *survey) lookAtHealth(ctx context.Context, conn *client.Client) error {
+	for h, err := range conn.Health(ctx, "") {
+		switch waits := h.Report.WaitsFor; {
+		case err != nil:
+			return err
+		case h.Token == 0:
+		case h.State == hawser.HealthUnhealthy:
+			s.tell(s.about("agent-unhealthy", h.Agent, whyText(h)))
+		case waits != "" && !slices.Contains([]string{"a message", "an answer", "a transaction"}, waits):
+			s.tell(s.about("agent-stalled", h.Agent, fmt.Sprintf("its owner %s waits: %s", h.Instance, waits)))
+		case !h.Report.Waiting && h.Idle > agentSilence:
+			v, err := conn.Agent(h.Agent.Name).ShowVersion(ctx, 0)
+			if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+				return err
+			}
+			if silence := min(h.Idle, s.now.Sub(v.CreatedAt)); silence > agentSilence {
+				s.tell(s.about("agent-stalled", h.Agent, fmt.Sprintf("its owner %s has not ended a step or saved for %s", h.Instance, spanText(silence))))
+			}
+		}
+	}
+	return nil
+}
+
+// lookAtOwners judges the owners that report nothing, by their saves: workers of runs, and commands of "agent run".
+func (s *survey) lookAtOwners(ctx context.Context, conn *client.Client) error {
+	for h, err := range conn.Holdings(ctx, hawser.ResourceClaim, "") {
+		if err != nil {
+			return err
+		}
+		if len(h.Holders) == 0 || h.Holders[0].Health != hawser.HealthUnknown || s.now.Sub(h.Holders[0].Since) < runSilence {
+			continue
+		}
+		var newest []hawser.Version
+		for v, err := range conn.Agent(h.Resource.Name.Name).Versions(ctx, client.Limit(habitSaves)) {
+			if err == nil {
+				newest = append(newest, v)
+			} else if !errors.Is(err, hawser.ErrNotFound) {
+				return err
+			}
+		}
+		if len(newest) > 0 {
+			s.judgeOwner(ctx, conn, h.Holders[0], newest)
+		}
+	}
+	return nil
+}
+
+// judgeOwner judges an owner by the newest versions of its agent.
+func (s *survey) judgeOwner(ctx context.Context, conn *client.Client, owner hawser.Holder, newest []hawser.Version) {
+	last, first := newest[0], newest[len(newest)-1]
+	silence := min(s.now.Sub(last.CreatedAt), s.now.Sub(owner.Since))
+	if isOpenRun(&last) && silence >= runSilence {
+		d := s.about("run-stalled", last.Agent, fmt.Sprintf("its worker %s has recorded nothing for %s", owner.Instance, spanText(silence)))
+		if silence >= runHang {
+			d.Severity = isWarning
+		}
+		s.tellWith(d, func() string { return openSteps(ctx, conn, last) })
+		return
+	}
+	usual := last.CreatedAt.Sub(first.CreatedAt) / (habitSaves - 1)
+	if len(newest) == habitSaves && !first.CreatedAt.Before(owner.Since) && silence > max(agentSilence, habitFactor*usual) {
+		s.tell(s.about("agent-stalled", last.Agent,
+			fmt.Sprintf("its owner %s has not saved for %s, and before that every %v", owner.Instance, spanText(silence), usual.Round(time.Millisecond))))
+	}
+}
+
+// isOpenRun reports whether a version is that of a durable run which has not ended and waits for no person.
+func isOpenRun(v *hawser.Version) bool {
+	return v != nil && strings.HasPrefix(v.Agent.Name, runPrefix) && v.Labels["run"] == "open"
+}
+
+// openSteps returns words about the steps of a run that have no outcome, "" if it cannot tell.
+func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text string) {
+	if v.Size > largestRun {
+		return ""
+	}
+	var run struct {
+		Steps map[string]struct{ Began, Last any }
+	}
+	if cp, err := conn.Agent(v.Agent.Name).Restore(ctx, client.AtVersion(v.Number)); err != nil || json.Unmarshal(cp.State, &run) != nil {
+		return ""
+	}
+	for _, key := range slices.Sorted(maps.Keys(run.Steps)) {
+		switch step := run.Steps[key]; {
+		case len(text) > hawser.MaxProblem:
+		case step.Began != nil:
+			text += fmt.Sprintf("; step %q has not ended", key)
+		case step.Last != nil:
+			text += fmt.Sprintf("; step %q waits for its next attempt after: %.200v", key, step.Last)
+		}
+	}
+	return text
+}
+
+// lookAtRuns finds open runs that nobody owns.
+func (s *survey) lookAtRuns(ctx context.Context, conn *client.Client) error {
+	for a, err := range conn.Agents(ctx, runPrefix) {
+		if errors.Is(err, hawser.ErrPermissionDenied) {
+			return nil // rights-missing says so
+		}
+		if err != nil {
+			return err
+		}
+		if a.Owner == "" && isOpenRun(a.Version) && s.now.Sub(a.Version.CreatedAt) >= runSilence {
+			d := s.about("run-stalled", a.ID, fmt.Sprintf("no worker has it, and nothing was recorded for %s: the workers of the workflow %q are busy or missing",
+				spanText(s.now.Sub(a.Version.CreatedAt)), a.Version.Labels["workflow"]))
+			d.Do = []string{"python -m hawserdb.durable work MODULE   # the module of the workflow"}
+			s.tell(d)
+		}
+	}
+	return nil
+}
+
+func (s *survey) lookAtWaiting(ctx context.Context, conn *client.Client) error {
+	for w, err := range conn.Waiting(ctx, "") {
+		if err != nil {
+			return err
+		}
+		if w.Kind != hawser.WaitingQuarantine {
+			problem := fmt.Sprintf("its %s has waited for a person for %s: %s", w.Kind, spanText(max(s.now.Sub(w.Since), 0)), cmp.Or(w.Text, w.ID))
+			s.tell(s.about("agent-waits", w.Agent, strings.TrimSuffix(problem, ": ")))
+		}
+	}
+	return nil
+}
+
+func (s *survey) lookAtAnomalies(ctx context.Context, conn *client.Client) error {
+	for f, err := range conn.Findings(ctx, "") {
+		if err != nil {
+			return err
+		}
+		for _, odd := range f.Findings {
+			s.tell(s.about("agent-odd", f.Agent, odd.What))
+		}
+	}
+	return nil
+}
+
+// lookAtSaves counts the saves of a moment, which costs the same with any number of agents.
+func (s *survey) lookAtSaves(ctx context.Context, conn *client.Client) error {
+	window := min(savesWindow, s.patience/2)
+	watch, stop := context.WithCancel(ctx)
+	defer stop()
+	var timer *time.Timer
+	saves := map[hawser.AgentID]int{}
+	for batch, err := range conn.Watch(watch, client.Kinds(hawser.EventVersionSaved)) {
+		if err != nil && (watch.Err() == nil || ctx.Err() != nil) {
+			return err
+		}
+		if timer == nil { // the watch has begun
+			timer = time.AfterFunc(window, stop)
+		}
+		for _, event := range batch.Events {
+			if saves[event.Name] > 0 || len(saves) < countedAgents {
+				saves[event.Name]++
+			}
+		}
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(saves), func(a, b hawser.AgentID) int { return saves[b] - saves[a] }) {
+		if rate := float64(saves[id]) / window.Seconds(); rate >= manySaves && saves[id] >= manySaves/2 {
+			s.tell(s.about("agent-saves-often", id, fmt.Sprintf("it saves %.0f times a second", rate)))
+		}
+	}
+	return nil
+}

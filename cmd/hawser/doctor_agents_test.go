@@ -1,0 +1,198 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/long"
+)
+
+// awaitDoctor runs the doctor until it finds exactly some things. It ignores findings about a busy machine.
+func awaitDoctor(t *testing.T, c *hawsertest.Cluster, want []string, args ...string) (e examinationView) {
+	t.Helper()
+	c.Eventually(fmt.Sprint("the doctor finds ", want), func() error {
+		got := command(t, nil, append([]string{"doctor", "-o", "json", "--endpoints", c.Endpoint(0), "--patience", "10s"}, args...)...)
+		e = decode[examinationView](t, got.stdout)
+		e.Findings = slices.DeleteFunc(e.Findings, func(d diagnosis) bool {
+			return slices.Contains([]string{"disk-slow", "disk-low", "voters-together"}, d.Name)
+		})
+		if !slices.Equal(slices.Sorted(slices.Values(e.names())), want) {
+			return fmt.Errorf("it finds %s", got.stdout)
+		}
+		return nil
+	})
+	return e
+}
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Claim: a quarantine and a token that ends are named with their commands, also to a caller with few
+// rights, and no longer once they are settled.
+func TestDoctor_QuarantineAndTokens(t *testing.T) {
+	long.Medium(t)
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 1)
+	ctx, conn, dir := t.Context(), c.Client(), t.TempDir()
+	for _, name := range []string{"crew/it's", "other"} {
+		noError(t, agent.Quarantine(ctx, conn, name, "me", "spends too much"))
+	}
+	_, err := agent.WriteRecord(ctx, conn, "other", agent.Record{Last: agent.Decision{Action: "restart"}}) // the quarantine lasts
+	noError(t, err)
+	secret, _, err := conn.Access().CreateToken(ctx, "worker", time.Hour)
+	noError(t, err)
+	noError(t, conn.Access().Grant(ctx, client.AccessRule{Identity: "worker", Role: "read", Namespace: "default", Prefix: "crew"}))
+	worker, admin := filepath.Join(dir, "worker"), filepath.Join(dir, "admin")
+	noError(t, os.WriteFile(worker, []byte(secret), 0o600))
+	as := func(args ...string) {
+		t.Helper()
+		if got := command(t, nil, append(args, "--endpoints", c.Endpoint(0), "--timeout", "1m")...); got.code != codeOK {
+			t.Fatalf("%v: %+v", args, got)
+		}
+	}
+	as("access", "enable", "--save-token", admin)
+
+	e := awaitDoctor(t, c, []string{"agent-quarantined default/crew/it's", "agent-quarantined default/other", "token-ends worker"}, "--token-file", admin)
+	if d := e.Findings[0]; d.Severity != isWarning || !strings.Contains(d.Problem, "spends too much") || d.Do[0] != `hawser agent decisions 'crew/it'\''s'` {
+		t.Errorf("the quarantine: %+v", d)
+	}
+	e = awaitDoctor(t, c, []string{"agent-quarantined default/crew/it's", "rights-missing", "token-ends worker"}, "--token-file", worker)
+	if !strings.Contains(strings.Join(e.NotExamined, "\n"), "tokens of other identities") {
+		t.Errorf("not examined: %q", e.NotExamined)
+	}
+
+	as("agent", "unquarantine", "crew/it's", "--reason", "mended", "--token-file", admin)
+	as("token", "create", "worker", "--expires", "90d", "--token-file", admin)
+	awaitDoctor(t, c, []string{"agent-quarantined default/other"}, "--token-file", admin)
+}
+
+// Claim: runs and agents that stand still are named when enough time has passed, and those that are done
+// are not. Method: the checks get a later time.
+func TestSurvey_Standstill(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 1)
+	ctx, conn := t.Context(), c.Client()
+	for name, a := range map[string]struct {
+		run     string
+		saves   int
+		isOwned bool
+	}{
+		"runs/hangs": {"open", 1, true}, "runs/left": {"open", 1, false}, "runs/done": {"done", 1, false},
+		"silent": {"none", habitSaves, true}, "server": {"none", 1, true}, "ended": {"none", habitSaves, false},
+	} {
+		options := []client.SaveOption{client.Overwrite(), client.Label("run", a.run)}
+		if a.isOwned {
+			claim, err := conn.Agent(name).Claim(ctx, client.TTL(time.Minute))
+			noError(t, err)
+			options = append(options, client.WithFence(claim.Fence().Token))
+		}
+		for range a.saves {
+			_, err := conn.Agent(name).Save(ctx, []byte(`{"steps":{"pay":{"result":1},"ask":{"began":"ab"}}}`), options...)
+			noError(t, err)
+		}
+	}
+	first, err := conn.Agent("runs/hangs").ShowVersion(ctx, 0)
+	noError(t, err)
+	look := func(now time.Time) (found []string) {
+		s := &survey{now: now, counts: map[[2]string]int{}}
+		noError(t, s.lookAtOwners(ctx, conn))
+		noError(t, s.lookAtRuns(ctx, conn))
+		for _, d := range s.findings() {
+			_, steps, _ := strings.Cut(d.Problem, ";")
+			found = append(found, d.Severity+" "+d.Name+" "+d.About+steps)
+		}
+		return found
+	}
+	if found := look(first.CreatedAt.Add(-time.Hour)); len(found) > 0 {
+		t.Errorf("before any time has passed: %q", found)
+	}
+	want := []string{"hint agent-stalled default/silent", `warning run-stalled default/runs/hangs step "ask" has not ended`, "hint run-stalled default/runs/left"}
+	if found := look(first.CreatedAt.Add(time.Hour)); !slices.Equal(found, want) {
+		t.Errorf("after an hour: %q, want %q", found, want)
+	}
+}
+
+// Claim: the doctor names a few agents of a kind, in commands for their namespace, and counts the rest.
+func TestSurvey_IsBounded(t *testing.T) {
+	s := &survey{counts: map[[2]string]int{}}
+	for i := range 1000 {
+		s.tell(s.about("agent-quarantined", hawser.AgentID{Namespace: "shop", Name: fmt.Sprint("-", i)}, "it is"))
+	}
+	found := s.findings()
+	if last := found[len(found)-1]; len(found) != doctorAgents || !strings.Contains(last.Problem, "995 more") ||
+		!strings.HasPrefix(last.Do[1], "hawser agent unquarantine --reason TEXT --namespace shop -- -4   # ") {
+		t.Errorf("%d findings, the last is %+v", len(found), last)
+	}
+}
+
+// Claim: when the time is up, each check says that it has not seen all.
+func TestSurvey_SaysWhatItHadNoTimeFor(t *testing.T) {
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 1)
+	c.Freeze(0)
+	defer c.Mend()
+	s := &survey{cfg: client.Config{Endpoints: []string{c.Endpoint(0)}}, patience: 10 * time.Millisecond}
+	s.lookAtAgents(t.Context(), []string{"a", "b"})
+	if n := strings.Count(strings.Join(s.missed, "\n"), "no time for all"); n != len(agentChecks) {
+		t.Errorf("not examined: %q", s.missed)
+	}
+}
+
+// Claim: an agent that saves all the time is named while it does. Method: many writers, so that a slow disk is fast enough.
+func TestDoctor_AgentSavesOften(t *testing.T) {
+	long.Test(t)
+	c := hawsertest.StartCluster(t, 1)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	const writers = 32
+	done := make(chan struct{}, writers)
+	for w := range writers {
+		go func() {
+			for i := 0; pause(ctx, 100*time.Millisecond); i++ {
+				_, _ = c.Client().Agent("loop").Save(ctx, fmt.Append(nil, w, " ", i), client.Overwrite()) // the doctor tells if they fail
+			}
+			done <- struct{}{}
+		}()
+	}
+	awaitDoctor(t, c, []string{"agent-saves-often default/loop"})
+	stop()
+	for range writers {
+		<-done
+	}
+	awaitDoctor(t, c, nil)
+}
+
+// Claim: the archives of a schedule count, whether the doctor is told their place or not.
+func TestDoctor_ScheduledArchives(t *testing.T) {
+	long.Medium(t)
+	t.Parallel()
+	dir := t.TempDir()
+	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
+		cfg.Backup = cluster.Backup{To: archives.Directory(dir), Every: time.Minute}
+	}))
+	for _, args := range [][]string{{"--backups", dir}, nil} {
+		e := awaitDoctor(t, c, nil, args...)
+		if e.BackupEvery != "1m" || strings.Contains(strings.Join(e.NotExamined, " "), "archives") {
+			t.Errorf("%v: %+v", args, e)
+		}
+	}
+}

@@ -1,0 +1,119 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/s3"
+	"github.com/hawserdb/hawser/internal/seal"
+)
+
+// backupTime is how long an archive may take.
+const backupTime = 2 * time.Hour
+
+// schedule returns how often the nodes write an archive, 0 if no node tells of a schedule.
+func (e *examination) schedule() (every time.Duration) {
+	for _, r := range e.replies {
+		every = max(every, r.status.BackupEvery)
+	}
+	return every
+}
+
+// lookAtBackups looks for the newest archive of the whole cluster in a directory.
+func (e *examination) lookAtBackups(ctx context.Context, dir string, secrets seal.Secrets, now time.Time) {
+	if dir == "" {
+		if e.schedule() == 0 { // else the nodes judge their archives, by the condition backup-old
+			e.NotExamined = append(e.NotExamined, "archives: no node tells of a schedule (--backup-to); --"+flagBackups+" DIR names those that you make yourself")
+		}
+		return
+	}
+	if strings.HasPrefix(dir, s3.Scheme) {
+		e.lookIntoBucket(ctx, dir, now)
+		return
+	}
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		e.NotExamined = append(e.NotExamined, "backups: "+err.Error())
+		return
+	}
+	var newest time.Time
+	var locked error // of the last by name, which is usually the newest
+	for _, f := range files {
+		made, err := e.archived(ctx, filepath.Join(dir, f.Name()), secrets)
+		if errors.Is(err, seal.ErrLocked) {
+			locked = err
+		}
+		if made.After(newest) && !isAhead(made, now) {
+			newest = made
+		}
+	}
+	if locked != nil && now.Sub(newest) > e.maxBackupAge {
+		e.NotExamined = append(e.NotExamined, "backups: "+locked.Error())
+		return
+	}
+	e.judgeBackup(dir, newest, now)
+}
+
+// lookIntoBucket goes by names, which tell the time and the cluster.
+func (e *examination) lookIntoBucket(ctx context.Context, address string, now time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	place, err := s3.New(address, os.Getenv)
+	var complete []archives.File
+	if err == nil {
+		complete, _, err = archives.List(ctx, place, e.ClusterID[:min(8, len(e.ClusterID))])
+	}
+	if err != nil {
+		e.NotExamined = append(e.NotExamined, "backups: "+err.Error())
+		return
+	}
+	newest := time.Time{}
+	for _, f := range complete {
+		if f.At.After(newest) && !isAhead(f.At, now) {
+			newest = f.At
+		}
+	}
+	e.judgeBackup(place.String(), newest, now)
+}
+
+// isAhead reports whether a wrong clock has dated an archive. It must not hide that no new ones come.
+func isAhead(made, now time.Time) bool { return made.Sub(now) > time.Hour }
+
+// judgeBackup judges the age of the newest archive in a place.
+func (e *examination) judgeBackup(dir string, newest, now time.Time) {
+	switch age := now.Sub(newest); {
+	case newest.IsZero():
+		e.found("backup-old", "", dir+" has no archive of all that this cluster has")
+	case age > e.maxBackupAge:
+		d := diagnose("backup-old", "", fmt.Sprintf("the newest archive in %s was made %s ago", dir, spanText(age)))
+		if e.trustsSchedule {
+			d.Severity, d.Problem = isHint, d.Problem+". That is right if nothing has changed since: the nodes warn by themselves when an archive is overdue"
+		}
+		e.Findings = append(e.Findings, d)
+	}
+}
+
+// archived returns when a file was made, zero unless it is an archive of the whole cluster.
+func (e *examination) archived(ctx context.Context, path string, secrets seal.Secrets) (time.Time, error) {
+	a, closeFile, err := openArchive(ctx, path, secrets)
+	if err != nil {
+		return time.Time{}, err
+	}
+	defer closeFile()
+	if !a.Header().Whole() || e.ClusterID != "" && fmt.Sprintf("%x", a.Header().ClusterID) != e.ClusterID {
+		return time.Time{}, nil
+	}
+	if s := newestOf(e.replies); e.schedule() > 0 && a.Header().Generation == s.Generation && a.Header().Revision == s.Revision {
+		return e.now(), nil // a schedule does not archive unchanged data again
+	}
+	return a.Header().CreatedAt, nil
+}

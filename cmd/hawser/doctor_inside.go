@@ -1,0 +1,191 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster/condition"
+)
+
+const (
+	// doctorAgents is how many agents or tokens the doctor names, of each kind and severity.
+	doctorAgents = 5
+	// doctorNamespaces is how many namespaces it looks into at most.
+	doctorNamespaces = 1000
+)
+
+// survey gathers what is wrong with tokens and agents. Its checks run at the same time, so that a
+// slow check takes no time from the others. It is safe for concurrent use.
+type survey struct {
+	cfg client.Config
+	// now is the cluster's clock.
+	now      time.Time
+	patience time.Duration
+	// hasAllTokens says that the tokens of all identities were examined. It is set before the checks begin.
+	hasAllTokens bool
+
+	mu     sync.Mutex
+	found  []diagnosis
+	counts map[[2]string]int // by name and severity
+	missed []string
+}
+
+// lookInside looks at tokens and at the agents of all namespaces, as far as there is time and right.
+func (e *examination) lookInside(c *cli.Context) {
+	addresses := e.serving()
+	if len(addresses) == 0 { // they can still tell that rights are missing, or that an archive is awaited
+		for _, n := range e.Nodes {
+			if n.Answers {
+				addresses = append(addresses, n.Address)
+			}
+		}
+	}
+	cfg, err := clientConfig(c, addresses)
+	s := &survey{cfg: cfg, now: e.now(), patience: e.patience, counts: map[[2]string]int{}}
+	var namespaces []string
+	if err == nil {
+		namespaces, err = s.begin(c.Context)
+	}
+	switch {
+	case err == nil:
+		s.lookAtAgents(c.Context, namespaces)
+	case strings.Contains(err.Error(), awaitsArchive):
+		e.found("archive-awaited", "", "its nodes were started with --await-archive, and nothing has been restored yet")
+	case len(e.serving()) == 0:
+		s.miss("tokens and agents", errors.New("no node serves"))
+	default:
+		s.miss("agents", err)
+	}
+	if s.hasAllTokens {
+		e.drop("", "token-ends") // the leader does not name them
+	}
+	slices.Sort(s.missed)
+	e.Findings, e.NotExamined = append(e.Findings, s.findings()...), append(e.NotExamined, s.missed...)
+}
+
+// begin looks at rights and tokens, and returns the namespaces that the caller may see.
+func (s *survey) begin(ctx context.Context) (namespaces []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, s.patience)
+	defer cancel()
+	conn, err := client.Dial(s.cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = conn.Close() }()
+	if lack := lacksWhole(ctx, conn); lack != "" {
+		s.tell(diagnose("rights-missing", "", "what the nodes notice about themselves is hidden: "+lack))
+		s.miss("agents that this identity may not read", nil)
+	}
+	for namespace, err := range conn.Namespaces(ctx) {
+		if errors.Is(err, hawser.ErrUnimplemented) {
+			s.miss("tokens and other namespaces", err)
+			return []string{conn.Namespace()}, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if len(namespaces) == doctorNamespaces {
+			s.miss("namespaces from "+namespace+" on", nil)
+			break
+		}
+		namespaces = append(namespaces, namespace)
+	}
+	if err := s.lookAtTokens(ctx, conn); err != nil {
+		s.miss("tokens", err)
+	}
+	return namespaces, nil
+}
+
+// lookAtTokens names the tokens that end soon: all to an administrator, else the caller's own.
+func (s *survey) lookAtTokens(ctx context.Context, conn *client.Client) error {
+	state, err := conn.Access().Show(ctx, "")
+	s.hasAllTokens = err == nil
+	if errors.Is(err, hawser.ErrPermissionDenied) {
+		s.miss("tokens of other identities", errors.New("it takes the role admin to name them"))
+		var own client.AccessExplanation
+		if own, err = conn.Access().Explain(ctx, "", "impact", ""); err == nil {
+			state, err = conn.Access().Show(ctx, own.Identity)
+		}
+	}
+	tokens := viewAll(state.Tokens, func(t client.AccessToken) condition.Token {
+		return condition.Token{ID: t.ID, Identity: t.Identity, Lifetime: condition.Lifetime{Begins: t.CreatedAt, Ends: t.ExpiresAt}}
+	})
+	for _, t := range condition.Unreplaced(tokens) {
+		if !t.IsNear(s.now) {
+			continue
+		}
+		when := "ends in " + spanText(t.Ends.Sub(s.now))
+		if t.Ends.Before(s.now) {
+			when = "ended " + spanText(s.now.Sub(t.Ends)) + " ago"
+		}
+		d := diagnose("token-ends", t.Identity, fmt.Sprintf("its token %s %s, at %s", t.ID, when, t.Ends.UTC().Format(time.RFC3339)))
+		if d.Do = d.Do[1:]; !t.IsDue(s.now) { // the first command lists the tokens
+			d.Severity = isHint
+		}
+		s.tell(d.fill("IDENTITY", t.Identity).fill("ID", t.ID))
+	}
+	return err
+}
+
+// spanText is a duration in whole seconds, or in whole minutes if it is long.
+func spanText(d time.Duration) string {
+	if d > time.Hour {
+		return ageText(d.Round(time.Minute))
+	}
+	return ageText(d.Round(time.Second))
+}
+
+// tell adds a diagnosis, or only counts it if there are enough of its kind.
+func (s *survey) tell(d diagnosis) { s.tellWith(d, func() string { return "" }) }
+
+// tellWith is tell with more words about the problem. It asks for them only if the diagnosis is shown.
+func (s *survey) tellWith(d diagnosis, more func() string) {
+	s.mu.Lock()
+	kind := [2]string{d.Name, d.Severity}
+	s.counts[kind]++
+	isShown := s.counts[kind] <= doctorAgents
+	s.mu.Unlock()
+	if !isShown {
+		return
+	}
+	d.Problem += more()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.found = append(s.found, d)
+}
+
+// miss notes what could not be examined. why may be nil.
+func (s *survey) miss(what string, why error) {
+	if why != nil {
+		what += ": " + why.Error()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.missed = append(s.missed, what)
+}
+
+// findings returns what was found, in order. The last one of a kind says how many were left out.
+func (s *survey) findings() []diagnosis {
+	slices.SortStableFunc(s.found, func(a, b diagnosis) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.About, b.About)) })
+	for i, d := range slices.Backward(s.found) {
+		kind := [2]string{d.Name, d.Severity}
+		if rest := s.counts[kind] - doctorAgents; rest > 0 {
+			s.found[i].Problem += fmt.Sprintf(" (%d more of this kind are not shown)", rest)
+		}
+		delete(s.counts, kind)
+	}
+	return s.found
+}
