@@ -28,7 +28,7 @@ func (t *Trial) contents(ctx context.Context) (check.Verdict, error) {
 				return
 			}
 			defer func() { _ = conn.Close() }()
-			got[i], errs[i] = workload.Restored(ctx, conn, t.last, t.final[node.Name], rand.New(rand.NewPCG(t.Seed, uint64(i))))
+			got[i], errs[i] = workload.Restored(ctx, conn, t.last, t.final[node.Name], t.Samples, rand.New(rand.NewPCG(t.Seed, uint64(i))))
 		})
 	}
 	all.Wait()

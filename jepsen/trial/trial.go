@@ -49,6 +49,8 @@ type Trial struct {
 	Clients int
 	// Crewed leaves every second client to the caller, except in workloads that are [workload.Together].
 	Crewed bool
+	// Samples bounds the old versions whose content each node gives in the end; 0 leaves that to a time.
+	Samples int
 	// Token is for clients of the HTTP API; "" if the cluster is open to all.
 	Token string
 	// Stranger is a node of another cluster that most clients also know; "" for none.

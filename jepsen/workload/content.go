@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // A value may ask for content of a size, in bytes, that cannot be packed: one in
@@ -53,11 +54,24 @@ func content(agent, value string) []byte {
 	if size := sizeOf(value, sameOf); size > 0 {
 		return noise(b.String(), agent, size)
 	}
+	return []byte(b.String() + facts(agent))
+}
+
+// knownFacts has the facts of each agent, which take longer to make than a save does.
+var knownFacts sync.Map
+
+// facts returns the part that all small states of an agent share.
+func facts(agent string) string {
+	if known, ok := knownFacts.Load(agent); ok {
+		return known.(string)
+	}
+	var b strings.Builder
 	rng := rand.New(rand.NewChaCha8(sha256.Sum256([]byte(agent))))
 	for range 100 + rng.IntN(200) {
 		fmt.Fprintf(&b, "fact %d: %x\n", rng.IntN(1000), rng.Uint64())
 	}
-	return []byte(b.String())
+	knownFacts.Store(agent, b.String())
+	return b.String()
 }
 
 func noise(head, seed string, size int) []byte {

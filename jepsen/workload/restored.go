@@ -25,10 +25,10 @@ const (
 )
 
 // Restored asks a node for the contents of what it lists, at a revision or later: of every
-// head, and of other versions by chance. Node is one of [DialNode]. The error is that of
-// ctx, before all heads were asked for; what the node fails at is in the result.
+// head, and of other versions by chance, at most so many unless that is 0. Node is one of [DialNode].
+// The error is that of ctx, before all heads were asked for; what the node fails at is in the result.
 func Restored(
-	ctx context.Context, node *client.Client, at hawser.Revision, lists map[string]check.Chain, rng *rand.Rand,
+	ctx context.Context, node *client.Client, at hawser.Revision, lists map[string]check.Chain, most int, rng *rand.Rand,
 ) ([]check.Restored, error) {
 	r := &restoring{node: node, at: at, lists: lists}
 	var others []check.Restored
@@ -47,6 +47,9 @@ func Restored(
 		return r.restored, ctx.Err()
 	}
 	rng.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	if most > 0 {
+		others = others[:min(most, len(others))]
+	}
 	for end := time.Now().Add(sampleTime); len(others) > 0 && r.bytes < sampleBytes && time.Now().Before(end); others = others[1:] {
 		r.ask(ctx, others[0].Agent, others[0].Number)
 	}

@@ -220,8 +220,19 @@ func Final(ctx context.Context, node *client.Client, at hawser.Revision, ops []h
 // unknownContent stands for a state with a hash that nobody has saved, as far as is known.
 func unknownContent(hash hawser.Hash) string { return "content with the hash " + hash.String() }
 
+// paceKey is where a context has the factor of [Slowed].
+type paceKey struct{}
+
+// Slowed returns a context in which clients pause factor times as long between their operations.
+func Slowed(ctx context.Context, factor int) context.Context {
+	return context.WithValue(ctx, paceKey{}, time.Duration(factor))
+}
+
 // pause waits for up to so long.
 func pause(ctx context.Context, rng *rand.Rand, most time.Duration) {
+	if factor, ok := ctx.Value(paceKey{}).(time.Duration); ok {
+		most *= factor
+	}
 	timer := time.NewTimer(time.Duration(rng.Int64N(int64(most))))
 	defer timer.Stop()
 	select {
