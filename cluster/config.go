@@ -11,7 +11,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"time"
 
 	"go.opentelemetry.io/otel/trace"
 
@@ -113,7 +112,7 @@ func (c Config) withDefaults() Config {
 		c.Tuning.Ports = new(net.ListenConfig)
 	}
 	if c.Tuning.Wall == nil {
-		c.Tuning.Wall = time.Now
+		c.Tuning.Wall = machineClock{}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -107,7 +107,7 @@ func newCore(n *Node) (*core, error) {
 		c.elders.close()
 		return nil, errors.Join(err, c.source.Close(), c.recall.close())
 	}
-	c.clock = propose.NewClock(propose.ClockConfig{Self: n.id, Voters: c.replica.voters, Wall: n.cfg.Tuning.Wall})
+	c.clock = propose.NewClock(propose.ClockConfig{Self: n.id, Voters: c.replica.voters, Wall: n.cfg.Tuning.Wall.Now})
 	proposer, err := propose.New(propose.Config{
 		Sample: func(ctx context.Context, term uint64) error { return c.reads.Sample(ctx, term) },
 		Raft:   c.replica, Node: n.id, Machine: n.machine, Clock: c.clock, Logger: n.part("propose"),

@@ -56,11 +56,17 @@ type Tuning struct {
 	Network Network
 	// Ports opens the node's sockets; nil opens those of the machine.
 	Ports gossip.Ports
-	// Wall reads the wall clock from which the voters make the cluster's clock; nil is time.Now.
-	Wall func() time.Time
+	// Wall is the wall clock from which the voters make the cluster's clock; nil is the machine's.
+	Wall interface{ Now() time.Time }
 	// FS has the data directory in place of the machine's file system; nil is that.
 	FS disk.FS
 }
+
+// machineClock is the default of Tuning.Wall.
+type machineClock struct{}
+
+// Now returns time.Now.
+func (machineClock) Now() time.Time { return time.Now() }
 
 // Node is one node of a cluster. Its methods may be called from any goroutine.
 type Node struct {

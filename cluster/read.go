@@ -35,7 +35,7 @@ func (p *peerServer) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermRes
 func (c *core) answer() read.Answer {
 	applied, _ := c.node.machine.Applied()
 	a := read.Answer{
-		Node: c.node.id, Term: c.replica.Term(), Wall: c.node.cfg.Tuning.Wall(), AppliedIndex: applied,
+		Node: c.node.id, Term: c.replica.Term(), Wall: c.node.cfg.Tuning.Wall.Now(), AppliedIndex: applied,
 		LastIndex: c.replica.LastIndex(), FeatureLevel: fsm.MaxLevel,
 	}
 	if s, ok := c.node.lastSpace.Load().(space); ok {
