@@ -82,13 +82,11 @@ func (p *program) runServer(c *cli.Context) error {
 	if port != 0 {
 		defer openProfiler(ctx, port, logger)()
 	}
-	if address := c.String(flagTraceTo); address != "" {
-		end, err := openTraces(ctx, address, &cfg)
-		if err != nil {
-			return err
-		}
-		defer end()
+	endTraces, err := openTraces(ctx, c.String(flagTraceTo), p.getenv, &cfg)
+	if err != nil {
+		return err
 	}
+	defer endTraces()
 	if c.Bool(flagStopWithStdin) {
 		go func() { // ends with the process: a read of stdin cannot be called off
 			_, _ = io.Copy(io.Discard, p.stdin)

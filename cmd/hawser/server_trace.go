@@ -4,9 +4,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,7 +25,7 @@ import (
 const (
 	// flushTraces is how long a node that stops waits for the collector.
 	flushTraces = 2 * time.Second
-	// tracesPath is where a collector takes traces, unless its address has a path.
+	// tracesPath is where a collector takes traces, below its address.
 	tracesPath = "/v1/traces"
 	// complainAgain is how long errors of the collector are not repeated in the log.
 	complainAgain = time.Minute
@@ -37,26 +40,95 @@ func checkTraceTo(address string) error {
 	return nil
 }
 
-// openTraces has the node send its part of traces to the collector at address, until end is
-// called. A collector that is away costs those traces, and nothing else.
-func openTraces(ctx context.Context, address string, cfg *cluster.Config) (end func(), err error) {
-	u, err := url.Parse(address)
+// collectorURLs returns where traces go, by --trace-to or else by the variables of OpenTelemetry; none
+// for nowhere. The second URL is for a collector that does not know the first.
+func collectorURLs(traceTo string, getenv func(string) string) ([]string, error) {
+	said := func(name string) string { return strings.TrimSpace(getenv("OTEL_" + name)) }
+	base := traceTo
+	if traceTo == "" {
+		exact, exporters := said("EXPORTER_OTLP_TRACES_ENDPOINT"), strings.ToLower(cmp.Or(said("TRACES_EXPORTER"), "otlp"))
+		base = cmp.Or(exact, said("EXPORTER_OTLP_ENDPOINT"))
+		switch {
+		case base == "" || strings.EqualFold(said("SDK_DISABLED"), "true") || !strings.Contains(exporters, "otlp"):
+			return nil, nil
+		case strings.EqualFold(cmp.Or(said("EXPORTER_OTLP_TRACES_PROTOCOL"), said("EXPORTER_OTLP_PROTOCOL")), "grpc"):
+			return nil, errors.New("OTEL_EXPORTER_OTLP_PROTOCOL asks for grpc, and a node sends http/protobuf; name the collector's HTTP port with --" + flagTraceTo)
+		case checkTraceTo(base) != nil:
+			return nil, errors.New("OTEL_EXPORTER_OTLP_ENDPOINT or OTEL_EXPORTER_OTLP_TRACES_ENDPOINT is not the address of a collector, such as http://127.0.0.1:4318")
+		case exact != "":
+			return []string{exact}, nil
+		}
+	}
+	u, err := url.Parse(base)
 	if err != nil {
 		return nil, err
 	}
-	if u.Path == "" || u.Path == "/" {
-		u.Path = tracesPath
+	path := strings.TrimSuffix(u.Path, "/")
+	if traceTo != "" && strings.HasSuffix(path, tracesPath) {
+		return []string{traceTo}, nil
 	}
-	exporter, err := otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(u.String()))
+	u.Path = path + tracesPath
+	if traceTo != "" && path != "" { // the flag may also name the whole URL
+		return []string{u.String(), traceTo}, nil
+	}
+	return []string{u.String()}, nil
+}
+
+// exporters sends spans by the first exporter whose URL the collector knows. The batcher makes one call at a time.
+type exporters []sdktrace.SpanExporter
+
+// ExportSpans implements sdktrace.SpanExporter.
+func (e exporters) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
+	var errs []error
+	for i, exporter := range e {
+		err := exporter.ExportSpans(ctx, spans)
+		if err == nil {
+			e[0], e[i] = e[i], e[0]
+			return nil
+		}
+		if errs = append(errs, err); !strings.Contains(err.Error(), ": 40") { // the error has the status only as text
+			break
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Shutdown implements sdktrace.SpanExporter.
+func (e exporters) Shutdown(ctx context.Context) error {
+	var errs []error
+	for _, exporter := range e {
+		errs = append(errs, exporter.Shutdown(ctx))
+	}
+	return errors.Join(errs...)
+}
+
+// openTraces has the node send its part of traces to its collector, if it has one, until end is
+// called. A collector that is away costs those traces, and nothing else.
+func openTraces(ctx context.Context, traceTo string, getenv func(string) string, cfg *cluster.Config) (end func(), err error) {
+	urls, err := collectorURLs(traceTo, getenv)
+	if err != nil { // the variables may be meant for other programs
+		cfg.Logger.Warn("the node sends no traces", "error", err)
+	}
+	if len(urls) == 0 {
+		return func() {}, nil
+	}
+	all := make(exporters, len(urls))
+	for i, u := range urls {
+		if all[i], err = otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(u)); err != nil {
+			return nil, err
+		}
+	}
+	own := resource.NewSchemaless(
+		attribute.String("service.name", "hawser"), attribute.String("service.instance.id", cfg.Name), attribute.String("service.version", cfg.Version))
+	named, err := resource.Merge(own, resource.Environment())
 	if err != nil {
 		return nil, err
 	}
 	otel.SetErrorHandler(&complainer{log: cfg.Logger.With("component", "traces")})
 	provider := sdktrace.NewTracerProvider(
-		sdktrace.WithBatcher(exporter),
+		sdktrace.WithBatcher(all),
 		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.NeverSample())), // the caller decides
-		sdktrace.WithResource(resource.NewSchemaless(
-			attribute.String("service.name", "hawser"), attribute.String("service.instance.id", cfg.Name), attribute.String("service.version", cfg.Version))))
+		sdktrace.WithResource(named))
 	cfg.Traces = provider
 	return func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTraces)

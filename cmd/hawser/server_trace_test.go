@@ -6,6 +6,7 @@ package main
 import (
 	"encoding/hex"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/tracing"
+	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/internal/procs"
 )
 
@@ -140,6 +142,64 @@ func TestTraces_LeadToTheEngine(t *testing.T) {
 		if one.parent == "" {
 			t.Errorf("%+v belongs to no caller", one)
 		}
+	}
+}
+
+// Claim: the flag and the variables of OpenTelemetry name the collector as its specification has it.
+func TestCollectorURLs(t *testing.T) {
+	t.Parallel()
+	const general, signal = "OTEL_EXPORTER_OTLP_ENDPOINT=", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="
+	for _, tt := range []struct{ flag, env, want string }{
+		{"", "", ""},
+		{"http://c/", "", "http://c/v1/traces"},
+		{"http://c/otlp", signal + "http://d", "http://c/otlp/v1/traces http://c/otlp"},
+		{"http://c/otlp/v1/traces", "OTEL_TRACES_EXPORTER=none", "http://c/otlp/v1/traces"},
+		{"", general + "http://c/otlp/", "http://c/otlp/v1/traces"},
+		{"", general + "http://c/v1/traces", "http://c/v1/traces/v1/traces"},
+		{"", general + "http://c " + signal + "https://d/spans/", "https://d/spans/"},
+		{"", signal + "http://d", "http://d"},
+		{"", general + "http://c OTEL_SDK_DISABLED=TRUE", ""},
+		{"", general + "http://c OTEL_TRACES_EXPORTER=none", ""},
+		{"", general + "http://c OTEL_EXPORTER_OTLP_PROTOCOL=grpc", "error"},
+		{"", general + "http://c OTEL_EXPORTER_OTLP_PROTOCOL=grpc OTEL_EXPORTER_OTLP_TRACES_PROTOCOL=http/protobuf", "http://c/v1/traces"},
+		{"", general + "c:4317", "error"},
+	} {
+		env := map[string]string{}
+		for pair := range strings.FieldsSeq(tt.env) {
+			name, value, _ := strings.Cut(pair, "=")
+			env[name] = value
+		}
+		urls, err := collectorURLs(tt.flag, func(name string) string { return env[name] })
+		if err != nil {
+			urls = append(urls, "error")
+		}
+		if got := strings.Join(urls, " "); got != tt.want {
+			t.Errorf("--trace-to %q with %q: %q, want %q", tt.flag, tt.env, got, tt.want)
+		}
+	}
+}
+
+// Claim: traces reach a collector below the path of --trace-to, and also one that takes them at that very path.
+func TestTraceTo_WithAPath(t *testing.T) {
+	t.Parallel()
+	for _, path := range []string{"/otlp" + tracesPath, "/otlp"} {
+		arrived := make(chan struct{}, 1)
+		mux := http.NewServeMux()
+		mux.HandleFunc(path, func(http.ResponseWriter, *http.Request) { arrived <- struct{}{} })
+		server := httptest.NewServer(mux)
+		cfg := cluster.Config{Logger: slog.New(slog.DiscardHandler)}
+		end, err := openTraces(t.Context(), server.URL+"/otlp", noEnvironment, &cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		caller, _ := sdktrace.NewTracerProvider().Tracer("caller").Start(t.Context(), "call")
+		_, span := cfg.Traces.Tracer("node").Start(caller, "save")
+		span.End()
+		if err := cfg.Traces.(*sdktrace.TracerProvider).ForceFlush(t.Context()); err != nil || len(arrived) != 1 {
+			t.Errorf("a collector at %s got %d requests: %v", path, len(arrived), err)
+		}
+		end()
+		server.Close()
 	}
 }
 
