@@ -7,7 +7,7 @@ package hang
 import "time"
 
 // Seems ends the problem that an instance reports when this rule finds a hang. Supervisors look
-// for it. The libraries for Python and TypeScript do not write it.
+// for it, and the libraries for Python and TypeScript write it too.
 const Seems = "seems to hang"
 
 // Quiet is the shortest silence that counts as a hang.

@@ -127,7 +127,7 @@ def block() -> None:
 def test_the_renewer_reports_the_hang_of_a_blocked_interpreter(hawser: testing.Server, agent: Agent) -> None:
     with subprocess.Popen([sys.executable, __file__, hawser.url, agent.name], stdin=subprocess.PIPE) as program:
         try:
-            until(lambda: owner(agent).get("problem", "").startswith("a step shows no progress"))
+            until(lambda: owner(agent).get("problem", "").endswith("s and seems to hang"))  # the words for supervisors
         finally:
             program.kill()
 

@@ -146,12 +146,13 @@ export class Vitals {
   /** Returns the part of a report by which the leader decides on failover. */
   report(): object {
     const metrics = Object.fromEntries(this.#watches.flatMap((watch) => watch.metrics).slice(0, most.metrics));
-    return { problem: cut(this.#problem(), most.problem), metrics, yield: this.#failover, silence: this.pulse.tell() };
+    const problem = cut(this.#problem(), most.problem);
+    return { problem, metrics, yield: this.#failover, silence: this.pulse.tell(), byHabit: this.#isDefault };
   }
 
   /** Returns what a probe says. */
   status(): { agent: string; state: string; problem: string; ready: boolean } {
-    const problem = hang(this.pulse.silence) || this.#problem();
+    const problem = hang(this.pulse.silence, this.#isDefault) || this.#problem();
     const ready = !problem && this.#watches.every((watch) => watch.hasPassed && !watch.problem);
     const isActive = this.#hold?.fence && !this.#hold.signal.aborted;
     return { agent: this.#agent.name, state: isActive ? "active" : "waiting", problem, ready };
@@ -180,7 +181,7 @@ export class Vitals {
     };
     if (!this.#hold || !silence || (await claimants()) > 0) return;
     await hold(db, "claims", name, { ttl: this.#hold.ttl, timeout: 0, signal }, {}, async (held) => {
-      const problem = () => `${hang([silence[0], 0])}: it goes on after the claim was lost`;
+      const problem = () => `${hang([silence[0], 0], true)}: it goes on after the claim was lost`;
       held.report = () => ({ namespace: db.namespace, agent: name, steps: 0, problem: problem() });
       while (this.#isStuck && held.left > 0 && (await claimants()) === 1) await sleep(1000, signal);
     });

@@ -23,15 +23,19 @@ const unproven = 3; // steps of a new owner that are judged with patience
 /** Since when a step is silent, and when that is a hang, by the steady clock. */
 export type Silence = readonly [since: number, due: number];
 
-/** Returns the problem of a step that hangs, or "". */
-export function hang(silence: Silence | undefined): string {
+/**
+ * Returns the problem of a step that hangs, or "". `byHabit` says that the program has set no limit.
+ * Supervisors then look for the words "seems to hang".
+ */
+export function hang(silence: Silence | undefined, byHabit = false): string {
   const [at] = now();
-  return silence && at > silence[1] ? `a step shows no progress for ${Math.round((at - silence[0]) / 1000)}s` : "";
+  if (!silence || at <= silence[1]) return "";
+  return `a step shows no progress for ${Math.round((at - silence[0]) / 1000)}s${byHabit ? " and seems to hang" : ""}`;
 }
 
 /** Returns a report as a node takes it. So the renewer notices a hang of a blocked event loop. */
-export function judged({ silence, ...report }: { silence?: Silence }): object {
-  const problem = hang(silence);
+export function judged({ silence, byHabit, ...report }: { silence?: Silence; byHabit?: boolean }): object {
+  const problem = hang(silence, byHabit);
   return problem ? { ...report, problem } : report;
 }
 

@@ -69,7 +69,7 @@ test("a step that hangs fails the probes, stays visible without its claim, and l
   await until(async () => (await status("/health")) === 503);
   await until(async () => (await instances("hangs"))[0]?.state === "unhealthy");
   assert.deepEqual(await hawser.run("hangs", () => done, { start: { by: "second" }, ttl: 1000 }), { by: "second" });
-  await until(async () => (await instances("hangs"))[0]?.problem?.endsWith("after the claim was lost") ?? false);
+  await until(async () => (await instances("hangs"))[0]?.problem?.includes("seems to hang: it goes on after") ?? false);
   wake();
   assert.deepEqual(await first, { by: "second" });
 });

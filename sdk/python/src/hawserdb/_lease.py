@@ -30,15 +30,20 @@ def now() -> float:
     return time.monotonic() if sys.platform == "win32" else time.clock_gettime(CLOCK)
 
 
-def hang(silence: Sequence[float] | None) -> str:
-    """Return the problem of a step that is silent from one time to beyond another, or nothing."""
-    return f"a step shows no progress for {now() - silence[0]:.0f}s" if silence and now() > silence[1] else ""
+def hang(silence: Sequence[float] | None, *, by_habit: bool = False) -> str:
+    """Return the problem of a step that is silent from one time to beyond another, or nothing.
+
+    ``by_habit`` says that the program has set no limit. Supervisors then look for the words "seems to hang".
+    """
+    if not silence or now() <= silence[1]:
+        return ""
+    return f"a step shows no progress for {now() - silence[0]:.0f}s" + (" and seems to hang" if by_habit else "")
 
 
 def _judged(report: Mapping[str, Any]) -> dict[str, Any]:
     """Return a report as a node takes it. So the renewer notices a hang of a blocked interpreter."""
     sent = dict(report)
-    if problem := hang(sent.pop("silence", None)):
+    if problem := hang(sent.pop("silence", None), by_habit=sent.pop("by_habit", False)):
         sent["problem"] = problem
     return sent
 

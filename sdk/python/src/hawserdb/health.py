@@ -154,11 +154,12 @@ class Vitals:
             "metrics": dict(metrics[:MOST_METRICS]),
             "yield": self._failover,
             "silence": self.pulse.tell(),
+            "by_habit": self._is_default,
         }
 
     def status(self) -> dict[str, Any]:
         """Return what a probe says."""
-        problem = hang(self.pulse.silence) or self._problem()
+        problem = hang(self.pulse.silence, by_habit=self._is_default) or self._problem()
         is_ready = not problem and all(watch.has_passed and not watch.problem() for watch in self._watches)
         is_active = bool(self._hold and self._hold.fence and not self._hold._reason)
         return {"agent": self._agent.name, "state": "active" if is_active else "waiting", "problem": problem, "ready": is_ready}
@@ -188,7 +189,10 @@ class Vitals:
         if not self._hold or not silence or claimants():
             return
         hold = Hold(db, "claims", name, self._hold.ttl, {})
-        hold._report = lambda: {"steps": 0, "problem": hang((silence[0], 0)) + ": it goes on after the claim was lost"}
+        hold._report = lambda: {
+            "steps": 0,
+            "problem": hang((silence[0], 0), by_habit=True) + ": it goes on after the claim was lost",
+        }
         with held(hold, 0):
             while not stopped.wait(1) and self._is_stuck() and hold.left > 0 and claimants() == 1:
                 pass
