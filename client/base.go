@@ -58,10 +58,10 @@ func (a *Agent) copyBase(ctx context.Context, o *saveOptions, size int) {
 		return
 	}
 	read := readOptions{version: number, stale: known, noMessages: true}
-	cp, generation, err := a.restore(ctx, ctx, read)
+	cp, generation, err := a.restore(ctx, read)
 	if read.stale && errors.Is(err, hawser.ErrNotFound) { // that node has not heard of it yet
 		read.stale = false
-		_, _, err = a.restore(ctx, ctx, read)
+		_, _, err = a.restore(ctx, read)
 	}
 	if err == nil && !known {
 		a.saw(cp.Version.Number, generation)

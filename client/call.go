@@ -55,7 +55,7 @@ type call struct {
 	// queues: many agents may make such a call at the same time, so while it is short it takes
 	// its turn in the client's window.
 	queues bool
-	// streams: the answer is a stream, which may outlast the call's budget.
+	// streams: the request or the answer is a stream, which may outlast the call's budget.
 	streams bool
 	// amend changes the request after a refusal, and reports whether it did; nil for never.
 	amend func(err error) bool
@@ -142,4 +142,7 @@ type attempt struct {
 	// begun says that the answer of a call that streams has begun, and is of this size;
 	// negative for one that may take any time.
 	begun func(size int64)
+	// motion is told of each message of a state, and limit is how long the attempt waits for one.
+	motion *motion
+	limit  time.Duration
 }

@@ -47,8 +47,8 @@ type Config struct {
 	// Namespace of the agents. Default: hawser.DefaultNamespace.
 	Namespace string
 	// RequestTimeout is the budget of one call including its repetitions, for
-	// contexts that do not end earlier. A state of more than 128 KiB adds twice
-	// the time that it takes at 10 MB/s. Default: [DefaultRequestTimeout].
+	// contexts that do not end earlier. Time in which a state is being sent or received
+	// does not count: see the package comment. Default: [DefaultRequestTimeout].
 	RequestTimeout time.Duration
 	// Instance is recorded in every version that the client saves: the
 	// process that wrote it. At most hawser.MaxInstance bytes. Default: host

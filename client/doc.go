@@ -52,14 +52,16 @@
 // # Time
 //
 // [Config.RequestTimeout] is the budget of a whole call with all its
-// repetitions, unless the context ends earlier. A state of more than 128 KiB
-// adds twice the time that it takes at 10 MB/s, so that 256 MiB get about a
-// minute. One attempt gets 500 ms plus the time its bytes take at 10 MB/s, twice
+// repetitions, unless the context ends earlier. One attempt gets 500 ms, twice
 // that in each round through the endpoints, and goes on at another endpoint;
-// where there is no other, it gets all that is left. How much a restore will
-// bring is known when its answer begins; from then on it has the time that this
-// takes, even beyond the budget. [Client.Verify], [Client.Export] and
-// [Client.Import] are bounded by their context alone once they have begun.
+// where there is no other, it gets all that is left. A state adds 100 ms for each
+// MiB to an attempt, and from 128 KiB on twice that to the budget.
+//
+// Both clocks stand still while a state is being sent or received, so a slow line
+// is no failure. An attempt that breaks after it has moved costs up to a quarter of
+// the timeout. To bound the whole time, give the context a deadline.
+// [Client.Verify], [Client.Export] and [Client.Import] are bounded by their
+// context alone once they have begun.
 //
 // # Nodes
 //

@@ -12,17 +12,17 @@ import (
 // fetchElsewhere asks the other nodes, one after the other, for a version whose content is
 // damaged where t has been: each node has its own copy. If none is sound, the error is that
 // of the first.
-func (a *Agent) fetchElsewhere(ctx, within context.Context, o readOptions, t *tour, damage error) (cp Checkpoint, at versionAt, err error) {
+func (a *Agent) fetchElsewhere(ctx context.Context, o readOptions, t *tour, damage error) (cp Checkpoint, at versionAt, err error) {
 	c := a.client
 	asked := t.last()
-	for _, e := range c.others(within, asked) {
+	for _, e := range c.others(ctx, asked) {
 		next := tour{leader: t.leader, tried: []*endpoint{asked}, hint: e}
-		if cp, at, err = a.fetch(ctx, within, o, nil, &next); err == nil {
+		if cp, at, err = a.fetch(ctx, o, nil, &next); err == nil {
 			c.cfg.Logger.Warn("a node's copy of a version is damaged; another node's is sound",
 				"agent", a.id.String(), "version", cp.Version.Number, "damaged", asked.address, "sound", next.last().address, "error", damage)
 			return cp, at, nil
 		}
-		if within.Err() != nil {
+		if ctx.Err() != nil {
 			break
 		}
 	}

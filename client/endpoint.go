@@ -4,15 +4,11 @@
 package client
 
 import (
-	"context"
-	"net"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
@@ -22,7 +18,7 @@ import (
 )
 
 // endpoint is one address of a node with its connection. All fields but conn,
-// address and patience are guarded by the router's mutex.
+// address, patience and traffic are guarded by the router's mutex.
 type endpoint struct {
 	address string
 	conn    *grpc.ClientConn
@@ -42,10 +38,10 @@ type endpoint struct {
 	patience patience.Patience
 	// line carries short calls together.
 	line exchange.Line
-	// handshakes counts the connections that were made, met is their number, and one,
-	// when the node there was last asked which cluster it belongs to; 0 for never.
-	handshakes atomic.Uint64
-	met        uint64
+	traffic
+	// met is the number of handshakes, and one, when the node there was last asked which
+	// cluster it belongs to; 0 for never.
+	met uint64
 	// foreign is the other cluster that it belongs to; zero for none.
 	foreign wire.ClusterID
 	// listeners are streams that only listen to the node; attended says that it is asked now
@@ -60,13 +56,14 @@ type endpoint struct {
 // index chooses one. The endpoint connects when it is first used.
 func (r *router) newEndpoint(address string, index int) (*endpoint, error) {
 	e := &endpoint{address: address, index: index, meeting: make(chan struct{}, 1)}
+	e.born = time.Now()
 	var own []grpc.DialOption
 	if isNamed(address) {
 		h := newHost(address, index, func(n int) bool { return r.found(address, n) })
 		own = append(own, grpc.WithContextDialer(h.connect))
 	}
 	var err error
-	e.conn, err = r.dial(address, &e.handshakes, &e.line, own...)
+	e.conn, err = r.dial(address, &e.traffic, &e.line, own...)
 	return e, err
 }
 
@@ -76,8 +73,8 @@ func (e *endpoint) close() {
 	e.line.Wait()
 }
 
-// dialFunc makes the connection to an address, counts handshakes, and gives line the short calls.
-type dialFunc func(address string, handshakes *atomic.Uint64, line *exchange.Line, own ...grpc.DialOption) (*grpc.ClientConn, error)
+// dialFunc makes the connection to an address, notes its traffic, and gives line the short calls.
+type dialFunc func(address string, seen *traffic, line *exchange.Line, own ...grpc.DialOption) (*grpc.ClientConn, error)
 
 func (e *endpoint) ready() bool { return e.conn.GetState() == connectivity.Ready }
 
@@ -137,27 +134,9 @@ func dialer(cfg Config) dialFunc {
 	if cfg.Stale {
 		options = append(options, grpc.WithChainUnaryInterceptor(staleUnary), grpc.WithChainStreamInterceptor(staleStream))
 	}
-	return func(address string, handshakes *atomic.Uint64, line *exchange.Line, own ...grpc.DialOption) (*grpc.ClientConn, error) {
-		own = append(own, grpc.WithTransportCredentials(counted{creds, handshakes}))
+	return func(address string, seen *traffic, line *exchange.Line, own ...grpc.DialOption) (*grpc.ClientConn, error) {
+		own = append(own, grpc.WithTransportCredentials(counted{creds, seen}))
 		own = append(append(own, options...), grpc.WithChainUnaryInterceptor(line.Unary), grpc.WithChainStreamInterceptor(line.Stream)) // behind those of the program
 		return grpc.NewClient("passthrough:///"+address, own...)
 	}
-}
-
-// counted are credentials that count their handshakes: every new connection has one, with
-// whatever dialer, and also in plain text.
-type counted struct {
-	credentials.TransportCredentials
-	handshakes *atomic.Uint64
-}
-
-// ClientHandshake implements credentials.TransportCredentials.
-func (c counted) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	c.handshakes.Add(1)
-	return c.TransportCredentials.ClientHandshake(ctx, authority, conn) //nolint:wrapcheck // gRPC reads it
-}
-
-// Clone implements credentials.TransportCredentials.
-func (c counted) Clone() credentials.TransportCredentials {
-	return counted{c.TransportCredentials.Clone(), c.handshakes}
 }

@@ -48,7 +48,7 @@ type incoming struct {
 
 // receive reads the stream to its end, or to where it makes no sense, which it
 // leaves in damage. Its error is that of the stream.
-func (in *incoming) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreResponse], begun func(size int64)) error {
+func (in *incoming) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreResponse], at *attempt) error {
 	for in.damage == nil {
 		m, err := stream.Recv()
 		switch {
@@ -63,8 +63,9 @@ func (in *incoming) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreRe
 			return err
 		case in.header == nil:
 			in.begin(m)
-			begun(min(in.version.Size, hawser.MaxStateSize))
+			at.begun(min(in.version.Size, hawser.MaxStateSize))
 		}
+		at.motion.step()
 		in.add(m)
 	}
 	return nil

@@ -48,12 +48,13 @@ func (c *conn) attend(e *endpoint) {
 	}
 }
 
-// isThere reports whether the node at e answers, whatever it says.
+// isThere reports whether the node at e answers, whatever it says. On a slow line the answer waits
+// behind a stream, so other bytes from the node count too.
 func (c *conn) isThere(e *endpoint) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, maxSilence)
 	defer cancel()
 	_, err := grpc_health_v1.NewHealthClient(e.conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
-	return status.Code(err) != codes.DeadlineExceeded
+	return status.Code(err) != codes.DeadlineExceeded || time.Since(e.lastHeard()) < maxSilence
 }
 
 // addListener notes a stream that listens to e, and reports whether nobody attends to e yet.

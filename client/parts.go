@@ -14,6 +14,7 @@ import (
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/wire"
 )
 
 // unendedError is the end of an attempt whose stream of requests did not come
@@ -28,6 +29,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // partsStream sends a save in parts.
 type partsStream struct {
 	stream grpc.ClientStreamingClient[hawserv1.SavePartsRequest, hawserv1.SaveResponse]
+	motion *motion
 	parts  uint32
 	crc    uint32
 	// early is an answer that came before the end: an earlier attempt had made the
@@ -39,11 +41,11 @@ type partsStream struct {
 // those of its data, or if it has none, of the state, packed on the way.
 func sendParts(ctx context.Context, cl *call, req *hawserv1.SaveRequest, state []byte) (*hawserv1.SaveResponse, error) {
 	cl.mark(req)
-	stream, err := hawserv1.NewStateClient(cl).SaveParts(ctx)
+	stream, err := hawserv1.NewStateClient(cl).SaveParts(wire.WithPatience(ctx, cl.at.limit))
 	if err != nil {
 		return nil, &unendedError{err}
 	}
-	p := partsStream{stream: stream}
+	p := partsStream{stream: stream, motion: cl.at.motion}
 	data := req.GetPayload().GetData()
 	if err := p.begin(req); err != nil {
 		return p.answer(err)
@@ -103,6 +105,7 @@ func (p *partsStream) send(m *hawserv1.SavePartsRequest) error {
 		}
 	}
 	if err == nil {
+		p.motion.step()
 		return nil
 	}
 	return &unendedError{err}

@@ -52,17 +52,17 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 	if a.err != nil {
 		return Checkpoint{}, a.err
 	}
-	within, cancel := a.client.budget(ctx, int(a.position().size))
+	ctx, cancel := a.client.movingBudget(ctx, int(a.position().size))
 	defer cancel()
 	if o.version != 0 {
-		cp, _, err := a.restore(ctx, within, o)
+		cp, _, err := a.restore(ctx, o)
 		return cp, err
 	}
-	if err := a.take(within, "restore"); err != nil {
+	if err := a.take(ctx, "restore"); err != nil {
 		return Checkpoint{}, err
 	}
 	defer a.give()
-	cp, generation, err := a.restore(ctx, within, o)
+	cp, generation, err := a.restore(ctx, o)
 	switch {
 	case err == nil:
 		a.setPosition(positionAt(cp.Version, generation))
@@ -108,28 +108,27 @@ func (o readOptions) nearest(agent hawser.AgentID, kept *held) *held {
 }
 
 // restore fetches a version: only what follows the one that the client holds,
-// where it can, else all of it; from another node where one has a damaged copy. within
-// bounds it until an answer begins.
-func (a *Agent) restore(ctx, within context.Context, o readOptions) (Checkpoint, hawser.Generation, error) {
+// where it can, else all of it; from another node where one has a damaged copy.
+func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.Generation, error) {
 	kept := a.client.cache.hold(a.id)
 	defer a.client.cache.release(kept)
 	base := o.nearest(a.id, kept)
 	t := tour{leader: !o.stale}
-	cp, at, err := a.fetch(ctx, within, o, base, &t)
+	cp, at, err := a.fetch(ctx, o, base, &t)
 	if base != nil && errors.Is(err, hawser.ErrCorrupt) {
 		a.client.cache.drop(base) // whoever is wrong, the whole state does without
 		t = tour{leader: !o.stale}
-		cp, at, err = a.fetch(ctx, within, o, nil, &t)
+		cp, at, err = a.fetch(ctx, o, nil, &t)
 	}
 	if errors.Is(err, hawser.ErrCorrupt) {
-		cp, at, err = a.fetchElsewhere(ctx, within, o, &t, err)
+		cp, at, err = a.fetchElsewhere(ctx, o, &t, err)
 	}
 	return cp, at.generation, err
 }
 
 // fetch asks for a version, beginning where t is, makes it from what arrives, and from
 // base, which may be nil, and keeps a copy.
-func (a *Agent) fetch(ctx, within context.Context, o readOptions, base *held, t *tour) (Checkpoint, versionAt, error) {
+func (a *Agent) fetch(ctx context.Context, o readOptions, base *held, t *tour) (Checkpoint, versionAt, error) {
 	req := &hawserv1.RestoreRequest{Agent: wire.AgentToProto(a.id), Version: o.version, Read: o.proto(), Messages: o.version == 0 && !o.noMessages, Effects: true}
 	if base != nil {
 		req.Base = wire.BaseToProto(base.number, base.sha)
@@ -142,13 +141,13 @@ func (a *Agent) fetch(ctx, within context.Context, o readOptions, base *held, t 
 	cl := a.client.read("restore", a.id.String(), o)
 	cl.bytes, cl.streams, cl.finds, cl.queues = int(a.position().size), true, true, true
 	cl.fromCopy = func() bool { return in != nil && in.based }
-	err := cl.run(ctx, within, t, func(ctx context.Context) (*hawserv1.Header, error) {
+	err := cl.run(ctx, ctx, t, func(ctx context.Context) (*hawserv1.Header, error) {
 		stream, err := hawserv1.NewStateClient(cl).Restore(ctx, req, opts...)
 		if err != nil {
 			return nil, err
 		}
 		in = new(incoming)
-		err = in.receive(stream, cl.at.begun)
+		err = in.receive(stream, cl.at)
 		return in.header, err
 	})
 	if err == nil {

@@ -144,7 +144,7 @@ func (cl *call) do(ctx context.Context, send sendFunc) error {
 }
 
 // run calls send until the call is answered. It begins where t is, and leaves t where it ends.
-// within bounds it, but for an answer that has begun to stream, which only ctx ends.
+// within bounds it, except for an answer of any length that has begun, which only ctx ends.
 func (cl *call) run(ctx, within context.Context, t *tour, send sendFunc) error {
 	r := &run{call: cl, send: send, tour: *t, open: cl.repeat}
 	if cl.repeat {
@@ -193,7 +193,7 @@ func (r *run) attempt(ctx, within context.Context) next {
 	var node peer.Peer
 	r.at = &attempt{to: e.conn, number: r.attempts, peer: grpc.Peer(&node)}
 	defer func() { r.at = nil }()
-	attemptCtx, cancel := r.attemptContext(ctx, within, alone)
+	attemptCtx, cancel := r.attemptContext(ctx, within, e, alone)
 	defer cancel()
 	if begun := r.at.begun; begun != nil {
 		r.at.begun = func(size int64) {

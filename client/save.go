@@ -156,6 +156,7 @@ func (a *Agent) sendState(
 		if cl.bytes = len(req.GetPayload().GetData()); cl.bytes == 0 {
 			cl.bytes = len(out.state) // packed on the way
 		}
+		cl.streams = cl.bytes > record.MaxInline
 	}
 	prepare()
 	cl.fromCopy = func() bool { return out.delta != nil }
@@ -168,7 +169,7 @@ func (a *Agent) sendState(
 	}
 	err = cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 		var err error
-		if data := req.GetPayload().GetData(); len(data) > record.MaxInline || len(data) == 0 && len(out.state) > 0 {
+		if cl.streams {
 			resp, err = sendParts(ctx, cl, req, out.state)
 		} else {
 			resp, err = hawserv1.NewStateClient(cl).Save(ctx, req)

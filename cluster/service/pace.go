@@ -23,7 +23,7 @@ import (
 const (
 	longestWait = 30 * time.Second
 	// slowestRate is below what any usable line carries, in bytes a second.
-	slowestRate = 128 << 10
+	slowestRate = 8 << 10
 )
 
 // streaming are the methods that are calls with streams.

@@ -62,8 +62,8 @@ func TestStream_EndsWhatDoesNotGoOn(t *testing.T) {
 		lasts int // messages until the end, 0 for no end
 	}{
 		{"fast", time.Millisecond, part, 0},
-		{"just fast enough", 900 * time.Millisecond, part, 0},
-		{"slow", 10 * time.Second, part, 3},
+		{"just fast enough", 15 * time.Second, part, 0},
+		{"slow", 20 * time.Second, part, 3},
 		{"drips", time.Second, &hawserv1.RestoreResponse{Part: []byte("x")}, 30},
 		{"stalls", time.Hour, part, 1},
 	} {

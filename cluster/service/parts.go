@@ -88,8 +88,8 @@ func (b *Backend) saveParts(ctx context.Context, in incoming) (*hawserv1.SaveRes
 	case conn == nil:
 		return b.assemble(ctx, in)
 	}
-	ctx, cancel := context.WithCancel(ctx) // ends the stream to the leader
-	defer cancel()
+	ctx, stop := b.untilReplaced(ctx) // ends the stream to the leader
+	defer stop()
 	out, err := hawserv1.NewStateClient(conn).SaveParts(ctx)
 	if err != nil {
 		return nil, notRelayed(err)

@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -14,9 +16,9 @@ import (
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
-// awaitLeader returns the leader, waiting over an election.
+// awaitLeader returns the leader, waiting over an election. It answers before the caller gives up.
 func (b *Backend) awaitLeader(ctx context.Context) (string, error) {
-	ctx, cancel := withBudget(ctx, routeBudget)
+	ctx, cancel := withBudget(ctx, wire.Patience(ctx, routeBudget+answerTime)-answerTime)
 	defer cancel()
 	for {
 		if leader := b.Leader().ID; leader != "" {
@@ -45,6 +47,35 @@ func (b *Backend) toLeader(ctx context.Context) (*grpc.ClientConn, error) {
 		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "forward to leader", Key: leader, Err: err}
 	}
 	return conn, nil
+}
+
+// leaderLook is how often a relay looks whether another node leads.
+const leaderLook = 100 * time.Millisecond
+
+// untilReplaced returns a context that ends when another node leads than now. A frozen leader leaves
+// its connections open, and a stream has no deadline. stop ends the context and joins its goroutine.
+func (b *Backend) untilReplaced(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	leader := b.Leader().ID
+	var looking sync.WaitGroup
+	looking.Go(func() {
+		ticker := time.NewTicker(leaderLook)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+				if now := b.Leader().ID; now != "" && now != leader {
+					cancel()
+				}
+			}
+		}
+	})
+	return ctx, func() {
+		cancel()
+		looking.Wait()
+	}
 }
 
 // relayed is how the relay of a stream of requests ended.

@@ -10,11 +10,14 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -175,6 +178,28 @@ func TestRelay_LeaderGoesAway(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A relay does not wait for a leader that another one has replaced, and a node without a leader says so
+// before its caller gives up.
+func TestRelay_WaitsNoLongerThanItHelps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var leader atomic.Value
+		b := &Backend{Leader: func() wire.Leader { return wire.Leader{ID: leader.Load().(string)} }}
+		leader.Store("n1")
+		ctx, stop := b.untilReplaced(t.Context())
+		defer stop()
+		leader.Store("")
+		said, _ := metadata.FromOutgoingContext(wire.WithPatience(ctx, time.Second))
+		began := time.Now()
+		if _, err := b.awaitLeader(metadata.NewIncomingContext(ctx, said)); !errors.Is(err, hawser.ErrUnavailable) || time.Since(began) != time.Second-answerTime {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+		leader.Store("n2")
+		if time.Sleep(2 * leaderLook); ctx.Err() == nil {
+			t.Error("the relay goes on")
+		}
+	})
 }
 
 // A caller that goes away in the middle leaves nothing running at either node.

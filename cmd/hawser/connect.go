@@ -32,6 +32,47 @@ func withInstance(c *cli.Context, instance string, f func(context.Context, *clie
 	})
 }
 
+// withTransfer is withClient for a command that saves or restores a state.
+func withTransfer(c *cli.Context, f func(context.Context, *client.Client) error) error {
+	return withCalls(c, "", func(conn *client.Client, _ caller) error {
+		return transfer(c, func(ctx context.Context) error { return f(ctx, conn) })
+	})
+}
+
+// transferContext returns the context of a save or a restore. A --timeout that somebody has set is a
+// deadline. Otherwise the client alone decides, which waits for as long as the state moves.
+func transferContext(c *cli.Context) (context.Context, context.CancelFunc) {
+	if c.IsSet(flagTimeout) {
+		return context.WithTimeout(c.Context, c.Duration(flagTimeout))
+	}
+	return context.WithCancel(c.Context)
+}
+
+// transfer is the caller of a save or a restore.
+func transfer(c *cli.Context, call func(context.Context) error) error {
+	ctx, cancel := transferContext(c)
+	defer cancel()
+	defer tellOfWait(c, "or for the state to pass the line")()
+	return explain(call(ctx), endpoints(c))
+}
+
+// timed is the usual caller.
+func timed(c *cli.Context, call func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout))
+	defer cancel()
+	defer tellOfWait(c, "for "+c.Duration(flagTimeout).String()+" in all")()
+	return explain(call(ctx), endpoints(c))
+}
+
+// tellOfWait tells a person at a terminal why nothing happens, unless stop is called soon.
+func tellOfWait(c *cli.Context, howLong string) (stop func() bool) {
+	return time.AfterFunc(waitUnasked, func() {
+		if isTerminal(c.App.ErrWriter) {
+			say(c.App.ErrWriter, "hawser: still waiting for an answer of %s, %s\n", c.String(flagEndpoints), howLong)
+		}
+	}).Stop
+}
+
 // caller calls a function with a context that ends after --timeout.
 type caller func(func(context.Context) error) error
 
@@ -48,16 +89,7 @@ func withCalls(c *cli.Context, instance string, f func(*client.Client, caller) e
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	return f(conn, func(call func(context.Context) error) error {
-		ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout))
-		defer cancel()
-		if isTerminal(c.App.ErrWriter) {
-			defer time.AfterFunc(waitUnasked, func() {
-				say(c.App.ErrWriter, "hawser: still waiting for an answer of %s, for %v in all\n", c.String(flagEndpoints), c.Duration(flagTimeout))
-			}).Stop()
-		}
-		return explain(call(ctx), endpoints(c))
-	})
+	return f(conn, func(call func(context.Context) error) error { return timed(c, call) })
 }
 
 // waitUnasked is after how long a person at a terminal is told why nothing happens.

@@ -253,7 +253,7 @@ func (p *program) restoreOne(
 	if one.DryRun || one.Action == actionNone {
 		return one, nil
 	}
-	ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout))
+	ctx, cancel := transferContext(c)
 	defer cancel()
 	options := []client.SaveOption{client.ExpectVersion(to.head), client.ContentType(v.ContentType), client.Schema(v.Schema)}
 	saved, err := conn.Agent(to.id.Name).Save(ctx, state, append(options, p.restoreLabels(a, from, v)...)...)

@@ -32,7 +32,7 @@ Examples:
 			if err != nil {
 				return err
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
+			return withTransfer(c, func(ctx context.Context, conn *client.Client) error {
 				d, err := conn.Agent(c.Args().First()).Diff(ctx, from, to)
 				if err != nil {
 					return err

@@ -35,7 +35,7 @@ Examples:
 			if wantsJSON(c) && !toFile && p.getenv(environmentName(c.Command, flagOutput)) == "" { // which is for all commands
 				return usageError("-o json describes what was restored, so the state itself needs a file: -f FILE")
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
+			return withTransfer(c, func(ctx context.Context, conn *client.Client) error {
 				restored, err := atVersion(c, func(name string, version uint64) (client.Checkpoint, error) {
 					return conn.Agent(name).Restore(ctx, client.AtVersion(version))
 				})

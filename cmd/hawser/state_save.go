@@ -88,7 +88,7 @@ func (p *program) runStateSave(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		return call(func(ctx context.Context) (err error) {
+		return transfer(c, func(ctx context.Context) (err error) {
 			v, err = agent.Save(ctx, state, options...)
 			return err
 		})

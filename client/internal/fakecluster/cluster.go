@@ -100,10 +100,11 @@ func (c *Cluster) Endpoints() []string {
 
 // DialOptions make a client reach the nodes.
 func (c *Cluster) DialOptions() []grpc.DialOption {
-	return []grpc.DialOption{grpc.WithContextDialer(c.dial)}
+	return []grpc.DialOption{grpc.WithContextDialer(c.Dial)}
 }
 
-func (c *Cluster) dial(ctx context.Context, target string) (net.Conn, error) {
+// Dial connects to the node at an endpoint.
+func (c *Cluster) Dial(ctx context.Context, target string) (net.Conn, error) {
 	c.mu.Lock()
 	var listener *bufconn.Listener
 	blackhole := false
@@ -115,7 +116,7 @@ func (c *Cluster) dial(ctx context.Context, target string) (net.Conn, error) {
 	}
 	c.mu.Unlock()
 	if successor != nil {
-		return successor.cluster.dial(ctx, address(successor.index))
+		return successor.cluster.Dial(ctx, address(successor.index))
 	}
 	switch {
 	case blackhole:

@@ -1,0 +1,87 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"net"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/long"
+)
+
+// slowLine returns an address whose connections reach a node at so many bytes a second, in each direction.
+func slowLine(t *testing.T, node string, rate int) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	carry := func(to, from net.Conn) {
+		defer func() { _, _ = to.Close(), from.Close() }()
+		for buffer := make([]byte, 32<<10); ; {
+			n, err := from.Read(buffer)
+			if _, failed := to.Write(buffer[:n]); err != nil || failed != nil {
+				return
+			}
+			time.Sleep(time.Duration(n) * time.Second / time.Duration(rate))
+		}
+	}
+	var carrying sync.WaitGroup
+	carrying.Go(func() {
+		for near, err := l.Accept(); err == nil; near, err = l.Accept() {
+			far, err := net.Dial("tcp", node)
+			if err != nil {
+				_ = near.Close()
+				continue
+			}
+			carrying.Go(func() { carry(far, near) })
+			carrying.Go(func() { carry(near, far) })
+		}
+	})
+	t.Cleanup(func() {
+		_ = l.Close()
+		carrying.Wait()
+	})
+	return l.Addr().String()
+}
+
+// Claim: a state is saved, restored and archived over a line that needs longer than the default timeout
+// for it, and a --timeout that somebody has set holds. Method: 8 MB at 500 KB/s, to one node.
+func TestOperator_SlowLine(t *testing.T) {
+	long.Test(t)
+	f := startFleet(t, 1)
+	state := randomState(1, 8_000_000)
+	f.want(t, codeOK, state, "state", "save", "there", "--timeout", "2m")
+	line := slowLine(t, f.Endpoints()[0], 500_000) + "," + slowLine(t, f.Endpoints()[0], 500_000) // so that there is another one to go to
+	over := func(stdin string, args ...string) result {
+		var stdout, stderr bytes.Buffer
+		code := run(t.Context(), append([]string{"hawser", "--endpoints", line}, args...), strings.NewReader(stdin), &stdout, &stderr, noEnvironment)
+		return result{code, stdout.String(), stderr.String()}
+	}
+	var commands sync.WaitGroup
+	commands.Go(func() {
+		if got := over(state, "state", "save", "new"); got.code != codeOK {
+			t.Errorf("save: %s", got.stderr)
+		}
+	})
+	commands.Go(func() {
+		if got := over("", "state", "restore", "there"); got.stdout != state {
+			t.Errorf("restored %d bytes: %s", len(got.stdout), got.stderr)
+		}
+	})
+	commands.Go(func() {
+		if got := over("", "snapshot", "save", filepath.Join(t.TempDir(), "all.hawser"), "--prefix", "there"); got.code != codeOK {
+			t.Errorf("snapshot: %s", got.stderr)
+		}
+	})
+	if got := over(state, "state", "save", "late", "--timeout", "2s"); got.code == codeOK {
+		t.Error("a save outlasted its --timeout")
+	}
+	commands.Wait()
+}
