@@ -192,21 +192,20 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 	if err != nil {
 		return nil, err
 	}
-	if in.Key != nil && in.Match == nil {
-		return nil, invalid("Idempotency-Key", "a delete with a key needs If-Match: only then is its repeat known from a delete of what was made since")
+	if _, isOne := in.Match.one(); in.Key != nil && !isOne {
+		return nil, invalid("Idempotency-Key", "a delete with a key needs If-Match with one version: only then is its repeat known from a delete of what was made since")
 	}
-	options, err := in.options(s, hawser.RequestDelete, a)
+	err = in.perform(ctx, s, hawser.RequestDelete, a, func(options []client.WriteOption) error {
+		deletes := make([]client.DeleteOption, len(options))
+		for i, o := range options {
+			deletes[i] = o
+		}
+		if in.Purge {
+			deletes = append(deletes, client.Purge())
+		}
+		return a.Delete(ctx, deletes...)
+	})
 	if err != nil {
-		return nil, err
-	}
-	deletes := make([]client.DeleteOption, len(options))
-	for i, o := range options {
-		deletes[i] = o
-	}
-	if in.Purge {
-		deletes = append(deletes, client.Purge())
-	}
-	if err := a.Delete(ctx, deletes...); err != nil {
 		return nil, err
 	}
 	return &removeAnswer{seenBy(a)}, nil

@@ -50,4 +50,5 @@ var calls = map[string]string{
 	"POST /v1/metrics/{name...}": "ObserveMetrics", "GET /v1/anomalies": "ListFindings",
 	"GET /v1/cluster/history": "History", "GET /v1/waiting": "ListWaiting",
 	"GET /v1/audit": "Audit", "GET /v1/limits": "Limits", "PUT /v1/limits": "SetLimits", "DELETE /v1/limits": "SetLimits", "GET /v1/openapi.json": "",
+	"GET /v1/progress/{id}": "",
 }

@@ -77,12 +77,12 @@ type effectName struct {
 
 type beginRequest struct {
 	effectName
-	Policy      onUnknown `query:"policy" enum:"ask,retry,skip" doc:"ask, retry or skip: what to do if nobody knows whether it has run; default: ask"`
-	Description string    `query:"description" doc:"what it is, for people"`
-	Key         nonce     `header:"Idempotency-Key" doc:"32 random hex digits, the same for all attempts: whoever repeats a request whose answer was lost is told to run the effect, if it was told so before"`
-	Attempt     uint64    `header:"Hawser-Attempt" doc:"2 and more for a repetition; it changes nothing here"`
-	Instance    string    `header:"Hawser-Instance" doc:"the process that runs it"`
-	Input       []byte    `body:"bytes" doc:"what the call is made with: another input under the same id is refused"`
+	Policy      onUnknown      `query:"policy" enum:"ask,retry,skip" doc:"ask, retry or skip: what to do if nobody knows whether it has run; default: ask"`
+	Description string         `query:"description" doc:"what it is, for people"`
+	Key         idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts: whoever repeats a request whose answer was lost is told to run the effect, if it was told so before"`
+	Attempt     uint64         `header:"Hawser-Attempt" doc:"2 and more for a repetition; it changes nothing here"`
+	Instance    string         `header:"Hawser-Instance" doc:"the process that runs it"`
+	Input       []byte         `body:"bytes" doc:"what the call is made with: another input under the same id is refused"`
 }
 
 type beginAnswer struct {
@@ -105,9 +105,9 @@ func (s *Server) beginEffect(ctx context.Context, in *beginRequest) (*beginAnswe
 
 type finishRequest struct {
 	effectName
-	Failed string `query:"failed" doc:"why it is certain that it did not happen; missing for one that has run"`
-	Key    nonce  `header:"Idempotency-Key" doc:"the key with which the caller began the effect: the end is then recorded after the claim has ended, unless the agent was claimed again"`
-	Result []byte `body:"bytes" doc:"what to record, up to 1,000,000 bytes"`
+	Failed string         `query:"failed" doc:"why it is certain that it did not happen; missing for one that has run"`
+	Key    idempotencyKey `header:"Idempotency-Key" doc:"the key with which the caller began the effect: the end is then recorded after the claim has ended, unless the agent was claimed again"`
+	Result []byte         `body:"bytes" doc:"what to record, up to 1,000,000 bytes"`
 }
 
 func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*effect, error) {

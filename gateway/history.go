@@ -26,14 +26,14 @@ func (s *Server) rollback(ctx context.Context, in *rollbackRequest) (*madeAnswer
 	if err != nil {
 		return nil, err
 	}
-	options, err := in.options(s, hawser.RequestRollback, a)
-	if err != nil {
-		return nil, err
-	}
-	if in.To.Force {
-		options = append(options, client.Force())
-	}
-	v, err := a.Rollback(ctx, in.To.Version, options...)
+	var v hawser.Version
+	err = in.perform(ctx, s, hawser.RequestRollback, a, func(options []client.WriteOption) (err error) {
+		if in.To.Force {
+			options = append(options, client.Force())
+		}
+		v, err = a.Rollback(ctx, in.To.Version, options...)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -42,11 +42,12 @@ func (s *Server) rollback(ctx context.Context, in *rollbackRequest) (*madeAnswer
 
 type forkRequest struct {
 	named
-	Key      *nonce `header:"Idempotency-Key" doc:"32 random hex digits, the same for all attempts of one fork"`
-	Seen     *seen  `header:"Hawser-Seen" doc:"that of the newest answer about the new agent, if there was one before"`
-	Attempt  uint64 `header:"Hawser-Attempt" doc:"2 and more for a repetition"`
-	Fence    fence  `header:"Hawser-Fence" doc:"that of a claim of the new agent"`
-	Instance string `header:"Hawser-Instance" doc:"the process that does it"`
+	Match    *tags           `header:"If-Match" doc:"never holds, because a fork needs a name that has no version"`
+	Key      *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts of one fork"`
+	Seen     *seen           `header:"Hawser-Seen" doc:"that of the newest answer about the new agent, if there was one before"`
+	Attempt  uint64          `header:"Hawser-Attempt" doc:"2 and more for a repetition"`
+	Fence    fence           `header:"Hawser-Fence" doc:"that of a claim of the new agent"`
+	Instance string          `header:"Hawser-Instance" doc:"the process that does it"`
 	Fork     struct {
 		From ref `json:"from" required:"true" doc:"the agent, and the version or 0 for the newest"`
 	} `body:"json"`
@@ -65,6 +66,9 @@ func (s *Server) fork(ctx context.Context, in *forkRequest) (*madeAnswer, error)
 	}
 	if source.ID().Namespace != target.ID().Namespace {
 		return nil, invalid("from", "a fork stays in the namespace of its source")
+	}
+	if in.Match != nil {
+		return nil, &hawser.Error{Code: hawser.CodeConflict, Op: "fork", Key: target.ID().String(), Msg: "If-Match needs a version, and a fork needs a name that has none"}
 	}
 	options := []client.ForkOption{client.AtVersion(from.Version), client.WithFence(uint64(in.Fence))}
 	if in.Key != nil {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -22,9 +23,13 @@ const (
 	maxStateBytes = 1 << 30
 	// maxJSON is the longest body that is no state.
 	maxJSON = 1 << 20
-	// patience is how long a client may take for the next piece, which is a part of 1 MiB.
+	// piece is the memory that a body gets at first.
+	piece = 1 << 20
+	// patience is how long a client may take to send the next step of a body, or to take a short answer.
 	patience = 10 * time.Second
-	piece    = 1 << 20
+	step     = 64 << 10
+	// longPatience is for each step of a long answer: the kernel takes no more until it has sent a megabyte or two.
+	longPatience = time.Minute
 )
 
 // load bounds what requests hold together. One identity gets seven eighths of what the others have left.
@@ -89,7 +94,7 @@ func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]by
 	if r.ContentLength >= 0 {
 		expected = int(r.ContentLength)
 	}
-	control := http.NewResponseController(w)
+	control, tracked := http.NewResponseController(w), progressOf(r.Context())
 	var body []byte
 	for due := 0; ; {
 		if len(body) == cap(body) {
@@ -101,9 +106,11 @@ func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]by
 		}
 		if len(body) >= due {
 			_ = control.SetReadDeadline(time.Now().Add(patience)) // fails where a test serves without a connection
-			due += piece
+			due = len(body) + step
 		}
+		tracked.wait()
 		n, err := r.Body.Read(body[len(body):cap(body)])
+		tracked.moved()
 		body = body[:len(body)+n]
 		switch {
 		case len(body) > limit:
@@ -117,6 +124,27 @@ func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]by
 			return nil, refuse(hawser.CodeCanceled, r, "the body ended too early; nothing was executed")
 		}
 	}
+}
+
+// writeBody writes a body, or a part of it, for as long as the client goes on taking it.
+func writeBody(w http.ResponseWriter, r *http.Request, body []byte) error {
+	tracked := progressOf(r.Context())
+	for next := range slices.Chunk(body, step) {
+		if len(body) > step {
+			allowWrite(w, longPatience)
+		}
+		tracked.wait()
+		if _, err := w.Write(next); err != nil {
+			return fmt.Errorf("write the answer: %w", err)
+		}
+		tracked.moved()
+	}
+	return nil
+}
+
+// allowWrite gives the client so long to take what is written next.
+func allowWrite(w http.ResponseWriter, d time.Duration) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(d)) // fails where a test serves without a connection
 }
 
 func tooLarge(r *http.Request, limit int) error {

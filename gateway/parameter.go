@@ -154,7 +154,7 @@ func checkNoBody(w http.ResponseWriter, r *http.Request) error {
 	return refuse(hawser.CodeInvalid, r, "this route takes no body; put its parameters into the query")
 }
 
-// set gives a field the values of its parameter. A field that is a map or slice takes several,
+// set gives a field the values of its parameter. A field that is a map or tags takes several,
 // in a header also separated by commas.
 func (x parameter) set(field reflect.Value, values []string) error {
 	if field.Kind() == reflect.Pointer {
@@ -162,6 +162,8 @@ func (x parameter) set(field reflect.Value, values []string) error {
 		field = field.Elem()
 	}
 	switch {
+	case field.Type() == reflect.TypeFor[tags]():
+		values = []string{strings.Join(values, ",")}
 	case field.Kind() != reflect.Map && len(values) > 1:
 		return errors.New("is given more than once")
 	case field.Kind() == reflect.Map && x.in == "header":

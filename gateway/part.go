@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -52,10 +51,10 @@ type effectPart struct {
 
 type saveAllRequest struct {
 	space
-	Key      *nonce `header:"Idempotency-Key" doc:"32 random hex digits, the same for all attempts"`
-	Attempt  uint64 `header:"Hawser-Attempt" doc:"2 and more for a repetition"`
-	Instance string `header:"Hawser-Instance" doc:"the process that saves"`
-	Parts    []byte `body:"state" doc:"1 to 64 parts: each is a line of JSON (savePart), then the state"`
+	Key      *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts"`
+	Attempt  uint64          `header:"Hawser-Attempt" doc:"2 and more for a repetition"`
+	Instance string          `header:"Hawser-Instance" doc:"the process that saves"`
+	Parts    []byte          `body:"state" doc:"1 to 64 parts: each is a line of JSON (savePart), then the state"`
 }
 
 type savedPart struct {
@@ -120,19 +119,11 @@ func nextPart(body []byte) (p savePart, state, rest []byte, err error) {
 
 func (p *savePart) options(s *Server, in *saveAllRequest, a *client.Agent) ([]client.SaveOption, error) {
 	w := writing{Key: in.Key, Seen: p.Seen, Attempt: in.Attempt, Fence: p.Fence}
-	if p.Match != nil && *p.Match == 0 {
-		w.NoneMatch = &none{}
-	} else {
-		w.Match = (*etag)(p.Match)
-	}
-	writes, err := w.options(s, hawser.RequestSave, a)
+	writes, err := w.options(s, hawser.RequestSave, a, p.Match)
 	if err != nil {
 		return nil, err
 	}
-	options := []client.SaveOption{client.Labels(p.Labels), client.ContentType(p.ContentType), client.Schema(p.Schema), client.ReadBase(), client.Consume(p.Consume...)}
-	for _, o := range writes {
-		options = append(options, o)
-	}
+	options := withWrites(writes, client.Labels(p.Labels), client.ContentType(p.ContentType), client.Schema(p.Schema), client.ReadBase(), client.Consume(p.Consume...))
 	for _, from := range p.DerivedFrom {
 		id, err := hawser.NewAgentID(cmp.Or(from.Namespace, in.Namespace), from.Agent)
 		if err != nil {
@@ -234,17 +225,13 @@ func (s *Server) pinHeads(ctx context.Context, in *statesRequest) (none map[int]
 // write implements writer.
 func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", partsType)
-	control := http.NewResponseController(w)
 	for i := range p.request.Which.Get {
 		head, state := p.head, p.state
 		if p.state = nil; i > 0 {
 			head, state, _ = p.fetch(r.Context(), i) // the head tells of the error
 		}
-		_ = control.SetWriteDeadline(time.Now().Add(patience * time.Duration(1+len(state)/piece))) // fails where a test serves without a connection
-		if _, err := w.Write(encode(head)); err != nil {
-			return
-		}
-		if _, err := w.Write(state); err != nil {
+		allowWrite(w, longPatience)
+		if writeBody(w, r, encode(head)) != nil || writeBody(w, r, state) != nil {
 			return
 		}
 		p.request.share.shrink()

@@ -149,12 +149,12 @@ func (s *Server) restorePiece(ctx context.Context, in *restoreRequest) (*stateAn
 	}
 	v, err := s.find(ctx, a, in)
 	n := min(in.Range.end, v.Size) - in.Range.first
-	if err != nil || v.State != hawser.VersionLive || v.Size < leastShelved || n == v.Size {
+	if err != nil || v.State != hawser.VersionLive || v.Size < leastShelved || n == v.Size || !keepsRange(in.IfRange, v.Number) {
 		return nil, nil //nolint:nilerr,nilnil // the restore says what is wrong
 	}
-	out := s.answerState(a, v, in)
-	if out.unchanged || n <= 0 {
-		return out, nil
+	out, err := s.answerState(a, v, in)
+	if err != nil || out.unchanged || n <= 0 {
+		return out, err
 	}
 	caller := sha256.Sum256(fmt.Append(nil, ctx.Value(proofKey{})))
 	cp, err := s.pieces.read(ctx, shelfKey{a.ID(), v.Number, v.SHA256, caller}, v.Size, n, func() (client.Checkpoint, error) {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
@@ -132,7 +131,7 @@ func fail(w http.ResponseWriter, r *http.Request, err error) {
 	if p.Status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", "Bearer")
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(patience)) // that of the request may be over after a long wait
+	allowWrite(w, patience) // that of the request may be over after a long wait
 	w.WriteHeader(p.Status)
 	if r.Method != http.MethodHead {
 		_, _ = w.Write(encode(p)) // whoever does not read it has gone

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
-	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/httproom"
@@ -63,6 +62,11 @@ func on[In, Out any](
 						fail(w, r, err)
 						return
 					}
+					if !waits {
+						var end func()
+						r, end = s.track(r) //nolint:contextcheck // its context is the request's
+						defer end()
+					}
 				}
 				defer held.end()
 				if err := takes.decode(w, r, reflect.ValueOf(in).Elem(), held); err != nil {
@@ -79,6 +83,7 @@ func on[In, Out any](
 					fail(w, r, err)
 					return
 				}
+				allowWrite(w, patience) // the time of the request may be over after a slow body
 				gives.write(w.Header(), reflect.ValueOf(&out).Elem())
 				write(w, r, status, out)
 			})
@@ -123,7 +128,7 @@ func write(w http.ResponseWriter, r *http.Request, status int, out any) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	send(w, status, encode(out))
+	send(w, r, status, encode(out))
 }
 
 // encode returns v as a line of JSON.
@@ -135,11 +140,9 @@ func encode(v any) []byte {
 	return append(text, '\n')
 }
 
-// send answers with a body, for which the client gets time by its length.
-func send(w http.ResponseWriter, status int, body []byte) {
-	due := time.Now().Add(patience * time.Duration(1+len(body)/piece))
-	_ = http.NewResponseController(w).SetWriteDeadline(due) // fails where a test serves without a connection
+// send answers with a body.
+func send(w http.ResponseWriter, r *http.Request, status int, body []byte) {
 	w.Header().Set("Content-Length", fmt.Sprint(len(body)))
 	w.WriteHeader(status)
-	_, _ = w.Write(body) // whoever does not read it has gone
+	_ = writeBody(w, r, body) // whoever does not read it has gone
 }

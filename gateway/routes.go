@@ -20,9 +20,9 @@ var description []byte
 type descriptionAnswer struct{}
 
 // write implements writer.
-func (descriptionAnswer) write(w http.ResponseWriter, _ *http.Request) {
+func (descriptionAnswer) write(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
-	send(w, http.StatusOK, description)
+	send(w, r, http.StatusOK, description)
 }
 
 func (s *Server) describe(context.Context, *struct{}) (descriptionAnswer, error) {
@@ -44,14 +44,15 @@ var held = []hawser.Code{hawser.CodeBusy, hawser.CodeLeaseExpired, hawser.CodeOu
 // routes are all of the API.
 var routes = []route{
 	on("PUT", "/v1/state/{name...}", http.StatusCreated, "Save a state as the agent's next version", (*Server).save, append(writes, hawser.CodeKeyframeNeeded)...),
-	on("GET", "/v1/state/{name...}", http.StatusOK, "Restore a state: the newest, or another version", (*Server).restore, gone...),
-	on("HEAD", "/v1/state/{name...}", http.StatusOK, "What a GET would answer with, without the state", (*Server).look, gone...),
+	on("GET", "/v1/state/{name...}", http.StatusOK, "Restore a state: the newest, or another version", (*Server).restore, append(gone, hawser.CodeConflict)...),
+	on("HEAD", "/v1/state/{name...}", http.StatusOK, "What a GET would answer with, without the state", (*Server).look, append(gone, hawser.CodeConflict)...),
 	on("DELETE", "/v1/state/{name...}", http.StatusNoContent, "Delete the agent and all of its versions", (*Server).remove, append(writes, hawser.CodeNotFound)...),
 	on("POST", "/v1/undelete/{name...}", http.StatusOK, "Bring back an agent that was deleted, within 7 days", (*Server).undelete,
 		hawser.CodeNotFound, hawser.CodeRefused, hawser.CodeTxnLocked, hawser.CodeOutcomeUnknown),
 	on("POST", "/v1/save-all", http.StatusCreated, "Save several agents at once or none, or one with messages and the ends of effects", (*Server).saveAll,
 		append(writes, hawser.CodeNotFound, hawser.CodeMessageGone)...),
 	on("POST", "/v1/states", http.StatusOK, "Restore many states: each is a line of JSON (restoredPart), then the state", (*Server).manyStates),
+	on("GET", "/v1/progress/{id}", http.StatusOK, "Tell whether a request with this Progress-Id still moves at this node", (*Server).showProgress, hawser.CodeNotFound),
 	on("GET", "/v1/versions/{name...}", http.StatusOK, "List an agent's versions, newest first", (*Server).versions, hawser.CodeNotFound, hawser.CodeWrongGeneration),
 	on("GET", "/v1/agents", http.StatusOK, "List agents by name", (*Server).agents, hawser.CodeWrongGeneration),
 	on("GET", "/v1/groups", http.StatusOK, "Sum up agents by the next segment of their names", (*Server).groups, hawser.CodeWrongGeneration),

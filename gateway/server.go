@@ -74,6 +74,8 @@ type Server struct {
 	mux          *http.ServeMux
 	states       *load
 	pieces       shelf
+	// tracked has the *progress of requests under way, by the nonce in their Progress-Id.
+	tracked sync.Map
 
 	// closing ends when Close begins, and with it what waits for something to happen.
 	closing context.Context //nolint:containedctx // as it says
@@ -91,7 +93,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	options := []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
+	options := []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithChainUnaryInterceptor(trackCall), grpc.WithChainStreamInterceptor(trackStream)}
 	if cfg.Dial != nil {
 		options = append(options, grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return cfg.Dial(ctx) }))
 	}

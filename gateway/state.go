@@ -53,15 +53,11 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 	} else if in.Digest != (digest{}) && sha256.Sum256(in.State) != in.Digest {
 		return nil, invalid("Repr-Digest", "the body has another SHA-256; nothing was saved")
 	}
-	writes, err := in.options(s, hawser.RequestSave, a)
-	if err != nil {
-		return nil, err
-	}
-	options := []client.SaveOption{client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase()}
-	for _, o := range writes {
-		options = append(options, o)
-	}
-	v, err := a.Save(ctx, in.State, options...)
+	var v hawser.Version
+	err = in.perform(ctx, s, hawser.RequestSave, a, func(writes []client.WriteOption) (err error) {
+		v, err = a.Save(ctx, in.State, withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase())...)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -80,8 +76,9 @@ const deltaType = "application/vnd.hawser.delta"
 
 // rebuild replaces a body that is a delta by the state, and compares that with the Repr-Digest.
 func (s *Server) rebuild(ctx context.Context, a *client.Agent, in *saveRequest) error {
-	if in.Match == nil || in.Digest == (digest{}) {
-		return invalid("delta", "needs If-Match, for the version that it differs from, and the Repr-Digest of the state")
+	number, isOne := in.Match.one()
+	if !isOne || in.Digest == (digest{}) {
+		return invalid("delta", "needs If-Match, with the one version that it differs from, and the Repr-Digest of the state")
 	}
 	whole := func(why string) error {
 		return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "save", Key: a.ID().String(), Msg: why + "; send the whole state"}
@@ -93,23 +90,23 @@ func (s *Server) rebuild(ctx context.Context, a *client.Agent, in *saveRequest) 
 	if err := in.share.grow(int(info.BaseSize + info.Size)); err != nil {
 		return err
 	}
-	base, err := restoreHere(ctx, a, *in.Match)
+	base, err := restoreHere(ctx, a, number)
 	if err != nil {
-		return whole(fmt.Sprintf("version %d is not there", *in.Match))
+		return whole(fmt.Sprintf("version %d is not there", number))
 	}
 	state, err := delta.Apply(base.State, in.State, hawser.MaxStateSize)
 	if err != nil || sha256.Sum256(state) != in.Digest {
-		return whole(fmt.Sprintf("with version %d the delta does not give the state of the Repr-Digest", *in.Match))
+		return whole(fmt.Sprintf("with version %d the delta does not give the state of the Repr-Digest", number))
 	}
 	in.State, in.ContentType = state, in.DeltaOf
 	return nil
 }
 
 // restoreHere restores a version from this node, or from another one if this one has not heard of it.
-func restoreHere(ctx context.Context, a *client.Agent, number etag) (client.Checkpoint, error) {
-	cp, err := a.Restore(ctx, client.AtVersion(uint64(number)), client.Stale())
+func restoreHere(ctx context.Context, a *client.Agent, number uint64) (client.Checkpoint, error) {
+	cp, err := a.Restore(ctx, client.AtVersion(number), client.Stale())
 	if errors.Is(err, hawser.ErrNotFound) {
-		cp, err = a.Restore(ctx, client.AtVersion(uint64(number)))
+		cp, err = a.Restore(ctx, client.AtVersion(number))
 	}
 	return cp, err
 }
@@ -118,10 +115,12 @@ type restoreRequest struct {
 	named
 	reading
 	carrying
-	Version uint64 `query:"version" doc:"the number of a version; default: the newest"`
-	Labels  wanted `query:"label" doc:"key=value: the newest version that has this label"`
-	Match   *etag  `header:"If-None-Match" doc:"answers 304 if this is still the version"`
-	Range   span   `header:"Range" doc:"bytes=0-65535: only these bytes of the state, with status 206; other forms are ignored"`
+	Version   uint64  `query:"version" doc:"the number of a version; default: the newest"`
+	Labels    wanted  `query:"label" doc:"key=value: the newest version that has this label"`
+	Match     *tags   `header:"If-Match" doc:"answers 412 unless the version is one of these"`
+	NoneMatch *tags   `header:"If-None-Match" doc:"answers 304 if the version is one of these"`
+	IfRange   *string `header:"If-Range" doc:"an ETag: the Range is ignored unless this is the version"`
+	Range     span    `header:"Range" doc:"bytes=0-65535: only these bytes of the state, with status 206; other forms are ignored"`
 }
 
 // stateAnswer is a state as a body, and what it is in the headers.
@@ -142,16 +141,23 @@ type stateAnswer struct {
 	part      span
 }
 
-func (s *Server) answerState(a *client.Agent, v hawser.Version, in *restoreRequest) *stateAnswer {
+// answerState returns the answer for a version, without its state. It evaluates the preconditions in their order.
+func (s *Server) answerState(a *client.Agent, v hawser.Version, in *restoreRequest) (*stateAnswer, error) {
+	if !in.Match.matches(v.Number) {
+		return nil, unmet(a.ID(), v)
+	}
 	out := &stateAnswer{
 		ETag: etag(v.Number), Digest: digest(v.SHA256), Labels: v.Labels, Schema: v.Schema, Instance: v.Instance,
 		Created: v.CreatedAt.UTC().Format(time.RFC3339Nano), found: v,
-		Seen: seenBy(a), part: in.Range, unchanged: in.Match != nil && uint64(*in.Match) == v.Number,
+		Seen: seenBy(a), unchanged: !in.NoneMatch.noneMatches(v.Number),
+	}
+	if keepsRange(in.IfRange, v.Number) {
+		out.part = in.Range
 	}
 	if out.Seen == (seen{}) {
 		out.Seen = seen{s.client.Generation(), v.Number}
 	}
-	return out
+	return out, nil
 }
 
 // write implements writer.
@@ -174,7 +180,7 @@ func (a *stateAnswer) write(w http.ResponseWriter, r *http.Request) {
 	if status == http.StatusPartialContent {
 		w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", a.part.first, int(a.part.first)+len(part)-1, len(a.state)))
 	}
-	send(w, status, part)
+	send(w, r, status, part)
 }
 
 // find returns the version that a request is about, without its state.
@@ -210,7 +216,7 @@ func (s *Server) look(ctx context.Context, in *restoreRequest) (*stateAnswer, er
 	if err != nil {
 		return nil, err
 	}
-	return s.answerState(a, v, in), nil
+	return s.answerState(a, v, in)
 }
 
 func (s *Server) restore(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
@@ -231,7 +237,7 @@ func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base clien
 	}
 	// What is asked for is looked up where that says it; else its size is, at this node.
 	var v hawser.Version
-	if len(in.Labels) > 0 || in.Match != nil {
+	if len(in.Labels) > 0 || in.Match != nil || in.NoneMatch != nil {
 		v, err = s.find(ctx, a, in)
 	} else {
 		v, _ = a.ShowVersion(ctx, in.Version, client.Stale())
@@ -239,8 +245,8 @@ func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base clien
 	if err != nil {
 		return nil, err
 	}
-	if out := s.answerState(a, v, in); out.unchanged {
-		return out, nil
+	if out, err := s.answerState(a, v, in); err != nil || out.unchanged {
+		return out, err
 	}
 	if err := in.share.grow(int(v.Size) + len(base.State)); err != nil {
 		return nil, err
@@ -259,7 +265,10 @@ func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base clien
 	if err != nil {
 		return nil, err
 	}
-	out := s.answerState(a, cp.Version, in)
+	out, err := s.answerState(a, cp.Version, in) // it may be a newer one
+	if err != nil {
+		return nil, err
+	}
 	out.state, out.delta, out.Revision = cp.State, cp.Delta, uint64(cp.Revision)
 	return out, nil
 }

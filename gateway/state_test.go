@@ -116,10 +116,8 @@ func TestSave_Conditions(t *testing.T) {
 	for _, headers := range [][]string{
 		{key}, // another node could not tell a repeat
 		{"Idempotency-Key: 12", "If-Match: 3"},
-		{"If-Match: *"},
-		{"If-Match: 3", "If-None-Match: *"},
-		{`If-Match: "3"`, `If-Match: "4"`},
-		{"If-None-Match: 3"},
+		{"If-Match: three"},
+		{"If-Match: "},
 		{"Hawser-Fense: 1"},
 		{"Hawser-Fence: -1"},
 		{"Hawser-Label: nothing"},

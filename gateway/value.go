@@ -23,33 +23,6 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
-// etag is the number of a version, in quotes.
-type etag uint64
-
-// UnmarshalText implements encoding.TextUnmarshaler. Quotes may be missing: shells take them.
-func (e *etag) UnmarshalText(text []byte) error {
-	value := strings.Trim(string(text), `"`)
-	n, err := strconv.ParseUint(value, 10, 64)
-	if err != nil || n == 0 {
-		return fmt.Errorf("%.40q is not the number of a version in quotes, as ETag gives it", text)
-	}
-	*e = etag(n)
-	return nil
-}
-
-func (e etag) String() string { return strconv.Quote(strconv.FormatUint(uint64(e), 10)) }
-
-// none is the condition that there is no version.
-type none struct{}
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (*none) UnmarshalText(text []byte) error {
-	if string(text) != "*" {
-		return fmt.Errorf("%.40q is not *; If-Match names a version", text)
-	}
-	return nil
-}
-
 // nonce is 16 bytes in hex.
 type nonce [16]byte
 
@@ -65,6 +38,20 @@ func (n *nonce) UnmarshalText(text []byte) error {
 		return errors.New("it is all zeros; make a random one")
 	}
 	return nil
+}
+
+// idempotencyKey is a nonce that may also be written as a UUID, and in quotes.
+type idempotencyKey nonce
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (k *idempotencyKey) UnmarshalText(text []byte) error {
+	if len(text) > 1 && text[0] == '"' && text[len(text)-1] == '"' {
+		text = text[1 : len(text)-1]
+	}
+	if len(text) == 36 && text[8] == '-' && text[13] == '-' && text[18] == '-' && text[23] == '-' {
+		text = slices.Concat(text[:8], text[9:13], text[14:18], text[19:23], text[24:])
+	}
+	return (*nonce)(k).UnmarshalText(text)
 }
 
 // seen is the newest number of an agent's chain that a caller knew, and its generation.

@@ -115,15 +115,10 @@ func (s *Server) voteState(ctx context.Context, in *voteStateRequest) (*nothing,
 	if err != nil {
 		return nil, err
 	}
-	writes, err := in.options(s, hawser.RequestTxn, a)
-	if err != nil {
-		return nil, err
-	}
-	options := []client.SaveOption{client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase()}
-	for _, o := range writes {
-		options = append(options, o)
-	}
-	return nil, a.VoteYes(ctx, in.Txn, in.State, !in.Acknowledges, options...)
+	return nil, in.perform(ctx, s, hawser.RequestTxn, a, func(writes []client.WriteOption) error {
+		options := withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase())
+		return a.VoteYes(ctx, in.Txn, in.State, !in.Acknowledges, options...)
+	})
 }
 
 type voteRequest struct {

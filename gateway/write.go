@@ -4,33 +4,112 @@
 package gateway
 
 import (
+	"context"
+	"errors"
+	"slices"
+
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 )
 
+const (
+	// maxRaces is how often other writers may get between the look at the newest version and a write.
+	maxRaces = 32
+	// repeatWindow is the count of an agent's newest numbers among which a repeat is recognised.
+	repeatWindow = 64
+)
+
 // writing are the headers of a write to an agent.
 type writing struct {
-	Match     *etag  `header:"If-Match" doc:"write only if this is the newest version, as \"17\""`
-	NoneMatch *none  `header:"If-None-Match" doc:"* writes only if there is no agent"`
-	Key       *nonce `header:"Idempotency-Key" doc:"32 random hex digits, the same for all attempts of one write; with it come If-Match, If-None-Match or Hawser-Seen"`
-	Seen      *seen  `header:"Hawser-Seen" doc:"that of the newest answer about the agent before the first attempt, the same for all attempts"`
-	Attempt   uint64 `header:"Hawser-Attempt" doc:"2 and more for a repetition: errors then tell what became of all attempts"`
-	Fence     fence  `header:"Hawser-Fence" doc:"the fence of the claim under which this is written"`
+	Match     *tags           `header:"If-Match" doc:"write only if the newest version is one of these, as \"17\"; * is any version"`
+	NoneMatch *tags           `header:"If-None-Match" doc:"write only if the newest version is none of these; * writes only if there is no agent"`
+	Key       *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts of one write; with it come If-Match, If-None-Match or Hawser-Seen"`
+	Seen      *seen           `header:"Hawser-Seen" doc:"that of the newest answer about the agent before the first attempt, the same for all attempts"`
+	Attempt   uint64          `header:"Hawser-Attempt" doc:"2 and more for a repetition: errors then tell what became of all attempts"`
+	Fence     fence           `header:"Hawser-Fence" doc:"the fence of the claim under which this is written"`
 }
 
-// options returns how a write to a is made. What makes its repeat recognisable is all in the
-// request: another node gets the same.
-func (w *writing) options(s *Server, kind hawser.RequestKind, a *client.Agent) ([]client.WriteOption, error) {
-	if w.Match != nil && w.NoneMatch != nil {
-		return nil, invalid("If-None-Match", "If-Match is given too, and both cannot hold")
+// perform calls write under the preconditions. The cluster knows only one condition: that the newest
+// version has a certain number. For other preconditions perform looks at the newest version, and writes on that.
+func (w *writing) perform(ctx context.Context, s *Server, kind hawser.RequestKind, a *client.Agent, write func([]client.WriteOption) error) error {
+	on := func(expect *uint64) error {
+		options, err := w.options(s, kind, a, expect)
+		if err != nil {
+			return err
+		}
+		return write(options)
 	}
-	var expect *uint64
+	switch number, isOne := w.Match.one(); {
+	case w.Match == nil && w.NoneMatch == nil:
+		return on(nil)
+	case w.Match == nil && w.NoneMatch.any:
+		return on(new(uint64))
+	case isOne && w.NoneMatch.noneMatches(number):
+		return on(&number)
+	}
+	for range maxRaces {
+		number, err := w.resolve(ctx, s, kind, a)
+		if err != nil {
+			return err
+		}
+		if err := on(&number); hawser.CodeOf(err) != hawser.CodeConflict {
+			return err
+		}
+	}
+	return &hawser.Error{Code: hawser.CodeOverloaded, Op: kind.String(), Key: a.ID().String(), Msg: "other writers came first every time; repeat it after a moment"}
+}
+
+// resolve returns the number of the version on which to write, 0 for none.
+func (w *writing) resolve(ctx context.Context, s *Server, kind hawser.RequestKind, a *client.Agent) (uint64, error) {
+	found, err := a.Show(ctx)
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		return 0, err
+	}
+	var head hawser.Version
+	if found.Version != nil {
+		head = *found.Version
+	}
+	if w.Key != nil && (kind == hawser.RequestSave || kind == hawser.RequestRollback) {
+		if number, isDone, err := w.earlier(ctx, s, kind, a.ID(), found.Head); isDone || err != nil {
+			return number, err
+		}
+	}
 	switch {
-	case w.Match != nil:
-		expect = (*uint64)(w.Match)
-	case w.NoneMatch != nil:
-		expect = new(uint64)
+	case head.Number == 0 && (kind == hawser.RequestDelete || kind == hawser.RequestRollback): // it fails without preconditions too
+		return 0, &hawser.Error{Code: hawser.CodeNotFound, Op: kind.String(), Key: a.ID().String(), Msg: "there is no such agent"}
+	case !w.Match.matches(head.Number) || !w.NoneMatch.noneMatches(head.Number):
+		return 0, unmet(a.ID(), head)
 	}
+	return head.Number, nil
+}
+
+// earlier returns the number on which an earlier attempt under the key has written, if one has. The
+// cluster recognises a repeat only with that number, and says of every other that it does not match.
+func (w *writing) earlier(ctx context.Context, s *Server, kind hawser.RequestKind, agent hawser.AgentID, newest uint64) (number uint64, isDone bool, err error) {
+	id := w.id(s, kind, agent, nil)
+	if w.Match != nil && len(w.Match.strong) > 0 {
+		id.Seen = max(id.Seen, slices.Min(w.Match.strong))
+	}
+	for back := range uint64(repeatWindow + 2) {
+		if number = newest - min(back, newest); back > repeatWindow {
+			number = 0 // it has made the agent
+		}
+		id.Expect = &number
+		var outcome client.Outcome
+		if outcome, err = s.client.Outcome(ctx, id); errors.Is(err, hawser.ErrRequestMismatch) {
+			continue
+		}
+		if outcome.State == client.OutcomeExpired && w.Attempt > 1 {
+			err = &hawser.Error{Code: hawser.CodeRequestExpired, Op: kind.String(), Key: agent.String(), Msg: "too many versions were made since; restore the newest, then decide"}
+		}
+		return number, outcome.State == client.OutcomeDone, err
+	}
+	return 0, false, err
+}
+
+// options returns how a write to a is made that expects a number, or nil. What makes its repeat
+// recognisable is all in the request: another node gets the same.
+func (w *writing) options(s *Server, kind hawser.RequestKind, a *client.Agent, expect *uint64) ([]client.WriteOption, error) {
 	var options []client.WriteOption
 	if w.Fence != 0 {
 		options = append(options, client.WithFence(uint64(w.Fence)))
@@ -48,8 +127,8 @@ func (w *writing) options(s *Server, kind hawser.RequestKind, a *client.Agent) (
 	return append(options, w.request(s, kind, a.ID(), expect)), nil
 }
 
-// request returns the request id of a write with a key.
-func (w *writing) request(s *Server, kind hawser.RequestKind, agent hawser.AgentID, expect *uint64) client.RequestOption {
+// id returns the request id of a write with a key.
+func (w *writing) id(s *Server, kind hawser.RequestKind, agent hawser.AgentID, expect *uint64) hawser.RequestID {
 	id := hawser.RequestID{Nonce: hawser.Nonce(*w.Key), Kind: kind, Agent: agent, Generation: s.client.Generation(), Expect: expect}
 	if w.Seen != nil {
 		id.Generation, id.Seen = w.Seen.generation, w.Seen.number
@@ -60,10 +139,23 @@ func (w *writing) request(s *Server, kind hawser.RequestKind, agent hawser.Agent
 	if kind == hawser.RequestDelete { // it is conditional on what it saw
 		id.Seen, id.Expect = *expect, nil
 	}
+	return id
+}
+
+// request returns the option that makes a write under its id.
+func (w *writing) request(s *Server, kind hawser.RequestKind, agent hawser.AgentID, expect *uint64) client.RequestOption {
 	if w.Attempt > 1 {
-		return client.WithRequestID(id)
+		return client.WithRequestID(w.id(s, kind, agent, expect))
 	}
-	return client.WithNewRequestID(id)
+	return client.WithNewRequestID(w.id(s, kind, agent, expect))
+}
+
+// withWrites returns options and then writes, as the options of a save.
+func withWrites(writes []client.WriteOption, options ...client.SaveOption) []client.SaveOption {
+	for _, o := range writes {
+		options = append(options, o)
+	}
+	return options
 }
 
 // seenBy returns what a handle has seen, for the headers of an answer.

@@ -80,7 +80,7 @@ export async function loadThread(namespace: string | undefined, agent: string, s
       headers: { Range: `bytes=0-${piece - 1}` },
       signal,
     });
-    const version = answer.headers.get("ETag")?.replaceAll('"', "");
+    const version = answer.headers.get("ETag")?.replace(/^W\/|"/g, "");
     const state = new Uint8Array(await answer.arrayBuffer());
     const get: Get = async (first, end) => {
       const headers = { Range: `bytes=${first}-${end - 1}` };

@@ -1,0 +1,88 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package gateway
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+)
+
+// The preconditions of RFC 9110, section 13. A state has no Last-Modified, so If-Modified-Since and
+// If-Unmodified-Since are ignored, and a date in If-Range never matches.
+
+// etag is the number of a version, in quotes.
+type etag uint64
+
+func (e etag) String() string { return strconv.Quote(strconv.FormatUint(uint64(e), 10)) }
+
+// tags is the value of If-Match or If-None-Match. It leaves out tags that name no version: they never match.
+type tags struct {
+	any          bool
+	strong, weak []uint64
+}
+
+// UnmarshalText implements encoding.TextUnmarshaler. The quotes of a number may be missing: shells take them.
+func (t *tags) UnmarshalText(text []byte) error {
+	const separators = ", \t"
+	rest := strings.Trim(string(text), separators)
+	if t.any = rest == "*"; t.any {
+		return nil
+	}
+	for {
+		tag, isWeak := strings.CutPrefix(rest, "W/")
+		inner, isQuoted := strings.CutPrefix(tag, `"`)
+		var ends bool
+		if isQuoted {
+			inner, rest, ends = strings.Cut(inner, `"`)
+			rest = strings.TrimLeft(rest, " \t")
+		} else {
+			inner, rest, _ = strings.Cut(tag, ",")
+		}
+		n, err := strconv.ParseUint(strings.TrimSpace(inner), 10, 64)
+		isVersion := err == nil && n != 0
+		switch {
+		case isQuoted && (!ends || rest != "" && rest[0] != ','), !isQuoted && !isVersion:
+			return fmt.Errorf("%.40q is neither * nor a list of versions in quotes, as ETag gives them", text)
+		case isVersion && isWeak:
+			t.weak = append(t.weak, n)
+		case isVersion:
+			t.strong = append(t.strong, n)
+		}
+		if rest = strings.TrimLeft(rest, separators); rest == "" {
+			return nil
+		}
+	}
+}
+
+// one returns the number if t names exactly one version, by a strong tag. t may be nil.
+func (t *tags) one() (number uint64, ok bool) {
+	if t == nil || len(t.strong) != 1 {
+		return 0, false
+	}
+	return t.strong[0], true
+}
+
+// matches evaluates t as If-Match for a version, which is 0 for none. A nil t always holds.
+func (t *tags) matches(version uint64) bool {
+	return t == nil || version != 0 && (t.any || slices.Contains(t.strong, version))
+}
+
+// noneMatches evaluates t as If-None-Match, where weak tags count too.
+func (t *tags) noneMatches(version uint64) bool {
+	return t == nil || !t.matches(version) && !slices.Contains(t.weak, version)
+}
+
+// keepsRange evaluates If-Range for a version. It holds if it is missing, or is the strong tag of that version.
+func keepsRange(ifRange *string, version uint64) bool {
+	return ifRange == nil || *ifRange == etag(version).String() || *ifRange == strconv.FormatUint(version, 10)
+}
+
+// unmet returns the error of a precondition that does not hold for the version that was found.
+func unmet(agent hawser.AgentID, found hawser.Version) error {
+	return &hawser.ConflictError{Agent: agent, Head: found}
+}
