@@ -261,7 +261,7 @@ export class Agent {
       throw error;
     }
     if (answer.status === 304) return undefined;
-    const number = Number(answer.headers.get("ETag")?.replaceAll('"', ""));
+    const number = Number(answer.headers.get("ETag")?.replace(/^W\/|"/g, "")); // a proxy may make it weak
     if (digestHeader(await sha256(answer.body)) !== answer.headers.get("Repr-Digest")) throw corrupt(number, this.name);
     if (isNewest) this.stand(number, answer.headers.get("Hawser-Seen"), answer.body);
     return { data: answer.body, type: answer.headers.get("Content-Type") ?? "" };

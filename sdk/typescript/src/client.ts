@@ -38,7 +38,7 @@ export interface HawserOptions {
   tlsClientKey?: string;
   /** A context of the command `hawser context`, which says what is not given here; `$HAWSER_CONTEXT`. */
   context?: string;
-  /** ms for one call with all of its repetitions; 10,000. */
+  /** ms for one call with all of its repetitions, not counting while a state is being sent or received; 10,000. */
   timeout?: number;
   /** The name of this process for others, such as in lists of owners; `$HAWSER_INSTANCE`, or a random one. */
   instance?: string;

@@ -3,16 +3,16 @@
 
 // Calls over HTTP, and their repetitions at other nodes.
 
-import type { Bytes } from "./bytes.js";
+import { type Bytes, random } from "./bytes.js";
 import { HawserError, invalid, type Problem } from "./errors.js";
 import { Proof, type ProofSettings } from "./proof.js";
-import { send } from "./send.js";
+import { piece, send } from "./send.js";
 import { parse } from "./state.js";
 
 export const defaultUrl = "http://127.0.0.1:7480";
 const firstAttempt = 2000; // ms for the first attempt where there are other nodes to go to
 const leastAttempt = 100; // ms, so that the last one does not end before it has begun
-const bytesPerMs = 10_000; // a slow network, for the time that a large state gets
+const bytesPerMs = 10_000; // a slow node, for the time that a large state may stand still
 const slices = 4; // of a time limit; a blocked event loop uses up one
 const firstPause = 50;
 const lastPause = 1000;
@@ -29,7 +29,7 @@ export interface Call {
   wait?: number;
   /** Says that the call has an Idempotency-Key: a lost answer is then an unknown outcome. */
   write?: boolean;
-  /** ms for the call with its repetitions. */
+  /** ms for the call with its repetitions, also while a state moves. */
   timeout?: number;
   /** ms after which another node is asked; 2000. */
   attempt?: number;
@@ -113,6 +113,7 @@ export class Transport {
     const timeout = call.timeout ?? this.#timeout;
     let end = performance.now() + timeout + extra;
     const least = Math.min(timeout / 4, leastAttempt);
+    const carries = (call.body?.length ?? 0) > piece || path === "states" || (method === "GET" && path.startsWith("state/"));
     let sent = 0;
     let pause = firstPause;
     for (let attempt = 1; ; attempt++) {
@@ -126,9 +127,16 @@ export class Transport {
       }
       if (call.write && sent > 0) headers["Hawser-Attempt"] = String(sent + 1);
       call.signal?.throwIfAborted();
-      const patience = new Patience(limit, call.signal);
+      const patience = new Patience(limit, call.signal, call.timeout === undefined ? Number.POSITIVE_INFINITY : end);
+      if (carries) {
+        const id = random(16);
+        headers["Progress-Id"] = id;
+        patience.ask = (signal) => stillAt(url, id, this.#proof, signal);
+      }
       const { answer, error, reached } = await exchange(url, method, target, headers, call, patience, this.#proof);
       end += patience.blocked;
+      // An attempt that breaks costs something, or a call could go on for ever.
+      if (call.timeout === undefined) end += Math.max(patience.lasted - timeout / 4, 0);
       if (answer) return answer;
       if (error.retry === "never") throw error;
       if (reached && error.retry === "same-id") sent++;
@@ -191,13 +199,19 @@ async function exchange(
   proof: Proof,
 ): Promise<Exchange> {
   const { signal, limit } = patience;
+  const moved = () => patience.moved();
+  let received = 0;
+  const came = (size: number) => {
+    received += size;
+    if (received > piece) moved();
+  };
   try {
-    const reply = await send({ method, url: url + target, headers, body: call.body, signal, tls: proof.tls(url) });
+    const reply = await send({ method, url: url + target, headers, body: call.body, signal, tls: proof.tls(url), moved });
     if (call.silence && isResult(reply)) {
       const stream = patience.each(reply.chunks(), call.silence);
       return { answer: answerOf(reply, new Uint8Array(), stream), reached: true };
     }
-    const answer = answerOf(reply, await reply.bytes());
+    const answer = answerOf(reply, await reply.bytes(came));
     patience.end();
     return isResult(answer) ? { answer, reached: true } : { error: errorOf(answer), reached: true };
   } catch (cause) {
@@ -214,14 +228,36 @@ async function exchange(
   }
 }
 
+/** Asks a node for how many ms a request has stood still there. Undefined: the node does not tell. */
+async function stillAt(url: string, id: string, proof: Proof, signal: AbortSignal): Promise<number | undefined> {
+  try {
+    const request = { method: "GET", url: `${url}/v1/progress/${id}`, headers: proof.headers(), body: undefined };
+    const reply = await send({ ...request, signal, tls: proof.tls(url) });
+    return (answerOf(reply, await reply.bytes()).json() as { still_ms?: number }).still_ms;
+  } catch {
+    return undefined;
+  }
+}
+
 /**
- * Aborts what takes longer than some ms, and with another signal. After a block the event loop runs
+ * Aborts what stands still for some ms, and with another signal. After a block the event loop runs
  * timers before it reads answers, so the time is counted in slices, and a late slice counts as one.
  */
 class Patience {
   readonly limit: number;
   /** ms that did not count, because the event loop was blocked. */
   blocked = 0;
+  /** ms from the beginning to the newest movement of a state. */
+  lasted = 0;
+  /**
+   * Returns for how many ms the request has stood still. It is called when half the time is over: buffers on
+   * the way hide whether a request moves, and so does a node that works on a large state.
+   */
+  ask: ((signal: AbortSignal) => Promise<number | undefined>) | undefined;
+  #asking: AbortController | undefined;
+  readonly #began = performance.now();
+  #last: number; // when the time is over, if the event loop is not blocked
+  #latest: number; // no movement gives time beyond this moment
   readonly #controller = new AbortController();
   readonly #outer: AbortSignal | undefined;
   readonly #stop = () => {
@@ -231,8 +267,10 @@ class Patience {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #due = Number.POSITIVE_INFINITY; // the end of this slice
 
-  constructor(ms: number, outer: AbortSignal | undefined) {
+  constructor(ms: number, outer: AbortSignal | undefined, latest: number) {
     this.limit = ms;
+    this.#last = this.#began + ms;
+    this.#latest = latest;
     this.#count(ms / slices, slices);
     this.#outer = outer;
     outer?.addEventListener("abort", this.#stop);
@@ -242,8 +280,27 @@ class Patience {
     return this.#controller.signal;
   }
 
+  /** Begins the time anew, from so many ms ago. */
+  moved(ago = 0): void {
+    const now = performance.now();
+    const last = Math.min(now - ago + this.limit, this.#latest);
+    if (last <= Math.max(this.#last, now)) return;
+    this.lasted = now - ago - this.#began;
+    this.#last = last;
+    this.#count((last - now) / slices, slices);
+  }
+
+  async #inquire(): Promise<void> {
+    if (!this.ask || this.#asking || this.#last - performance.now() < this.limit / 8) return;
+    this.#asking = new AbortController();
+    const still = await this.ask(this.#asking.signal);
+    this.#asking = undefined;
+    if (typeof still === "number") this.moved(still);
+  }
+
   #count(slice: number, left: number): void {
     this.#pause();
+    if (left <= slices / 2) void this.#inquire();
     this.#due = performance.now() + slice;
     this.#timer = setTimeout(left > 1 ? () => this.#count(slice, left - 1) : this.#stop, slice);
   }
@@ -256,6 +313,8 @@ class Patience {
 
   end(): void {
     this.#pause();
+    this.#latest = 0;
+    this.#asking?.abort();
     this.#outer?.removeEventListener("abort", this.#stop);
   }
 

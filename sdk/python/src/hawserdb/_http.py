@@ -9,6 +9,7 @@ import collections
 import contextlib
 import http.client
 import json
+import math
 import os
 import random
 import time
@@ -18,12 +19,13 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
+from ._motion import PIECE, Motion
 from ._proof import Proof
 from .errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
 
 DEFAULT_URL = "http://127.0.0.1:7480"
 FIRST_ATTEMPT = 2.0  # seconds for the first attempt where there are other endpoints to go to
-BYTES_PER_SECOND = 10e6  # a slow network, for the time that a large state gets
+BYTES_PER_SECOND = 10e6  # a slow node, for the time that a large state may stand still
 IDLE = 30.0  # seconds that a connection is kept; nodes close them after 60
 FIRST_PAUSE, LAST_PAUSE = 0.05, 1.0
 OVERRUN = 0.25  # seconds beyond the limit of an attempt which show that this process stood still
@@ -129,12 +131,14 @@ class Transport:
         Idempotency-Key: its repetitions are counted for the node, and an answer that got lost
         is an unknown outcome. ``attempt`` is the time after which another endpoint is asked.
         ``stream`` leaves the body for the caller to read, who waits so long for each part.
-        A call without a ``timeout`` of its own gets more time once if this process stood still.
+        A ``timeout`` of the call's own is a deadline. Without one, time does not count while a state
+        moves, and the call gets more time once if this process stood still.
         """
         target = "/v1/" + quote(path, safe="/") + ("?" + urlencode(query, doseq=True) if query else "")
         all_headers = {**self._proof.headers(), **(headers or {})}
         size = len(body or b"") / BYTES_PER_SECOND
         end = time.monotonic() + (self._timeout if timeout is None else timeout) + wait + 2 * size
+        carries = not stream and (len(body or b"") > PIECE or path == "states" or (method == "GET" and path.startswith("state/")))
         attempts, sent, pause = 0, 0, FIRST_PAUSE
         expected, may_extend = time.monotonic(), timeout is None
         while True:
@@ -144,9 +148,14 @@ class Transport:
                 limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size)
             if write and sent:
                 all_headers["Hawser-Attempt"] = str(sent + 1)
-            exchange = _Exchange(self._endpoints[place], limit, stream)
-            expected += limit
+            if carries:
+                all_headers["Progress-Id"] = os.urandom(16).hex()
+            latest = math.inf if timeout is None else max(end, time.monotonic() + limit)
+            exchange = _Exchange(self._endpoints[place], limit, stream, latest)
             error = exchange.run(method, target, body, all_headers)
+            expected += limit + exchange.lasted
+            if timeout is None:  # an attempt that breaks costs something, or a call could go on for ever
+                end += max(exchange.lasted - self._timeout / 4, 0)
             if isinstance(error, Answer):
                 return error
             if error.retry == "never":
@@ -189,9 +198,15 @@ def _close(endpoints: list[Endpoint]) -> None:
 class _Exchange:
     """One request and its answer. ``sent`` says whether the node may have got the request."""
 
-    def __init__(self, endpoint: Endpoint, limit: float, stream: float) -> None:
-        self._endpoint, self._limit, self._stream = endpoint, limit, stream
+    def __init__(self, endpoint: Endpoint, limit: float, stream: float = 0, end: float = math.inf) -> None:
+        self._endpoint, self._limit, self._stream, self._end = endpoint, limit, stream, end
+        self._motion: Motion | None = None
         self.sent = False
+
+    @property
+    def lasted(self) -> float:
+        """Seconds for which a state has moved."""
+        return self._motion.lasted if self._motion else 0
 
     def run(self, method: str, target: str, body: bytes | None, headers: Mapping[str, str]) -> Answer | HawserError:
         """Return what a node has done, or the error that it gave or that kept it from answering."""
@@ -213,9 +228,16 @@ class _Exchange:
             else:
                 connection.sock.settimeout(self._limit)
             self.sent = True
+            if "Progress-Id" in headers:
+                self._motion = Motion(connection.sock, self._limit, self._end, lambda limit: self._still(headers, limit))
+                connection.response_class = self._motion.response  # type: ignore[assignment]
             # A node that refuses a request may answer and close before it has read all of it.
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
-                connection.request(method, target, body, dict(headers))
+                if self._motion and body and len(body) > PIECE:
+                    connection.request(method, target, None, {**headers, "Content-Length": str(len(body))})
+                    self._motion.send(body)
+                else:
+                    connection.request(method, target, body, dict(headers))
             response = connection.getresponse()
             if self._stream and response.status == 200:
                 if connection.sock:
@@ -225,8 +247,21 @@ class _Exchange:
         except BaseException:  # also KeyboardInterrupt: the next call would get this one's answer
             connection.close()
             raise
+        finally:
+            if self._motion:
+                self._motion.close()
+                connection.response_class = http.client.HTTPResponse
         self._endpoint.give(connection)
         return answer
+
+    def _still(self, headers: Mapping[str, str], limit: float) -> float | None:
+        """Ask the node for how many seconds the request has stood still. None: the node does not tell."""
+        proof = {name: value for name, value in headers.items() if name == "Authorization"}
+        answer = _Exchange(self._endpoint, limit).run("GET", "/v1/progress/" + headers["Progress-Id"], None, proof)
+        try:
+            return float(answer.json()["still_ms"]) / 1000 if isinstance(answer, Answer) else None
+        except (ValueError, TypeError, KeyError):
+            return None
 
 
 _KINDS = ("application/json", "application/vnd.hawser.parts", "text/event-stream")

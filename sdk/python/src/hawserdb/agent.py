@@ -290,7 +290,7 @@ class Agent:
             raise
         if answer.status == 304:
             raise Unchanged
-        number = int(answer.headers["ETag"].strip('"'))
+        number = int(answer.headers["ETag"].strip('W/"'))  # a proxy may make it weak
         digest = base64.b64encode(hashlib.sha256(answer.body).digest()).decode()
         if f"sha-256=:{digest}:" != answer.headers["Repr-Digest"]:
             raise Corrupt(f"version {number} of {self.name!r} has another SHA-256 than when it was saved")

@@ -39,7 +39,8 @@ class Hawser:
     """A cluster. It is for all threads of a process, and works on after a fork.
 
     ``url`` has the addresses of nodes, separated by commas; the default is ``$HAWSER_URL``, or
-    the node on this machine. ``timeout`` is the time of one call with all its repetitions.
+    the node on this machine. ``timeout`` is the time of one call with all its repetitions;
+    time in which a state is being sent or received does not count.
 
     ``token``, or the one in ``token_file``, proves who calls, as does a certificate. ``tls_ca`` has
     the certificates to trust for https. Files are read again when they change. What is not given
