@@ -51,9 +51,11 @@ type File struct {
 	At      time.Time
 	Size    int64
 	// Unfinished names the upload of a file that has no content yet, "" for a complete one.
-	// Changed is when it last grew.
+	// Changed is when it last grew, by the clock of the place. Unmeasured says why the place does
+	// not tell whether it grows, nil if it does.
 	Unfinished string
 	Changed    time.Time
+	Unmeasured error
 }
 
 // NewFile returns the file with a name, and whether that is the name of an archive.
@@ -79,4 +81,17 @@ func List(ctx context.Context, p Place, cluster string) (complete, unfinished []
 	slices.SortFunc(complete, newest)
 	slices.SortFunc(unfinished, newest)
 	return complete, unfinished, err
+}
+
+// leeway is how far a name may be ahead of the clock.
+const leeway = time.Minute
+
+// SplitAt splits files, the newest first, into those with a date in the future and the rest. A wrong
+// clock has named the former: their dates say nothing about their age.
+func SplitAt(files []File, now time.Time) (future, past []File) {
+	n := 0
+	for n < len(files) && files[n].At.After(now.Add(leeway)) {
+		n++
+	}
+	return files[:n], files[n:]
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -24,11 +25,30 @@ type address struct {
 	prefix string
 	// endpoint is the URL of the storage, "" for Amazon's.
 	endpoint, region string
-	keys             keySource
+	// pathStyle puts the bucket into the path of a request, and not before the endpoint's host.
+	pathStyle bool
+	keys      keySource
 }
 
-// parseAddress reads s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE. What it does
-// not say comes from the variables that AWS' own tools read. Errors do not repeat the address:
+// hostedDomains are of vendors that refuse path style: Alibaba, Tencent and Huawei.
+var hostedDomains = []string{".aliyuncs.com", ".myqcloud.com", ".myhuaweicloud.com"}
+
+// usesPathStyle returns the style for an endpoint, "" for Amazon's, unless the address has chosen one.
+// Path style is the default, because it needs no DNS name for each bucket.
+func usesPathStyle(endpoint *url.URL, chosen string) (bool, error) {
+	if chosen != "" {
+		pathStyle, err := strconv.ParseBool(chosen)
+		if err != nil {
+			return false, errors.New("path-style in the address of a bucket is true or false")
+		}
+		return pathStyle, nil
+	}
+	host := strings.ToLower(endpoint.Hostname())
+	return host != "" && !slices.ContainsFunc(hostedDomains, func(domain string) bool { return strings.HasSuffix(host, domain) }), nil
+}
+
+// parseAddress reads s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL.
+// What it does not say comes from the variables that AWS' own tools read. Errors do not repeat the address:
 // somebody may have written a key into it.
 func parseAddress(text string, getenv func(string) string) (address, error) {
 	u, err := url.Parse(text)
@@ -43,8 +63,8 @@ func parseAddress(text string, getenv func(string) string) (address, error) {
 		return address{}, errors.New("the part after the ? of the bucket's address cannot be read")
 	}
 	for name, values := range query {
-		if !slices.Contains([]string{"endpoint", "region", "credentials"}, name) || len(values) != 1 {
-			return address{}, errors.New("an address of a bucket takes endpoint, region and credentials after its ?, each once")
+		if !slices.Contains([]string{"endpoint", "region", "credentials", "path-style"}, name) || len(values) != 1 {
+			return address{}, errors.New("an address of a bucket takes endpoint, region, credentials and path-style after its ?, each once")
 		}
 	}
 	a := address{
@@ -55,8 +75,12 @@ func parseAddress(text string, getenv func(string) string) (address, error) {
 	if prefix := strings.Trim(u.Path, "/"); prefix != "" {
 		a.prefix = prefix + "/"
 	}
-	if e, err := url.Parse(a.endpoint); a.endpoint != "" && (err != nil || e.Host == "" || e.Scheme != "http" && e.Scheme != "https" || e.User != nil) {
+	e, err := url.Parse(a.endpoint)
+	if a.endpoint != "" && (err != nil || e.Host == "" || e.Scheme != "http" && e.Scheme != "https" || e.User != nil) {
 		return address{}, errors.New("the endpoint of a bucket is a URL such as https://storage.example.com:9000, without credentials")
+	}
+	if a.pathStyle, err = usesPathStyle(e, query.Get("path-style")); err != nil {
+		return address{}, err
 	}
 	a.keys = keySource{file: query.Get("credentials"), profile: cmp.Or(getenv("AWS_PROFILE"), "default")}
 	if a.keys.file == "" {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go"
@@ -36,15 +37,20 @@ type Bucket struct {
 
 var _ archives.Place = (*Bucket)(nil)
 
-// New returns the bucket with an address, s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE,
+// New returns the bucket with an address, s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL,
 // of which all after the ? may be missing. It calls nobody.
 func New(text string, getenv func(string) string) (*Bucket, error) {
 	a, err := parseAddress(text, getenv)
 	if err != nil {
 		return nil, err
 	}
+	return a.open(transport()), nil
+}
+
+func (a address) open(by http.RoundTripper) *Bucket {
 	options := s3.Options{
-		Region: a.region, HTTPClient: &http.Client{Transport: transport()},
+		Region: a.region, HTTPClient: &http.Client{Transport: by}, UsePathStyle: a.pathStyle,
+		HTTPSignerV4: signer{v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })},
 		Credentials: aws.NewCredentialsCache(aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			k, err := a.keys.read()
 			return aws.Credentials{
@@ -56,9 +62,25 @@ func New(text string, getenv func(string) string) (*Bucket, error) {
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 	}
 	if a.endpoint != "" {
-		options.BaseEndpoint, options.UsePathStyle = aws.String(a.endpoint), true
+		options.BaseEndpoint = aws.String(a.endpoint)
 	}
-	return &Bucket{a, s3.New(options)}, nil
+	return &Bucket{a, s3.New(options)}
+}
+
+// signer leaves Accept-Encoding out of the signature. Google Cloud Storage and some proxies change
+// that header before they check the signature.
+type signer struct{ *v4.Signer }
+
+// SignHTTP implements s3.HTTPSignerV4.
+func (s signer) SignHTTP(
+	ctx context.Context, keys aws.Credentials, r *http.Request, payload, service, region string, at time.Time, options ...func(*v4.SignerOptions),
+) error {
+	const name = "Accept-Encoding"
+	if values, ok := r.Header[name]; ok {
+		delete(r.Header, name)
+		defer func() { r.Header[name] = values }()
+	}
+	return s.Signer.SignHTTP(ctx, keys, r, payload, service, region, at, options...)
 }
 
 func transport() http.RoundTripper {
@@ -78,8 +100,11 @@ func (b *Bucket) fault(what string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if e, ok := errors.AsType[smithy.APIError](err); ok && (e.ErrorCode() == "NoSuchKey" || e.ErrorCode() == "NotFound") {
+	switch codeOf(err) {
+	case "NoSuchKey", "NotFound":
 		err = errors.Join(fs.ErrNotExist, err)
+	case "SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired":
+		err = fmt.Errorf("%w; add path-style=false to the address", err)
 	}
 	return fmt.Errorf("%s: %s: %w", b, what, err)
 }
@@ -103,60 +128,6 @@ func (b *Bucket) List(ctx context.Context) ([]archives.File, error) {
 	return append(files, unfinished...), err
 }
 
-// unfinished returns the archives that are being sent, or were when their writer died.
-func (b *Bucket) unfinished(ctx context.Context) (files []archives.File, err error) {
-	in := &s3.ListMultipartUploadsInput{Bucket: &b.bucket, Prefix: &b.prefix}
-	for {
-		page, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.ListMultipartUploadsOutput, error) {
-			return b.client.ListMultipartUploads(ctx, in)
-		})
-		if isGone(err) {
-			return files, nil // some servers say so of a bucket without any
-		}
-		if err != nil {
-			return nil, b.fault("list unfinished archives", err)
-		}
-		for _, u := range page.Uploads {
-			f, ok := archives.NewFile(strings.TrimPrefix(aws.ToString(u.Key), b.prefix), 0)
-			if !ok {
-				continue
-			}
-			f.Unfinished, f.Changed = aws.ToString(u.UploadId), aws.ToTime(u.Initiated)
-			if err := b.measure(ctx, &f); errors.Is(err, fs.ErrNotExist) {
-				continue // finished since
-			} else if err != nil {
-				return nil, err
-			}
-			files = append(files, f)
-		}
-		if !aws.ToBool(page.IsTruncated) {
-			return files, nil
-		}
-		in.KeyMarker, in.UploadIdMarker = page.NextKeyMarker, page.NextUploadIdMarker
-	}
-}
-
-// measure finds out how long an unfinished archive is, and when it grew last.
-func (b *Bucket) measure(ctx context.Context, f *archives.File) error {
-	parts := s3.NewListPartsPaginator(b.client, &s3.ListPartsInput{Bucket: &b.bucket, Key: b.key(f.Name), UploadId: &f.Unfinished})
-	for parts.HasMorePages() {
-		page, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.ListPartsOutput, error) { return parts.NextPage(ctx) })
-		if isGone(err) {
-			return fs.ErrNotExist
-		}
-		if err != nil {
-			return b.fault("list parts of "+f.Name, err)
-		}
-		for _, part := range page.Parts {
-			f.Size += aws.ToInt64(part.Size)
-			if at := aws.ToTime(part.LastModified); at.After(f.Changed) {
-				f.Changed = at
-			}
-		}
-	}
-	return nil
-}
-
 // Remove implements archives.Place.
 func (b *Bucket) Remove(ctx context.Context, f archives.File) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -176,11 +147,16 @@ func (b *Bucket) abort(ctx context.Context, name, upload string) error {
 	return b.fault("remove the unfinished "+name, err)
 }
 
-// isGone reports whether a call was about an upload that is not there.
-func isGone(err error) bool {
-	e, ok := errors.AsType[smithy.APIError](err)
-	return ok && e.ErrorCode() == "NoSuchUpload"
+// codeOf returns the code with which the storage has refused a call, "" for other errors.
+func codeOf(err error) string {
+	if e, ok := errors.AsType[smithy.APIError](err); ok {
+		return e.ErrorCode()
+	}
+	return ""
 }
+
+// isGone reports whether a call was about an upload that is not there.
+func isGone(err error) bool { return codeOf(err) == "NoSuchUpload" }
 
 // within calls f with a context that ends after d.
 func within[T any](ctx context.Context, d time.Duration, f func(context.Context) (T, error)) (T, error) {

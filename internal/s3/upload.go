@@ -6,6 +6,8 @@ package s3
 import (
 	"bytes"
 	"context"
+	"crypto/md5" //nolint:gosec // a checksum that the protocol asks for
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -72,9 +74,12 @@ func (u *upload) send() error {
 		return u.bucket.fault("write "+u.name, fmt.Errorf("it is longer than %d GiB, the most that a bucket takes; use a directory", int64(maxParts)*partSize>>30))
 	}
 	number := int32(len(u.parts) + 1) //nolint:gosec // at most maxParts
+	// Object Lock demands a checksum, and MD5 is the one that all storages know.
+	sum := md5.Sum(u.data) //nolint:gosec // see above
 	sent, err := within(u.ctx, moveTimeout, func(ctx context.Context) (*s3.UploadPartOutput, error) {
 		return u.bucket.client.UploadPart(ctx, &s3.UploadPartInput{
 			Bucket: &u.bucket.bucket, Key: u.bucket.key(u.name), UploadId: &u.id, PartNumber: &number, Body: bytes.NewReader(u.data),
+			ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
 		})
 	})
 	if err != nil {

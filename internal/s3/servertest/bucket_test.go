@@ -167,6 +167,9 @@ func TestBucket_OfACluster(t *testing.T) {
 		return errors.Join(err, done())
 	})
 	c.Eventually("it is removed when it is old", func() error {
+		if _, err := c.Client().Agent("a").Save(t.Context(), []byte(time.Now().String()), client.Overwrite()); err != nil {
+			return err // only changes make newer archives
+		}
 		f, err := b.Open(t.Context(), first.Name)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil

@@ -53,7 +53,8 @@ func TestBucket_Purge(t *testing.T) {
 	c.Eventually("two archives have the agent", func() error {
 		_, have, err := holding()
 		if err == nil && have < 2 {
-			err = fmt.Errorf("%d have it", have)
+			_, err = c.Client().Agent("other").Save(t.Context(), []byte(time.Now().String()), client.Overwrite()) // only a change makes another
+			err = errors.Join(fmt.Errorf("%d have it", have), err)
 		}
 		return err
 	})
