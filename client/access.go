@@ -176,6 +176,13 @@ func (a *Access) Enforce(ctx context.Context, on bool) error {
 	return err
 }
 
+// EnforceRestored switches access control on in a cluster that was filled by [Client.Import], with the
+// administrators of the archive. Unlike [Access.Enforce] it may shut this client out.
+func (a *Access) EnforceRestored(ctx context.Context) error {
+	_, err := a.change("enforce rules", "").Enforce(ctx, &hawserv1.EnforceRequest{On: true, Restored: true})
+	return err
+}
+
 // Show returns tokens and rules, of one identity or, if that is empty, of all.
 func (a *Access) Show(ctx context.Context, identity string) (AccessState, error) {
 	resp, err := a.read("access", identity).ShowAccess(ctx, &hawserv1.ShowAccessRequest{Identity: identity})

@@ -35,6 +35,11 @@ type ExportStart struct {
 	// Work says that after the agents comes their work: see [Client.ExportAll]. An archive of such
 	// items needs the same in its header.
 	Work bool
+	// Access says that the items begin with tokens and rules: see [WithAccess]. The header needs the
+	// same. AccessWithheld says that they are missing because the caller is no administrator.
+	Access, AccessWithheld bool
+	// Continues is the id of the cluster whose place this cluster has taken, empty for none.
+	Continues []byte
 }
 
 // Export streams whole histories out of the cluster, as of one revision: those
@@ -59,7 +64,7 @@ const countTime = 5 * time.Second
 
 func (c *Client) export(ctx context.Context, req *hawserv1.ExportRequest, start func(ExportStart) error, items func([][]byte) error, opts []ReadOption) error {
 	o := showOptions(opts)
-	req.Read = o.proto()
+	req.Read, req.Access = o.proto(), o.access
 	key := req.GetNamespace() + "/" + req.GetPrefix()
 	cl := c.readAnywhere("export", key)
 	cl.slow = countTime
@@ -89,6 +94,7 @@ func exportStart(m *hawserv1.ExportResponse) ExportStart {
 		Generation: hawser.Generation(h.GetGeneration()), Revision: hawser.Revision(h.GetRevision()),
 		Time: h.GetMachineTime().AsTime(), Cluster: h.GetClusterId(), Agents: m.GetAgents(),
 		Committed: m.GetCommittedIndex(), Last: m.GetLastIndex(), Work: m.GetWork(),
+		Access: m.GetAccess(), AccessWithheld: m.GetAccessWithheld(), Continues: h.GetContinues(),
 	}
 }
 

@@ -102,6 +102,7 @@ type retentionOptions struct{ dryRun bool }
 type readOptions struct {
 	stale       bool
 	lastCopy    bool
+	access      bool
 	minRevision hawser.Revision
 	version     uint64 // 0 for the head
 	limit       int    // 0 for all
@@ -258,6 +259,12 @@ func Stale() ReadOption {
 // acknowledged, though the node has not heard so.
 func LastCopy() ReadOption {
 	return readOption(func(o *readOptions) { o.stale, o.lastCopy = true, true })
+}
+
+// WithAccess has a [Client.ExportAll] of all namespaces begin with the hashes of the tokens and the
+// rules of access, if the caller is an administrator. Other reads ignore it.
+func WithAccess() ReadOption {
+	return readOption(func(o *readOptions) { o.access = true })
 }
 
 // MinRevision is [Stale], but the answer reflects at least this revision; the

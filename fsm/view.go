@@ -104,5 +104,25 @@ func (v *View) ExportWork(ctx context.Context, namespace, prefix string, yield f
 	return archive.Export(ctx, v.Cuts(), namespace, prefix, yield)
 }
 
+// ExportAccess returns the tokens and rules that an archive of everything holds. It holds none below
+// [table.Level3]: older members cannot read such an archive.
+func (v *View) ExportAccess() (snapshot.Access, error) {
+	if v.State.Level < table.Level3 {
+		return snapshot.Access{}, nil
+	}
+	record, err := v.Access()
+	if err != nil {
+		return snapshot.Access{}, err
+	}
+	out := snapshot.Access{Enforced: record.Enforced}
+	for _, t := range record.Tokens {
+		out.Tokens = append(out.Tokens, snapshot.Token{ID: t.ID, SHA256: hawser.Hash(t.Hash), Identity: t.Identity, Expires: t.Expires})
+	}
+	for _, r := range record.Rules {
+		out.Rules = append(out.Rules, snapshot.Rule{Identity: r.Identity, Role: uint8(r.Role), Namespace: r.Namespace, Prefix: r.Prefix})
+	}
+	return out, nil
+}
+
 // Access returns tokens and rules of the view's moment.
 func (v *View) Access() (*access.Record, error) { return access.Read(v.Tx()) }

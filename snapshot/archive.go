@@ -39,7 +39,7 @@ func Open(r io.ReaderAt, size int64) (*Archive, error) {
 	if a.trailer, err = readTrailer(r, a.begin, size); err != nil {
 		return nil, err
 	}
-	if a.trailer.more != a.header.Work {
+	if a.trailer.format != a.header.format() {
 		return nil, corruptAt(size-int64(trailerSize), "the trailer is of another format than the header")
 	}
 	end := size - int64(trailerSize)
@@ -53,6 +53,7 @@ func Open(r io.ReaderAt, size int64) (*Archive, error) {
 	if a.summary, err = parseSummary(payload, a.trailer.summary); err != nil {
 		return nil, err
 	}
+	a.header.Continues = a.summary.continues
 	if a.work = a.trailer.summary - a.summary.WorkBytes; a.work < a.trailer.index || a.summary.WorkBytes > 0 && !a.header.Work {
 		return nil, corruptAt(a.trailer.summary, "the summary says that there is more work than can be")
 	}

@@ -14,11 +14,12 @@ import (
 )
 
 // Format is the number of the first format. Archives whose [Header] has Work set are of
-// format 2. This package reads and writes both.
+// format 2, and with Access of format 3. This package reads and writes all three.
 const Format = 1
 
-// workFormat is the format of archives that hold the work of agents.
-const workFormat = 2
+// workFormat is the format of archives that hold the work of agents, accessFormat of those that
+// also hold tokens and rules.
+const workFormat, accessFormat = 2, 3
 
 const (
 	// magic shows at once when a file was sent as text: its first byte is no
@@ -43,13 +44,21 @@ type Header struct {
 	// Work says that the archive also holds the work of agents: messages, effects,
 	// transactions and cuts.
 	Work bool
+	// Access says that the archive also holds tokens and rules: see [Archive.Access]. It needs Work
+	// and all namespaces.
+	Access bool
+	// Continues is the cluster whose place this cluster has taken, zero for none or unknown.
+	Continues [16]byte
 }
 
 // Format returns the number of the archive's format.
-func (h Header) Format() int { return int(formatOf(h.Work)) }
+func (h Header) Format() int { return int(h.format()) }
 
-func formatOf(work bool) uint16 {
-	if work {
+func (h Header) format() uint16 {
+	switch {
+	case h.Access:
+		return accessFormat
+	case h.Work:
 		return workFormat
 	}
 	return Format
@@ -61,7 +70,7 @@ func (h Header) Whole() bool { return h.Namespace == "" }
 // encodeHeader returns magic, format, flags, length, the fields and a CRC-32C.
 func encodeHeader(h Header) []byte {
 	dst := []byte(magic)
-	dst = binary.BigEndian.AppendUint16(dst, formatOf(h.Work))
+	dst = binary.BigEndian.AppendUint16(dst, h.format())
 	dst = binary.BigEndian.AppendUint16(dst, 0) // flags
 	dst = binary.BigEndian.AppendUint32(dst, 0) // length, below
 	dst = append(dst, h.ClusterID[:]...)
@@ -86,7 +95,7 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 	if len(b) < minHeader {
 		return Header{}, 0, corruptAt(int64(len(b)), "the file ends within its header")
 	}
-	if format := binary.BigEndian.Uint16(b[8:]); format < Format || format > workFormat {
+	if format := binary.BigEndian.Uint16(b[8:]); format < Format || format > accessFormat {
 		return Header{}, 0, newerFormat(format)
 	}
 	length := binary.BigEndian.Uint32(b[12:])
@@ -100,7 +109,7 @@ func readHeader(r io.ReaderAt, size int64) (Header, int64, error) {
 func newerFormat(format uint16) error {
 	return &hawser.Error{
 		Code: hawser.CodeUnimplemented, Op: "archive",
-		Msg: fmt.Sprintf("it has format %d, this program knows formats up to %d; use a newer hawser", format, workFormat),
+		Msg: fmt.Sprintf("it has format %d, this program knows formats up to %d; use a newer hawser", format, accessFormat),
 	}
 }
 
@@ -114,13 +123,15 @@ func parseHeader(b []byte) (Header, error) {
 		return Header{}, corruptAt(10, "the header has unknown flags %04x; use a newer hawser", flags)
 	}
 	r := &itemReader{b: body[minHeader:]}
-	h := Header{Work: binary.BigEndian.Uint16(b[8:]) == workFormat}
+	format := binary.BigEndian.Uint16(b[8:])
+	h := Header{Work: format >= workFormat, Access: format >= accessFormat}
 	copy(h.ClusterID[:], r.take(len(h.ClusterID)))
 	h.Generation, h.Revision = hawser.Generation(r.uvarint()), hawser.Revision(r.uvarint())
 	h.CreatedAt = time.Unix(0, r.int63()).UTC()
 	h.Namespace, h.Prefix = r.string(), r.string()
 	r.check(h.Namespace == "" || validName(h.Namespace), "its namespace is not valid")
 	r.check(h.Prefix == "" || h.Namespace != "" && validName(h.Prefix), "its prefix is not valid")
+	r.check(h.Whole() || !h.Access, "only an archive of all namespaces holds tokens and rules")
 	r.check(len(r.b) == 0, "bytes follow it")
 	if r.fault != "" {
 		return Header{}, corruptAt(minHeader, "the header: %s", r.fault)

@@ -376,11 +376,11 @@ func TestHostile_OtherFormats(t *testing.T) {
 		t.Error(err)
 	}
 	newer := bytes.Clone(file)
-	newer[9] = 3
+	newer[9] = 4
 	n := binary.BigEndian.Uint32(newer[12:])
 	binary.BigEndian.PutUint32(newer[n-4:], crc32.Checksum(newer[:n-4], castagnoli))
 	_, err := Open(bytes.NewReader(newer), int64(len(newer)))
-	if !errors.Is(err, hawser.ErrUnimplemented) || !strings.Contains(err.Error(), "format 3") {
+	if !errors.Is(err, hawser.ErrUnimplemented) || !strings.Contains(err.Error(), "format 4") {
 		t.Error(err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // Item is one thing that an archive holds: a pointer to one of the item types
 // of this package. Items come in this order, which FORMAT.md describes:
-// policies, floors, and then agent by agent, in ascending order of namespace
+// those of [Access], policies, floors, and then agent by agent, in ascending order of namespace
 // and name, the agent, the segments that it needs and that were not there
 // before, each with its contents, and its versions, oldest first. After all
 // agents comes their work: see [Header].
@@ -42,6 +42,11 @@ const (
 	typeEffect
 	typeTransaction
 	typeCut
+
+	// Items of access, of format 3.
+	typeToken
+	typeRule
+	typeEnforcement
 )
 
 // MaxItem is the most bytes of one encoded item.
@@ -187,6 +192,12 @@ func newItem(t itemType) Item {
 		return new(Transaction)
 	case typeCut:
 		return new(Cut)
+	case typeToken:
+		return new(Token)
+	case typeRule:
+		return new(Rule)
+	case typeEnforcement:
+		return new(Enforcement)
 	}
 	return nil
 }
@@ -196,6 +207,7 @@ func (t itemType) String() string {
 	names := [...]string{
 		typePolicy: "policy", typeFloor: "floor", typeAgent: "agent", typeSegment: "segment", typeContent: "content", typePart: "part", typeVersion: "version",
 		typeInbox: "inbox", typeMessage: "message", typeSession: "session", typeJournal: "journal", typeEffect: "effect", typeTransaction: "transaction", typeCut: "cut",
+		typeToken: "token", typeRule: "rule", typeEnforcement: "enforcement",
 	}
 	if t == 0 || int(t) >= len(names) {
 		return fmt.Sprintf("item type %d", uint8(t))

@@ -155,7 +155,7 @@ func TestParseItem_RefusesNonsense(t *testing.T) {
 		"state":             {version(func(v *Version) { v.State = hawser.VersionGone })},
 		"number is":         {version(func(v *Version) { v.Number = 0 }), version(func(v *Version) { v.Parent = 1 })},
 		"type 0":            {rawItem{0}},
-		"newer":             {rawItem{byte(typeCut) + 1}, rawItem{255}},
+		"newer":             {rawItem{byte(typeEnforcement) + 1}, rawItem{255}},
 		"empty":             {rawItem{}},
 		"flag":              {rawItem(flipped(version(func(*Version) {}), 3, 8)), rawItem(flipped(&Segment{ID: 1}, 5, 2))},
 		"malformed number":  {rawItem{byte(typeFloor), 0x81, 0x00}},

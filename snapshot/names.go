@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/access"
 )
 
 // CheckNames returns an error that matches hawser.ErrCorrupt unless the names in an item
@@ -22,6 +23,11 @@ func CheckNames(item Item) error {
 			err = fmt.Errorf("prefix %q is not in Unicode normal form C", item.Prefix)
 		}
 		return badName(errors.Join(hawser.CheckNamespace(item.Namespace), err))
+	case *Token:
+		return badName(access.CheckIdentity(item.Identity))
+	case *Rule:
+		_, err := access.NewRule(item.Identity, access.Role(item.Role), item.Namespace, item.Prefix)
+		return badName(err)
 	case *Floor:
 		return badName(hawser.CheckNamespace(item.Namespace))
 	case *Agent:

@@ -3,7 +3,7 @@
 
 package snapshot
 
-// order checks the order of policies, floors and agents.
+// order checks the order of policies, floors and agents, and that items of access precede them.
 type order struct {
 	stage itemType // the last of the three that came
 	last  string   // its key
@@ -18,6 +18,11 @@ func (o *order) take(item Item) error {
 		k = item.Namespace
 	case *Agent:
 		k = key(item.ID)
+	case *Token, *Rule, *Enforcement:
+		if o.stage != 0 {
+			return corruptItem("a %s comes after a %s", item.itemType(), o.stage)
+		}
+		return nil
 	default:
 		return nil
 	}

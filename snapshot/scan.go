@@ -105,7 +105,7 @@ func (a *Archive) Items(e Entry) iter.Seq2[Item, error] {
 }
 
 // Encoded returns all items of the archive in order, encoded, as an import
-// takes them. They are not checked beyond their frames; [Archive.Verify] does
+// takes them, except those of [Archive.Access]. They are not checked beyond their frames; [Archive.Verify] does
 // that. The sequence ends with its first error.
 func (a *Archive) Encoded() iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
@@ -117,6 +117,9 @@ func (a *Archive) Encoded() iter.Seq2[[]byte, error] {
 				item, _, err := s.item()
 				if errors.Is(err, io.EOF) {
 					break
+				}
+				if err == nil && a.header.Access && s.kind == frameCluster && itemType(item[0]).isAccess() {
+					continue
 				}
 				if !yield(item, err) || err != nil {
 					return

@@ -3,7 +3,10 @@
 
 package snapshot
 
-import "time"
+import (
+	"encoding/binary"
+	"time"
+)
 
 // Summary counts what an archive holds.
 type Summary struct {
@@ -26,6 +29,11 @@ type Summary struct {
 	// Messages counts the messages in inboxes. WorkBytes is the size of all work items in the file.
 	Messages, Sessions, Effects, Cuts uint64
 	WorkBytes                         int64
+	// Tokens and Rules are those of [Access].
+	Tokens, Rules uint64
+
+	// continues is that of the [Header]. It is stored here, where older readers skip it.
+	continues [16]byte
 }
 
 // numbers gives each count of a summary its tag. Tags are stored: append
@@ -35,7 +43,7 @@ func (s *Summary) numbers() map[uint64]*uint64 {
 	return map[uint64]*uint64{
 		1: &s.Agents, 2: &s.Deleted, 3: &s.Versions, 4: &s.BadVersions, 9: &s.Segments, 10: &s.Contents,
 		11: &s.Policies, 12: &s.Floors, 13: &s.Transactions, 14: &s.Locks, 15: &s.Leases,
-		17: &s.Messages, 18: &s.Sessions, 19: &s.Effects, 20: &s.Cuts,
+		17: &s.Messages, 18: &s.Sessions, 19: &s.Effects, 20: &s.Cuts, 21: &s.Tokens, 22: &s.Rules,
 	}
 }
 
@@ -46,7 +54,8 @@ const (
 	tagOldest       = 7
 	tagNewest       = 8
 	tagWorkBytes    = 16
-	tagLast         = 20
+	tagContinues    = 23 // and the next: 8 bytes each
+	tagLast         = 24
 )
 
 func encodeSummary(s Summary) []byte {
@@ -65,6 +74,8 @@ func encodeSummary(s Summary) []byte {
 			value = uint64(millis(s.Newest))
 		case tagWorkBytes:
 			value = uint64(s.WorkBytes)
+		case tagContinues, tagContinues + 1:
+			value = binary.BigEndian.Uint64(s.continues[8*(tag-tagContinues):])
 		default:
 			value = *numbers[tag]
 		}
@@ -99,6 +110,8 @@ func parseSummary(b []byte, offset int64) (Summary, error) {
 			s.Newest = r.millis()
 		case tagWorkBytes:
 			s.WorkBytes = r.int63()
+		case tagContinues, tagContinues + 1:
+			binary.BigEndian.PutUint64(s.continues[8*(tag-tagContinues):], r.uvarint())
 		default:
 			value := r.uvarint()
 			if field := numbers[tag]; field != nil {

@@ -26,14 +26,14 @@ type trailer struct {
 	summary int64 // offset of the summary
 	size    int64 // of the file
 	sha     hawser.Hash
-	more    bool // the archive is of format 2
+	format  uint16
 }
 
 // appendTrailer appends format, flags, offsets, SHA-256 of all before the
 // trailer, CRC-32C of the trailer, and endMagic.
 func appendTrailer(dst []byte, t trailer) []byte {
 	begin := len(dst)
-	dst = binary.BigEndian.AppendUint16(dst, formatOf(t.more))
+	dst = binary.BigEndian.AppendUint16(dst, max(t.format, Format))
 	dst = binary.BigEndian.AppendUint16(dst, 0)
 	for _, v := range []int64{t.agents, t.table, t.index, t.summary, t.size} {
 		dst = binary.BigEndian.AppendUint64(dst, uint64(v))
@@ -70,8 +70,8 @@ func parseTrailer(b []byte, header, size int64) (trailer, error) {
 	if got, sum := crc32.Checksum(body, castagnoli), binary.BigEndian.Uint32(rest); got != sum {
 		return trailer{}, corruptAt(at, "the trailer has checksum %08x, expected %08x", got, sum)
 	}
-	t := trailer{more: binary.BigEndian.Uint16(body) == workFormat}
-	if binary.BigEndian.Uint16(body) != formatOf(t.more) || binary.BigEndian.Uint16(body[2:]) != 0 {
+	t := trailer{format: binary.BigEndian.Uint16(body)}
+	if t.format < Format || t.format > accessFormat || binary.BigEndian.Uint16(body[2:]) != 0 {
 		return trailer{}, corruptAt(at, "the trailer is of an unknown format")
 	}
 	for i, field := range []*int64{&t.agents, &t.table, &t.index, &t.summary, &t.size} {

@@ -142,6 +142,10 @@ func (v *verifier) clusterItem(o *order, item Item) error {
 		v.counted.Policies++
 	case *Floor:
 		v.counted.Floors++
+	case *Token, *Rule, *Enforcement:
+		if err := v.counted.addAccess(v.shared.archive.header, item); err != nil {
+			return err
+		}
 	default:
 		return corruptItem("a %s before the first agent", item.itemType())
 	}
@@ -160,7 +164,7 @@ func (v *verifier) work() error {
 			return nil
 		}
 		if err == nil {
-			if err = CheckNames(item); item.itemType() < typeInbox {
+			if err = CheckNames(item); item.itemType() < typeInbox || item.itemType().isAccess() {
 				err = corruptItem("a %s among the work of agents", item.itemType())
 			}
 			v.counted.addWork(item)
@@ -316,6 +320,7 @@ func (v *verifier) compareSummary() {
 	stated, counted := v.shared.archive.summary, v.counted
 	counted.BadVersions = v.report.KnownBad
 	counted.Locks, counted.Leases, counted.WorkBytes = stated.Locks, stated.Leases, stated.WorkBytes
+	counted.continues = stated.continues
 	if !v.shared.archive.header.Work {
 		counted.Transactions = stated.Transactions
 	}

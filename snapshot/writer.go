@@ -17,6 +17,7 @@ import (
 // others. It is not safe for concurrent use. After an error it only repeats it.
 type Writer struct {
 	w      io.Writer
+	header Header
 	offset int64
 	sum    hash.Hash
 	err    error
@@ -42,9 +43,10 @@ type Writer struct {
 // nobody: it gets frames of up to 1 MiB. Errors are those of w, or match
 // hawser.ErrInvalid.
 func NewWriter(w io.Writer, h Header) (*Writer, error) {
-	x := &Writer{w: w, sum: sha256.New(), kind: frameCluster, shared: newShared(), trailer: trailer{more: h.Work}}
+	x := &Writer{w: w, sum: sha256.New(), kind: frameCluster, shared: newShared(), header: h, trailer: trailer{format: h.format()}}
+	x.summary.continues = h.Continues
 	b := encodeHeader(h)
-	if _, err := parseHeader(b); err != nil || len(b) > maxHeader {
+	if _, err := parseHeader(b); err != nil || len(b) > maxHeader || h.Access && !h.Work {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "archive", Msg: "its header cannot be written", Err: err}
 	}
 	if err := x.write(b); err != nil {
@@ -114,6 +116,8 @@ func (w *Writer) note(item Item) error {
 	case *Floor:
 		w.summary.Floors++
 		return nil
+	case *Token, *Rule, *Enforcement:
+		return w.summary.addAccess(w.header, item)
 	}
 	if w.work > 0 {
 		w.summary.addWork(item)
@@ -239,7 +243,7 @@ func (w *Writer) Close() error {
 
 // beginWork ends the agents with the first item of their work.
 func (w *Writer) beginWork(item Item) error {
-	if !w.trailer.more {
+	if !w.header.Work {
 		return corruptItem("a %s is in archives of format %d only", item.itemType(), workFormat)
 	}
 	if w.work > 0 {

@@ -97,6 +97,9 @@ func (s *Service) Enforce(ctx context.Context, r *hawserv1.EnforceRequest) (*haw
 	if r.GetOn() {
 		check = b.Access.CheckAdmin
 	}
+	if r.GetOn() && r.GetRestored() {
+		check = b.checkRestored
+	}
 	if err := check(ctx); err != nil {
 		return nil, err
 	}

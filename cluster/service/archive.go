@@ -58,10 +58,15 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 	if err != nil {
 		return unexecuted(err)
 	}
+	access, withheld, err := b.exportAccess(ctx, r, view)
+	if err != nil {
+		return unexecuted(err)
+	}
 	info := view.Info()
 	first := &hawserv1.ExportResponse{
 		Header: b.header(info, info.Revision), Agents: agents,
 		CommittedIndex: from.Committed, LastIndex: from.Last, Work: r.GetWork() && view.HasWork(),
+		Access: !access.IsZero(), AccessWithheld: withheld,
 	}
 	// At once: the client asks elsewhere if nothing comes, and a long history takes a while.
 	if err := stream.Send(first); err != nil {
@@ -72,7 +77,10 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 		export = view.ExportAll
 	}
 	out := exported{send: stream.Send, reading: throttle.New(readRate, &b.Machine.Disk().Pacer), m: &hawserv1.ExportResponse{}}
-	err = export(ctx, namespace, prefix, func(item snapshot.Item) error { return out.add(ctx, b.Access.Exported(ctx, item)) })
+	add := func(item snapshot.Item) error { return out.add(ctx, b.Access.Exported(ctx, item)) }
+	if err = access.Each(add); err == nil {
+		err = export(ctx, namespace, prefix, add)
+	}
 	if err != nil {
 		return unexecuted(err)
 	}

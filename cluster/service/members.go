@@ -28,7 +28,7 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 	resp := b.Describe()
 	resp.Header = b.here()
 	if !r.GetAlone() && !isForwarded(ctx) {
-		resp.Conditions = append(resp.Conditions, b.conditionsOfOthers(ctx, resp.GetMembers())...)
+		resp.Conditions = append(resp.Conditions, b.conditionsOfOthers(ctx, resp.GetMembers(), resp.GetHeader())...)
 	}
 	for _, held := range resp.GetConditions() { // also as text, which older clients show
 		resp.Notes = append(resp.Notes, condition.Finding{Node: held.GetNode(), Text: held.GetText()}.String())
@@ -41,8 +41,9 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 const othersTime = 500 * time.Millisecond
 
 // conditionsOfOthers returns what hurts the other nodes, as far as they answer.
-// Old ones know no conditions.
-func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Member) []*hawserv1.Condition {
+// Old ones know no conditions. It gives the header the leader's time: in an idle
+// cluster a follower knows only that of the last entry.
+func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Member, header *hawserv1.Header) []*hawserv1.Condition {
 	ctx, cancel := context.WithTimeout(ctx, othersTime)
 	defer cancel()
 	told := make([][]*hawserv1.Condition, len(members))
@@ -58,6 +59,9 @@ func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Me
 			}
 			if status, err := hawserv1.NewClusterClient(conn).Status(ctx, &hawserv1.StatusRequest{}); err == nil {
 				told[i] = status.GetConditions()
+				if at := status.GetHeader().GetMachineTime(); at != nil && m.GetId() == header.GetLeader() {
+					header.MachineTime = at
+				}
 			}
 		})
 	}

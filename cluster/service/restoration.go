@@ -27,6 +27,8 @@ type restoration struct {
 	archive hawser.Hash
 	// done is how many items the machine has, seen how many have come.
 	done, seen uint64
+	// access has the tokens and rules that have come. They count as no items.
+	access snapshot.Access
 }
 
 // take restores the next items, but for those that are there already. One
@@ -36,16 +38,24 @@ func (r *restoration) take(ctx context.Context, items [][]byte) error {
 	return r.orGiveUp(ctx, r.restore(ctx, items))
 }
 
-func (r *restoration) restore(ctx context.Context, items [][]byte) error {
-	for _, item := range items {
+func (r *restoration) restore(ctx context.Context, all [][]byte) error {
+	items := make([][]byte, 0, len(all))
+	for _, item := range all {
 		// Here it does no harm yet; an item that the machine refuses ends the
 		// import for good.
 		parsed, err := snapshot.ParseItem(item)
 		if err == nil {
 			err = snapshot.CheckNames(parsed)
 		}
+		isAccess := false
+		if err == nil {
+			isAccess, err = r.access.Add(parsed)
+		}
 		if err != nil {
 			return badImport(fmt.Sprintf("item %d: %v", r.seen, err))
+		}
+		if !isAccess {
+			items = append(items, item)
 		}
 	}
 	for len(items) > 0 {
@@ -73,6 +83,9 @@ func (r *restoration) restore(ctx context.Context, items [][]byte) error {
 
 // end completes the import.
 func (r *restoration) end(ctx context.Context, end *hawserv1.ImportEnd) (*hawserv1.ImportResponse, error) {
+	if err := r.b.restoreAccess(ctx, r.access); err != nil {
+		return nil, unexecuted(err)
+	}
 	result, err := r.b.insist(ctx, &history.ImportEnd{Archive: r.archive, Agents: end.GetAgents(), Versions: end.GetVersions()})
 	switch {
 	case errors.Is(err, hawser.ErrOutcomeUnknown):

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,9 @@ func (p *program) backupDrill() *cli.Command {
 		Description: `Starts a node on loopback, restores everything into it, saves it again and compares
 both archives. The node and its files, in the folder for temporary files ($TMPDIR),
 are removed at the end. Exit code 1 if the archive cannot be restored whole.
+
+After a recovery the place has archives of the old cluster and of the new one. The
+drill takes the new cluster's. Among unrelated clusters, choose with --cluster.
 
 Examples:
    hawser backup drill --backup-to /var/backups/hawser
@@ -123,22 +127,9 @@ func writeTextfile(path, text string) error {
 
 // drillNewest tries the newest archive of a place, good or not.
 func (p *program) drillNewest(c *cli.Context, place archives.Place, secrets seal.Secrets) (view drillView, err error) {
-	files, _, err := archives.List(c.Context, place, "")
+	newest, err := p.chooseArchive(c.Context, place, c.String(flagCluster), secrets)
 	if err != nil {
 		return view, err
-	}
-	var newest archives.File
-	for _, f := range files {
-		switch {
-		case !strings.HasPrefix(c.String(flagCluster), f.Cluster) && c.IsSet(flagCluster):
-		case newest.Name == "":
-			newest = f
-		case newest.Cluster != f.Cluster:
-			return view, usageErrorf("%s has archives of several clusters, such as %s and %s: choose one with --%s ID", place, newest.Cluster, f.Cluster, flagCluster)
-		}
-	}
-	if newest.Name == "" {
-		return view, fmt.Errorf("%s has no archive of the cluster", place)
 	}
 	view.Archive, view.Begun = newest.Name, newest.At
 	a, closeFile, err := archives.Open(c.Context, place, newest.Name, secrets)
@@ -157,6 +148,10 @@ func (p *program) rehearseRestore(c *cli.Context, a *snapshot.Archive, secrets s
 	if err == nil {
 		err = report.Err()
 	}
+	if err != nil {
+		return err
+	}
+	access, err := a.Access()
 	if err != nil {
 		return err
 	}
@@ -182,7 +177,7 @@ func (p *program) rehearseRestore(c *cli.Context, a *snapshot.Archive, secrets s
 		return err
 	}
 	defer func() { err = errors.Join(err, conn.Close()) }()
-	if err := p.importArchive(c.Context, a, conn, patience); err != nil {
+	if err := p.importArchive(c.Context, a, access, conn, patience); err != nil {
 		return err
 	}
 	return p.compareCopy(c.Context, a, conn, saveJob{path: filepath.Join(dir, "copy.hawser"), secrets: secrets, stall: patience, bar: p.progress("comparing")})
@@ -210,7 +205,23 @@ func (p *program) compareCopy(ctx context.Context, a *snapshot.Archive, conn *cl
 	if differ > 0 {
 		return fmt.Errorf("what was restored differs from the archive in %s; %s", plural(uint64(differ), "agent"), first)
 	}
-	return compareWork(a.Summary(), restored.Summary())
+	was, wasErr := a.Access()
+	is, isErr := restored.Access()
+	if err := errors.Join(wasErr, isErr); err != nil {
+		return err
+	}
+	return errors.Join(compareWork(a.Summary(), restored.Summary()), compareAccess(was, is, time.Now()))
+}
+
+// compareAccess compares rules, and the tokens that have not expired. The drill's node enforces nothing.
+func compareAccess(was, is snapshot.Access, now time.Time) error {
+	expired := func(t snapshot.Token) bool { return t.Expires != 0 && t.Expires <= now.Add(time.Minute).UnixNano() }
+	was.Tokens, is.Tokens = slices.DeleteFunc(was.Tokens, expired), slices.DeleteFunc(is.Tokens, expired)
+	if was.Enforced = is.Enforced; !was.Equal(is) {
+		return fmt.Errorf("the restored tokens and rules (%d and %d) differ from those of the archive (%d and %d)",
+			len(is.Tokens), len(is.Rules), len(was.Tokens), len(was.Rules))
+	}
+	return nil
 }
 
 // compareWork compares what agents go on with. Transactions do not count: the copy removes those

@@ -87,12 +87,21 @@ func (s stopped) ExportAll(
 	if err != nil {
 		return err
 	}
+	access, err := view.ExportAccess() // the command saves all namespaces
+	if err != nil {
+		return err
+	}
 	info := view.Info()
 	if err := start(client.ExportStart{
 		Generation: info.Generation, Revision: info.Revision, Time: info.Time, Cluster: info.ClusterID[:], Agents: agents,
 		Committed: cmp.Or(s.node.Committed, s.node.Last), Last: s.node.Last, Work: view.HasWork(),
+		Access: !access.IsZero(), Continues: info.Continues[:],
 	}); err != nil {
 		return err
 	}
-	return view.ExportAll(ctx, namespace, prefix, func(item snapshot.Item) error { return items([][]byte{snapshot.AppendItem(nil, item)}) })
+	add := func(item snapshot.Item) error { return items([][]byte{snapshot.AppendItem(nil, item)}) }
+	if err := access.Each(add); err != nil {
+		return err
+	}
+	return view.ExportAll(ctx, namespace, prefix, add)
 }

@@ -129,6 +129,8 @@ type totalsView struct {
 	Effects      uint64  `json:"effects"`
 	Cuts         uint64  `json:"cuts"`
 	WorkBytes    int64   `json:"work_bytes"`
+	Tokens       uint64  `json:"tokens"`
+	Rules        uint64  `json:"rules"`
 }
 
 // entryView is an agent of an archive as JSON.
@@ -157,6 +159,7 @@ func viewArchive(path string, a *snapshot.Archive) archiveView {
 			Oldest: timestamp(s.Oldest), Newest: timestamp(s.Newest), Segments: s.Segments, Contents: s.Contents,
 			Policies: s.Policies, Floors: s.Floors, Transactions: s.Transactions, Locks: s.Locks, Leases: s.Leases,
 			Messages: s.Messages, Sessions: s.Sessions, Effects: s.Effects, Cuts: s.Cuts, WorkBytes: s.WorkBytes,
+			Tokens: s.Tokens, Rules: s.Rules,
 		},
 	}
 }
@@ -169,13 +172,13 @@ func viewEntry(e snapshot.Entry) entryView {
 	}
 }
 
-// contentText says how many versions an archive holds, and what of the agents' work.
+// contentText says how many versions an archive holds, and what of the agents' work and of access.
 func contentText(s snapshot.Summary) string {
 	parts := []string{plural(s.Versions, "version")}
 	for _, part := range []struct {
 		n    uint64
 		noun string
-	}{{s.Messages, "message"}, {s.Effects, "effect"}, {s.Transactions, "transaction"}, {s.Cuts, "cut"}} {
+	}{{s.Messages, "message"}, {s.Effects, "effect"}, {s.Transactions, "transaction"}, {s.Cuts, "cut"}, {s.Tokens, "token"}, {s.Rules, "rule"}} {
 		if part.n > 0 {
 			parts = append(parts, plural(part.n, part.noun))
 		}
@@ -223,7 +226,7 @@ func (p *program) inspectTable(a *snapshot.Archive, entries iter.Seq2[snapshot.E
 		"content bytes", strconv.FormatInt(s.ContentBytes, 10), "stored bytes", strconv.FormatInt(s.StoredBytes, 10), "ratio", ratioText(s.ContentBytes, s.StoredBytes),
 		"oldest", clock(s.Oldest), "newest", clock(s.Newest), "policies", optional(s.Policies),
 		"messages", work(s.Messages), "effects", work(s.Effects), "cuts", work(s.Cuts), "transactions", number(s.Transactions),
-		"locks", number(s.Locks), "leases", number(s.Leases))
+		"locks", number(s.Locks), "leases", number(s.Leases), "tokens", optional(s.Tokens), "rules", optional(s.Rules))
 	if err != nil {
 		return err
 	}

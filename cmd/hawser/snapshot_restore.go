@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -24,6 +25,9 @@ func (p *program) snapshotRestore() *cli.Command {
 		Description: `Without --agent and --prefix everything goes into a new, empty cluster: the whole
 archive is verified first, and the cluster begins a new generation. A restore that
 was interrupted is gone on with by the same command.
+
+The archive's tokens and rules of access are added to those of the cluster. If the old
+cluster enforced its rules, the new one does too, and you need a token from then on.
 
 The cluster has an id of its own. Programs that ran with the one that the archive was
 made of take it for another cluster and stay away from it. When it takes that one's
@@ -56,6 +60,7 @@ Examples:
 			&cli.StringFlag{Name: flagAs, Usage: "with --agent: restore it under another `NAME`"},
 			&cli.StringFlag{Name: flagPrefix, Usage: "only agents of --namespace whose names start with the segments of `PREFIX`"},
 			&cli.StringFlag{Name: flagContinues, Usage: "let the clients of `CLUSTER` go over to this one: its id, or \"archive\" for the cluster that the archive was made of"},
+			&cli.BoolFlag{Name: flagWithoutAccess, Usage: "restore everything except tokens and rules of access"},
 			&cli.BoolFlag{Name: flagDryRun, Usage: "change nothing, print what would happen"},
 		}, archiveFlags()...),
 		Action: p.runRestore,
@@ -99,7 +104,8 @@ type importer interface {
 }
 
 const (
-	flagContinues = "continues"
+	flagContinues     = "continues"
+	flagWithoutAccess = "without-access"
 	// continuesArchive stands for the cluster that the archive was made of.
 	continuesArchive = "archive"
 )
@@ -124,9 +130,13 @@ type importedView struct {
 	// Continues is the cluster whose clients go over to this one.
 	Continues string `json:"continues,omitempty"`
 	DryRun    bool   `json:"dry_run"`
+	// Tokens and Rules count those of the archive. Enforced says that the restore switches access control on.
+	Tokens   int  `json:"tokens"`
+	Rules    int  `json:"rules"`
+	Enforced bool `json:"enforced"`
 }
 
-func (p *program) restoreAll(c *cli.Context, a *snapshot.Archive, conn importer) error {
+func (p *program) restoreAll(c *cli.Context, a *snapshot.Archive, conn *client.Client) error {
 	before, err := continued(c, a.Header())
 	if err != nil {
 		return err
@@ -139,13 +149,23 @@ func (p *program) restoreAll(c *cli.Context, a *snapshot.Archive, conn importer)
 		return hint(err, "nothing was restored; \"hawser snapshot verify\" lists what is bad\n%s", wayOut)
 	}
 	view := importedView{Agents: a.Summary().Agents, Deleted: a.Summary().Deleted, Versions: a.Summary().Versions, Continues: before, DryRun: c.Bool(flagDryRun)}
+	var access snapshot.Access
+	if !c.Bool(flagWithoutAccess) {
+		if access, err = a.Access(); err != nil {
+			return err
+		}
+	}
+	view.Tokens, view.Rules, view.Enforced = len(access.Tokens), len(access.Rules), access.Enforced
 	if view.DryRun {
 		err = checkEmpty(c.Context, conn, stallTimeout(c))
 	} else {
-		err = p.importArchive(c.Context, a, conn, stallTimeout(c))
+		err = p.importArchive(c.Context, a, access, conn, stallTimeout(c))
 	}
 	if errors.Is(err, hawser.ErrRefused) {
 		return hint(err, "--%s, --%s and --%s restore agents into a cluster that is in use", flagAgent, flagPrefix, flagAt)
+	}
+	if errors.Is(err, hawser.ErrInvalid) && !access.IsZero() && strings.Contains(err.Error(), "a newer Hawser") {
+		return hint(err, "nodes of older versions take no tokens and rules: upgrade them, or add --%s", flagWithoutAccess)
 	}
 	if err != nil {
 		return err
@@ -155,15 +175,27 @@ func (p *program) restoreAll(c *cli.Context, a *snapshot.Archive, conn importer)
 			return hint(err, "everything was restored, but clients of cluster %s do not come here yet; repeat the same command", before)
 		}
 	}
+	if access.Enforced && !view.DryRun { // last, because it may shut this client out
+		if err := conn.Access().EnforceRestored(c.Context); err != nil {
+			return hint(err, "everything was restored, but access control is not on yet; repeat the same command")
+		}
+		say(p.stderr, "access control is on, as in the archive's cluster. Tokens that were revoked after the archive was made\n"+
+			"are good again: check \"hawser token list\"\n")
+	}
+	return p.printImported(c, view, a.Summary())
+}
+
+func (p *program) printImported(c *cli.Context, view importedView, s snapshot.Summary) error {
 	if wantsJSON(c) {
 		return p.writeJSON(view)
 	}
+	s.Tokens, s.Rules = uint64(view.Tokens), uint64(view.Rules)
 	verb := "restored"
 	if view.DryRun {
 		verb = "would restore"
 	}
-	_, err = fmt.Fprintf(p.stdout, "%s %s with %s\n", verb, agentCount(view.Agents, view.Deleted), contentText(a.Summary()))
-	if before == "" && !view.DryRun {
+	_, err := fmt.Fprintf(p.stdout, "%s %s with %s\n", verb, agentCount(view.Agents, view.Deleted), contentText(s))
+	if view.Continues == "" && !view.DryRun {
 		say(p.stderr, "programs that ran with the archive's cluster stay away from this one; if it takes that one's place,\n"+
 			"repeat the command with --%s %s\n", flagContinues, continuesArchive)
 	}
@@ -194,8 +226,8 @@ func checkEmpty(ctx context.Context, conn exporter, stall time.Duration) error {
 	}
 }
 
-// importArchive sends all items of the archive.
-func (p *program) importArchive(ctx context.Context, a *snapshot.Archive, conn importer, stall time.Duration) error {
+// importArchive sends tokens and rules, and all other items of the archive.
+func (p *program) importArchive(ctx context.Context, a *snapshot.Archive, access snapshot.Access, conn importer, stall time.Duration) error {
 	ctx, moved, stop := untilStalled(ctx, stall)
 	defer stop()
 	bar := p.progress("restoring")
@@ -206,6 +238,14 @@ func (p *program) importArchive(ctx context.Context, a *snapshot.Archive, conn i
 	}
 	sent, agents := int64(0), int64(0)
 	_, err := conn.Import(ctx, start, func(yield func([]byte, error) bool) {
+		if access.Each(func(item snapshot.Item) error {
+			if !yield(snapshot.AppendItem(nil, item), nil) {
+				return errSeen
+			}
+			return nil
+		}) != nil {
+			return
+		}
 		for item, err := range a.Encoded() {
 			moved()
 			sent += int64(len(item))

@@ -28,7 +28,8 @@ func (p *program) snapshotSave() *cli.Command {
 		Name: "save", Usage: "write an archive of a namespace, while the cluster works", ArgsUsage: "FILE",
 		Description: `Any node serves it. The archive holds every version of every agent as of one
 revision, and what agents go on with: messages that wait, effects, cuts and
-transactions. With --prefix it has no cuts and transactions.
+transactions. With --prefix it has no cuts and transactions. With --all-namespaces
+it also has the rules of access and the hashes of tokens, if an administrator saves it.
 
 When so many nodes are lost that no majority is left, --stale saves all that the
 newest of the others has, and "snapshot restore --continues archive" makes a new
@@ -90,6 +91,9 @@ func (p *program) printSaved(c *cli.Context, saved savedView) error {
 		say(p.stderr, "hawser: entries %d to %d of the node's log are in the archive too; it has not heard whether they were acknowledged\n",
 			saved.committed+1, saved.last)
 	}
+	if saved.accessWithheld {
+		say(p.stderr, "hawser: the archive lacks tokens and rules of access: only an administrator may save them\n")
+	}
 	if saved.Agents+saved.Deleted == 0 {
 		say(p.stderr, "hawser: the archive has no agent: is the namespace right, and the --%s, if you gave one? \"hawser agent list\" shows the names\n", flagPrefix)
 	}
@@ -120,12 +124,15 @@ type savedView struct {
 	Effects      uint64 `json:"effects"`
 	Transactions uint64 `json:"transactions"`
 	Cuts         uint64 `json:"cuts"`
+	Tokens       uint64 `json:"tokens"`
+	Rules        uint64 `json:"rules"`
 	// EncryptionKey is the id of the key.
 	EncryptionKey string `json:"encryption_key,omitempty"`
 
 	// Entries of the node's log, see client.ExportStart.
 	committed, last uint64
 	summary         snapshot.Summary
+	accessWithheld  bool
 }
 
 // saveJob makes one archive.
@@ -169,8 +176,8 @@ func (j saveJob) view(file string, w *snapshot.Writer, start client.ExportStart)
 	return savedView{
 		File: file, Size: w.Size(), SHA256: w.SHA256().String(), Generation: uint64(start.Generation), Revision: uint64(start.Revision),
 		Agents: sum.Agents, Deleted: sum.Deleted, Versions: sum.Versions, ContentBytes: sum.ContentBytes,
-		Messages: sum.Messages, Effects: sum.Effects, Transactions: sum.Transactions, Cuts: sum.Cuts,
-		EncryptionKey: j.encryptionKey(), committed: start.Committed, last: start.Last, summary: sum,
+		Messages: sum.Messages, Effects: sum.Effects, Transactions: sum.Transactions, Cuts: sum.Cuts, Tokens: sum.Tokens, Rules: sum.Rules,
+		EncryptionKey: j.encryptionKey(), committed: start.Committed, last: start.Last, summary: sum, accessWithheld: start.AccessWithheld,
 	}
 }
 
@@ -195,8 +202,9 @@ func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (*snapsh
 	err := from.ExportAll(ctx, j.namespace, j.prefix, func(s client.ExportStart) (err error) {
 		moved()
 		start = s
-		h := snapshot.Header{Generation: s.Generation, Revision: s.Revision, CreatedAt: s.Time, Namespace: j.namespace, Prefix: j.prefix, Work: s.Work}
+		h := snapshot.Header{Generation: s.Generation, Revision: s.Revision, CreatedAt: s.Time, Namespace: j.namespace, Prefix: j.prefix, Work: s.Work, Access: s.Access}
 		copy(h.ClusterID[:], s.Cluster)
+		copy(h.Continues[:], s.Continues)
 		w, err = snapshot.NewWriter(f, h)
 		return err
 	}, func(items [][]byte) error {
@@ -209,7 +217,7 @@ func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (*snapsh
 		sum := w.Summary()
 		j.bar.show(int64(sum.Agents), int64(start.Agents), plural(sum.Versions, "version")+", "+byteCount(w.Size()))
 		return nil
-	}, j.reads...)
+	}, append([]client.ReadOption{client.WithAccess()}, j.reads...)...)
 	if err == nil && w == nil {
 		err = &hawser.Error{Code: hawser.CodeInternal, Op: "export", Msg: "the node sent nothing"}
 	}

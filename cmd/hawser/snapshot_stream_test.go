@@ -173,7 +173,7 @@ func TestImportArchive(t *testing.T) {
 	}
 	defer closeFile()
 	to := &fakeCluster{}
-	if err := quiet().importArchive(t.Context(), a, to, time.Minute); err != nil {
+	if err := quiet().importArchive(t.Context(), a, snapshot.Access{}, to, time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	if !slices.EqualFunc(to.taken, itemsOf(crew...), bytes.Equal) {

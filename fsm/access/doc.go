@@ -4,7 +4,7 @@
 // Package access stores who may do what: the hashes of tokens, the rules, and
 // whether they are enforced. It decides nothing; see cluster/access.
 //
-// All of it is one record, which belongs to the cluster and not to its agents:
-// no archive has it, and restoring one leaves it as it is. Every command is of
-// [table.Level2].
+// All of it is one record, which belongs to the cluster and not to its agents.
+// The restore of an archive adds to it by the commands of this package. Every
+// command is of [table.Level2].
 package access

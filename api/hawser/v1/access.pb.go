@@ -831,8 +831,10 @@ func (x *ExplainResponse) GetEnforced() bool {
 }
 
 type EnforceRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	On            bool                   `protobuf:"varint,1,opt,name=on,proto3" json:"on,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	On    bool                   `protobuf:"varint,1,opt,name=on,proto3" json:"on,omitempty"`
+	// With on: the caller has restored the administrators from an archive, and need not be one.
+	Restored      bool `protobuf:"varint,2,opt,name=restored,proto3" json:"restored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -870,6 +872,13 @@ func (*EnforceRequest) Descriptor() ([]byte, []int) {
 func (x *EnforceRequest) GetOn() bool {
 	if x != nil {
 		return x.On
+	}
+	return false
+}
+
+func (x *EnforceRequest) GetRestored() bool {
+	if x != nil {
+		return x.Restored
 	}
 	return false
 }
@@ -1168,9 +1177,10 @@ const file_hawser_v1_access_proto_rawDesc = "" +
 	"\rwhole_cluster\x18\x04 \x01(\bR\fwholeCluster\x12)\n" +
 	"\x04rule\x18\x05 \x01(\v2\x15.hawser.v1.AccessRuleR\x04rule\x12\x1a\n" +
 	"\bidentity\x18\x06 \x01(\tR\bidentity\x12\x1a\n" +
-	"\benforced\x18\a \x01(\bR\benforced\" \n" +
+	"\benforced\x18\a \x01(\bR\benforced\"<\n" +
 	"\x0eEnforceRequest\x12\x0e\n" +
-	"\x02on\x18\x01 \x01(\bR\x02on\"<\n" +
+	"\x02on\x18\x01 \x01(\bR\x02on\x12\x1a\n" +
+	"\brestored\x18\x02 \x01(\bR\brestored\"<\n" +
 	"\x0fEnforceResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x16\n" +
 	"\x14ListStrangersRequest\"\x8d\x01\n" +

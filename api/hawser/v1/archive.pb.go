@@ -33,7 +33,9 @@ type ExportRequest struct {
 	Read   *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
 	// The items of archives of format 2 are wanted: after the agents comes their work, such as
 	// messages and effects. Older nodes, and clusters in an upgrade, send those of format 1.
-	Work          bool `protobuf:"varint,4,opt,name=work,proto3" json:"work,omitempty"`
+	Work bool `protobuf:"varint,4,opt,name=work,proto3" json:"work,omitempty"`
+	// Tokens and rules are wanted too, as the first items: format 3. It needs work and all namespaces.
+	Access        bool `protobuf:"varint,5,opt,name=access,proto3" json:"access,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -96,6 +98,13 @@ func (x *ExportRequest) GetWork() bool {
 	return false
 }
 
+func (x *ExportRequest) GetAccess() bool {
+	if x != nil {
+		return x.Access
+	}
+	return false
+}
+
 type ExportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The first message only.
@@ -111,9 +120,13 @@ type ExportResponse struct {
 	CommittedIndex uint64 `protobuf:"varint,5,opt,name=committed_index,json=committedIndex,proto3" json:"committed_index,omitempty"`
 	LastIndex      uint64 `protobuf:"varint,6,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	// The first message only: the items are those of format 2.
-	Work          bool `protobuf:"varint,7,opt,name=work,proto3" json:"work,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Work bool `protobuf:"varint,7,opt,name=work,proto3" json:"work,omitempty"`
+	// The first message only: the items begin with tokens and rules, and are those of format 3.
+	Access bool `protobuf:"varint,8,opt,name=access,proto3" json:"access,omitempty"`
+	// The first message only: tokens and rules were wanted, and the caller is no administrator.
+	AccessWithheld bool `protobuf:"varint,9,opt,name=access_withheld,json=accessWithheld,proto3" json:"access_withheld,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ExportResponse) Reset() {
@@ -195,11 +208,27 @@ func (x *ExportResponse) GetWork() bool {
 	return false
 }
 
+func (x *ExportResponse) GetAccess() bool {
+	if x != nil {
+		return x.Access
+	}
+	return false
+}
+
+func (x *ExportResponse) GetAccessWithheld() bool {
+	if x != nil {
+		return x.AccessWithheld
+	}
+	return false
+}
+
 type ImportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The first message only.
 	Start *ImportStart `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
-	Items [][]byte     `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`
+	// Tokens and rules among them are added to those of the cluster at the end. The import does
+	// not switch access control on.
+	Items [][]byte `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`
 	// The last message only.
 	End           *ImportEnd `protobuf:"bytes,3,opt,name=end,proto3" json:"end,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -533,12 +562,13 @@ var File_hawser_v1_archive_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_archive_proto_rawDesc = "" +
 	"\n" +
-	"\x17hawser/v1/archive.proto\x12\thawser.v1\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\x85\x01\n" +
+	"\x17hawser/v1/archive.proto\x12\thawser.v1\x1a\x15hawser/v1/state.proto\x1a\x15hawser/v1/types.proto\"\x9d\x01\n" +
 	"\rExportRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12*\n" +
 	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12\x12\n" +
-	"\x04work\x18\x04 \x01(\bR\x04work\"\xe1\x01\n" +
+	"\x04work\x18\x04 \x01(\bR\x04work\x12\x16\n" +
+	"\x06access\x18\x05 \x01(\bR\x06access\"\xa2\x02\n" +
 	"\x0eExportResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\x04R\x06agents\x12\x14\n" +
@@ -547,7 +577,9 @@ const file_hawser_v1_archive_proto_rawDesc = "" +
 	"\x0fcommitted_index\x18\x05 \x01(\x04R\x0ecommittedIndex\x12\x1d\n" +
 	"\n" +
 	"last_index\x18\x06 \x01(\x04R\tlastIndex\x12\x12\n" +
-	"\x04work\x18\a \x01(\bR\x04work\"{\n" +
+	"\x04work\x18\a \x01(\bR\x04work\x12\x16\n" +
+	"\x06access\x18\b \x01(\bR\x06access\x12'\n" +
+	"\x0faccess_withheld\x18\t \x01(\bR\x0eaccessWithheld\"{\n" +
 	"\rImportRequest\x12,\n" +
 	"\x05start\x18\x01 \x01(\v2\x16.hawser.v1.ImportStartR\x05start\x12\x14\n" +
 	"\x05items\x18\x02 \x03(\fR\x05items\x12&\n" +

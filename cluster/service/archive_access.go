@@ -1,0 +1,92 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/access"
+	words "github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// exportAccess returns the tokens and rules for an export. Only administrators get them: the role
+// operate may export all agents, and may not see who else has access.
+func (b *Backend) exportAccess(ctx context.Context, r *hawserv1.ExportRequest, view *fsm.View) (_ snapshot.Access, withheld bool, err error) {
+	if !r.GetAccess() || !r.GetWork() || r.GetNamespace() != "" {
+		return snapshot.Access{}, false, nil
+	}
+	found, err := view.ExportAccess()
+	if (found.Enforced || b.Access.Enforced()) && !found.IsZero() && b.Access.CheckAdmin(ctx) != nil {
+		return snapshot.Access{}, true, err
+	}
+	return found, false, err
+}
+
+// restoreAccess adds the tokens and rules of an archive to a cluster that is being filled from it. The
+// cluster's own stay as they are, so that whoever restores keeps the right to. After the import has
+// ended it adds nothing: a repeat must not bring back a token that was revoked since.
+func (b *Backend) restoreAccess(ctx context.Context, archived snapshot.Access) error {
+	if archived.IsZero() {
+		return nil
+	}
+	view, err := b.Machine.View()
+	if err != nil {
+		return err
+	}
+	own, err := view.Access()
+	importing := view.Info().Importing
+	closeView(view)
+	if err != nil || !importing {
+		return err
+	}
+	if err := b.awaitLevel(ctx, &access.AddToken{}); err != nil {
+		return err
+	}
+	for _, t := range archived.Tokens {
+		c := &access.AddToken{ID: t.ID, Hash: words.Hash(t.SHA256), Identity: t.Identity, Expires: t.Expires}
+		expired := func() bool { return t.Expires != 0 && t.Expires <= b.Now().UnixNano() }
+		if expired() || slices.ContainsFunc(own.Tokens, func(o access.Token) bool { return o.ID == c.ID || o.Hash == c.Hash }) {
+			continue
+		}
+		if _, err := b.insist(ctx, c); err != nil && !expired() {
+			return fmt.Errorf("restore the tokens of the archive: %w", err)
+		}
+	}
+	for _, r := range archived.Rules {
+		isSame := func(o words.Rule) bool {
+			return o.Identity == r.Identity && o.Namespace == r.Namespace && o.Prefix == r.Prefix
+		}
+		if slices.ContainsFunc(own.Rules, isSame) {
+			continue
+		}
+		rule := words.Rule{Identity: r.Identity, Role: words.Role(r.Role), Namespace: r.Namespace, Prefix: r.Prefix}
+		if _, err := b.insist(ctx, &access.SetRule{Rule: rule}); err != nil {
+			return fmt.Errorf("restore the rules of the archive: %w", err)
+		}
+	}
+	return nil
+}
+
+// checkRestored returns an error unless the cluster was filled from an archive.
+func (b *Backend) checkRestored(ctx context.Context) error {
+	if err := b.Reads.Wait(ctx); err != nil {
+		return unexecuted(err)
+	}
+	view, err := b.Machine.View()
+	if err != nil {
+		return err
+	}
+	defer closeView(view)
+	progress, _, err := view.Import()
+	if err == nil && !progress.Done {
+		err = &hawser.Error{Code: hawser.CodeRefused, Op: "enable access control", Msg: "no archive was restored into this cluster; enable it as an administrator"}
+	}
+	return err
+}

@@ -1,0 +1,159 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshot
+
+import (
+	"errors"
+	"io"
+	"slices"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/access"
+)
+
+// maxAccess is the most tokens of an archive, and the most rules.
+const maxAccess = 1 << 14
+
+// Token is a token of the cluster without its secret: nobody can call the cluster with it.
+type Token struct {
+	ID [8]byte
+	// SHA256 is the hash of the secret.
+	SHA256   hawser.Hash
+	Identity string
+	// Expires is unix nanoseconds, 0 for never.
+	Expires int64
+}
+
+// Rule gives an identity a role for some agents.
+type Rule struct {
+	Identity string
+	// Role is 1 for read, 2 for write, 3 for operate and 4 for admin.
+	Role uint8
+	// Namespace is empty for all namespaces, and Prefix for all agents of the namespace.
+	Namespace, Prefix string
+}
+
+// Enforcement says that the cluster enforced its rules.
+type Enforcement struct{}
+
+// Access is who may do what in a cluster. Its items come first in archives whose [Header] has Access set.
+type Access struct {
+	Tokens   []Token
+	Rules    []Rule
+	Enforced bool
+}
+
+// IsZero reports whether there is no token and no rule.
+func (a Access) IsZero() bool { return a.Equal(Access{}) }
+
+// Equal reports whether both have the same items in the same order.
+func (a Access) Equal(b Access) bool {
+	return a.Enforced == b.Enforced && slices.Equal(a.Tokens, b.Tokens) && slices.Equal(a.Rules, b.Rules)
+}
+
+// Each calls yield with the items in their order. It stops at the first error and returns it.
+func (a Access) Each(yield func(Item) error) error {
+	for i := range a.Tokens {
+		if err := yield(&a.Tokens[i]); err != nil {
+			return err
+		}
+	}
+	for i := range a.Rules {
+		if err := yield(&a.Rules[i]); err != nil {
+			return err
+		}
+	}
+	if a.Enforced {
+		return yield(&Enforcement{})
+	}
+	return nil
+}
+
+// Add adds an item, and reports whether it is one of access. Errors match hawser.ErrCorrupt.
+func (a *Access) Add(item Item) (bool, error) {
+	switch item := item.(type) {
+	case *Token:
+		a.Tokens = append(a.Tokens, *item)
+	case *Rule:
+		a.Rules = append(a.Rules, *item)
+	case *Enforcement:
+		a.Enforced = true
+	default:
+		return false, nil
+	}
+	return true, checkAccess(uint64(len(a.Tokens)), uint64(len(a.Rules)))
+}
+
+func checkAccess(tokens, rules uint64) error {
+	if max(tokens, rules) > maxAccess {
+		return corruptItem("there are more than %d tokens or rules", maxAccess)
+	}
+	return nil
+}
+
+// Access returns the tokens and rules of the archive, none unless its [Header] has Access set.
+// Errors match hawser.ErrCorrupt, or are those of the reader.
+func (a *Archive) Access() (found Access, err error) {
+	s := a.scan(frameCluster, a.begin, a.trailer.agents)
+	for isAccess := a.header.Access; isAccess; {
+		item, _, err := s.parsed()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err == nil {
+			isAccess, err = found.Add(item)
+		}
+		if err != nil {
+			return Access{}, err
+		}
+	}
+	return found, nil
+}
+
+// addAccess counts an item of access in, if an archive with this header may have it.
+func (s *Summary) addAccess(h Header, item Item) error {
+	if !h.Access {
+		return corruptItem("a %s is in archives of format %d only", item.itemType(), accessFormat)
+	}
+	switch item.(type) {
+	case *Token:
+		s.Tokens++
+	case *Rule:
+		s.Rules++
+	}
+	return checkAccess(s.Tokens, s.Rules)
+}
+
+func (t itemType) isAccess() bool { return t >= typeToken && t <= typeEnforcement }
+
+func (*Token) itemType() itemType       { return typeToken }
+func (*Rule) itemType() itemType        { return typeRule }
+func (*Enforcement) itemType() itemType { return typeEnforcement }
+
+func (t *Token) appendBody(dst []byte) []byte {
+	dst = append(append(dst, t.ID[:]...), t.SHA256[:]...)
+	return appendUvarints(appendString(dst, t.Identity), uint64(t.Expires))
+}
+
+func (t *Token) parseBody(r *itemReader) {
+	copy(t.ID[:], r.take(len(t.ID)))
+	copy(t.SHA256[:], r.take(len(t.SHA256)))
+	t.Identity, t.Expires = r.name(), r.int63()
+	r.check(t.ID != [8]byte{} && t.SHA256 != hawser.Hash{}, "it has no id or no hash")
+}
+
+func (u *Rule) appendBody(dst []byte) []byte {
+	return appendString(appendString(append(appendString(dst, u.Identity), u.Role), u.Namespace), u.Prefix)
+}
+
+func (u *Rule) parseBody(r *itemReader) {
+	u.Identity, u.Role, u.Namespace, u.Prefix = r.name(), r.byte(), r.optionalName(), r.optionalName()
+	role := access.Role(u.Role)
+	r.check(role >= access.Read && role <= access.Admin, "its role is unknown")
+	r.check((role != access.Admin || u.Namespace == "") && (u.Prefix == "" || u.Namespace != ""), "its role and its agents do not fit together")
+}
+
+func (*Enforcement) appendBody(dst []byte) []byte { return dst }
+
+func (*Enforcement) parseBody(*itemReader) {}
