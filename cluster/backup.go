@@ -12,10 +12,13 @@ import (
 	"slices"
 	"time"
 
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/backup"
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/archives"
 	"github.com/hawserdb/hawser/internal/throttle"
+	"github.com/hawserdb/hawser/internal/wire"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -24,6 +27,8 @@ const (
 	// at a time.
 	archiveRate  = 64 << 20
 	archivePiece = 128 << 10
+	// leaderTimeout bounds the question for the cluster's time.
+	leaderTimeout = 10 * time.Second
 )
 
 // Backup says where a cluster keeps archives of itself. All of its nodes should have the same.
@@ -32,7 +37,7 @@ type Backup struct {
 	To archives.Place
 	// Every is the time from one archive to the next, at least a second.
 	Every time.Duration
-	// Keep is how long archives are kept; 0 keeps all. The newest good one always stays.
+	// Keep is how long archives are kept; 0 keeps all. The three newest good ones always stay.
 	Keep time.Duration
 }
 
@@ -68,16 +73,69 @@ func (c *core) startBackup() {
 	c.backups = backup.Start(backup.Config{
 		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: c.backupTurn, Write: c.writeArchive, Secrets: c.node.cfg.encryptionKey().Read,
 		Cluster: func() string { return archives.ClusterOf(c.node.machine.Info().ClusterID) }, Logger: c.node.part("backup"),
-		Purges: c.purges, Rest: throttle.New(archiveRate, &c.node.machine.Disk().Pacer).Wait,
+		Now: c.leaderTime, Unchanged: c.unchangedSince, Purges: c.purges, Rest: throttle.New(archiveRate, &c.node.machine.Disk().Pacer).Wait,
 	})
 }
 
-// purges returns a view with all purges that were acknowledged before.
-func (c *core) purges(ctx context.Context) (backup.Purges, error) {
+// leaderTime returns the cluster's time. A follower asks the leader: its own machine knows only the
+// time of the last entry.
+func (c *core) leaderTime(ctx context.Context) (time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	if err := c.reads.Wait(ctx); err != nil { // the leader's clock runs once it serves
+		return time.Time{}, err
+	}
+	leader := c.replica.Leader()
+	if leader == c.node.id {
+		return c.now(), nil
+	}
+	conn, err := c.node.port.Conn(leader)
+	if err != nil {
+		return time.Time{}, err
+	}
+	status, err := hawserv1.NewClusterClient(conn).Status(ctx, &hawserv1.StatusRequest{Alone: true})
+	if err != nil {
+		return time.Time{}, wire.FromStatus(err)
+	}
+	if h := status.GetHeader(); h.GetLeader() == leader && h.GetMachineTime() != nil {
+		return h.GetMachineTime().AsTime(), nil
+	}
+	return time.Time{}, fmt.Errorf("%s leads no more", leader)
+}
+
+// newestView returns a view with all that was acknowledged before.
+func (c *core) newestView(ctx context.Context) (*fsm.View, error) {
 	if err := c.reads.Wait(ctx); err != nil {
 		return nil, err
 	}
 	return c.node.machine.View()
+}
+
+func (c *core) purges(ctx context.Context) (backup.Purges, error) { return c.newestView(ctx) }
+
+// archiveHead returns the header of an archive of a view, and the tokens and rules that it holds.
+func archiveHead(view *fsm.View, at time.Time) (snapshot.Header, snapshot.Access, error) {
+	info := view.Info()
+	access, err := view.ExportAccess()
+	return snapshot.Header{
+		ClusterID: info.ClusterID, Continues: info.Continues, Generation: info.Generation, Revision: info.Revision, CreatedAt: at,
+		Work: view.HasWork(), Access: !access.IsZero(),
+	}, access, err
+}
+
+// unchangedSince reports whether the cluster has what an archive holds. Tokens and rules make no revision.
+func (c *core) unchangedSince(ctx context.Context, a *snapshot.Archive) (_ bool, err error) {
+	view, err := c.newestView(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, view.Close()) }()
+	header, access, err := archiveHead(view, a.Header().CreatedAt)
+	if err != nil || header != a.Header() {
+		return false, err
+	}
+	archived, damage := a.Access()
+	return damage == nil && archived.Equal(access), nil
 }
 
 // backupTurn returns how many members come before this node when an archive is due: the
@@ -93,20 +151,21 @@ func (c *core) backupTurn() (before int, able bool) {
 }
 
 // writeArchive writes an archive of all that was acknowledged before.
-func (c *core) writeArchive(ctx context.Context, f io.Writer) (err error) {
-	if err := c.reads.Wait(ctx); err != nil {
-		return err
-	}
-	view, err := c.node.machine.View()
+func (c *core) writeArchive(ctx context.Context, f io.Writer, at time.Time) (err error) {
+	view, err := c.newestView(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, view.Close()) }()
-	info := view.Info()
-	w, err := snapshot.NewWriter(f, snapshot.Header{
-		ClusterID: info.ClusterID, Generation: info.Generation, Revision: info.Revision, CreatedAt: time.Now(), Work: view.HasWork(),
-	})
+	header, access, err := archiveHead(view, at)
 	if err != nil {
+		return err
+	}
+	w, err := snapshot.NewWriter(f, header)
+	if err != nil {
+		return err
+	}
+	if err := access.Each(w.Append); err != nil {
 		return err
 	}
 	reading, read := throttle.New(archiveRate, &c.node.machine.Disk().Pacer), 0

@@ -129,10 +129,10 @@ func TestBackup_Purge(t *testing.T) {
 		}
 		return nil
 	})
+	_, before, _ := holding()
 	if err := purged.Delete(t.Context(), client.Purge()); err != nil {
 		t.Fatal(err)
 	}
-	_, before, _ := holding()
 	c.Eventually("no archive has the agent", func() error {
 		agents, forks, err := holding()
 		if err == nil && (agents > 0 || forks <= before) {
@@ -140,4 +140,37 @@ func TestBackup_Purge(t *testing.T) {
 		}
 		return err
 	})
+}
+
+// A cluster without changes writes no archive, and its archive stays current. A new token is a change,
+// although it makes no revision.
+func TestBackup_Unchanged(t *testing.T) {
+	long.Medium(t)
+	place := archives.Directory(t.TempDir())
+	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
+		cfg.Backup = cluster.Backup{To: place, Every: time.Second}
+	}))
+	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("x")); err != nil {
+		t.Fatal(err)
+	}
+	for tokens := range uint64(2) {
+		c.Eventually("the newest archive has all, and has stood for two others", func() error {
+			current := time.Unix(int64(metric(t, c.Node(0), "hawser_backup_current_timestamp_seconds")), 0)
+			complete, _, err := archives.List(t.Context(), place, "")
+			if err != nil || len(complete) == 0 {
+				return errors.Join(errors.New("there is none"), err)
+			}
+			a, done, err := archives.Open(t.Context(), place, complete[0].Name, nil)
+			if err != nil {
+				return err
+			}
+			if s := a.Summary(); s.Agents != 1 || s.Tokens != tokens || current.Sub(complete[0].At) < 2*time.Second {
+				err = fmt.Errorf("%s has %+v, and was current at %v", complete[0].Name, s, current)
+			}
+			return errors.Join(err, done())
+		})
+		if _, _, err := c.Client().Access().CreateToken(t.Context(), "alice", 0); err != nil {
+			t.Fatal(err)
+		}
+	}
 }

@@ -169,6 +169,13 @@ func backupOld(s *sight) []condition.Finding {
 	return s.own("%s", s.backupOverdue)
 }
 
+func backupAhead(s *sight) []condition.Finding {
+	if s.backupAhead == "" {
+		return nil
+	}
+	return s.own("%s", s.backupAhead)
+}
+
 func purgeBehind(s *sight) []condition.Finding {
 	if s.unpurged == "" {
 		return nil

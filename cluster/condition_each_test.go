@@ -65,6 +65,7 @@ var hurting = map[string]struct {
 	"data-damaged":      {func(s *sight) { s.scrub = scrub.Stats{Repaired: 1} }, "n1", "1 contents were repaired"},
 	"log-long":          {func(s *sight) { s.logBytes = 3 << 30 }, "n1", "its log has 3072 MiB"},
 	"purge-behind":      {func(s *sight) { s.unpurged = "1 archives still have agents" }, "n1", "1 archives"},
+	"backup-ahead":      {func(s *sight) { s.backupAhead = "1 archive has a date in the future" }, "n1", "in the future"},
 	"backup-old":        {func(s *sight) { s.backupOverdue = "the newest archive was begun 9h ago" }, "n1", "9h ago"},
 	"encryption-behind": {func(s *sight) { s.unencrypted, s.sealable = 3<<20, 5<<20 }, "n1", "3 of 5 MiB are not under its newest encryption key"},
 	"member-silent":     {func(s *sight) { s.members[1].answers = false }, "n3", "does not answer the leader"},

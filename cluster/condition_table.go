@@ -101,6 +101,13 @@ var conditions = []watched{
 		More:    "backup.md#when-archives-are-missing",
 	}, false, backupOld},
 	{condition.Kind{
+		Name:    "backup-ahead",
+		Help:    "An archive has a date in the future, because a clock is or was wrong.",
+		Follows: "The archive sorts as the newest although it is not, and it is kept for too long.",
+		Do:      "date -u   # on each machine\nhawser backup list --backup-to PLACE   # if the clocks are right, remove the archives that it marks",
+		More:    "backup.md#wrong-clocks",
+	}, false, backupAhead},
+	{condition.Kind{
 		Name:    "purge-behind",
 		Help:    "Archives still have agents that were deleted for good.",
 		Follows: "A restore from one of these archives brings the agents back.",

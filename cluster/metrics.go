@@ -93,6 +93,9 @@ var gauges = []number{
 	{"hawser_backup_timestamp_seconds", "When the newest archive was begun that the node sees, unix seconds; 0 while there is none, or no place for them.", func(n *Node) float64 {
 		return max(0, float64(fromBackup(n).Newest.At.Unix()))
 	}},
+	{"hawser_backup_current_timestamp_seconds", "When that archive last held all data of the cluster, unix seconds. It advances while nothing changes.", func(n *Node) float64 {
+		return max(0, float64(fromBackup(n).Current.Unix()))
+	}},
 	{"hawser_backup_bytes", "Size of that archive.", func(n *Node) float64 { return float64(fromBackup(n).Newest.Size) }},
 	{"hawser_backup_seconds", "How long the last archive took that this node has written since its start.", func(n *Node) float64 {
 		return fromBackup(n).Took.Seconds()

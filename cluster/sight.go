@@ -52,6 +52,8 @@ type sight struct {
 	unencrypted, sealable int64
 	// backupOverdue says what is wrong if the newest archive is too old.
 	backupOverdue string
+	// backupAhead says which archives have dates in the future.
+	backupAhead string
 	// unpurged says why archives still have agents that were purged.
 	unpurged    string
 	clientsFull bool
@@ -78,6 +80,7 @@ func (c *core) see() *sight {
 		voters: len(c.replica.voters()), wanted: n.cfg.Voters,
 		disk: get(c.replica, (*consensus.Replica).Disk), logBytes: get(c.replica, (*consensus.Replica).Stats).LogBytes,
 		storageFull: c.storageFull.Load(), held: c.auditor.Held(), scrub: c.scrubber.Stats(),
+		backupAhead:   c.backups.Status().Ahead,
 		backupOverdue: c.backups.Overdue(), unpurged: c.backups.Status().Unpurged, clientsFull: n.connections.full(), mostClients: n.connections.most,
 	}
 	if last, known := n.lastSpace.Load().(space); known {

@@ -8,6 +8,12 @@
 // only if those before it do not: they are gone, or cannot write. What is in the place decides,
 // not what nodes know of each other. An archive that grows keeps all others from beginning one.
 //
+// No archive is written while the newest one holds all data of the cluster and is good, once
+// there are three.
+//
+// Archives are dated by the cluster's clock. An archive is too old only if the node's own clock
+// agrees, few go at a time, and the newest good ones always stay.
+//
 // After each new archive, a node takes agents that were purged out of the older ones. It writes
 // each anew, and others go on where it stops.
 //

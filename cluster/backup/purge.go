@@ -26,21 +26,22 @@ type Purges interface {
 	Close() error
 }
 
-// round takes agents that were purged out of archives. It begins with a new archive, which has no
-// agent that was purged before, and changes the older ones only.
+// round takes agents that were purged out of archives. It begins with the newest archive, which has
+// no agent that was purged before it was current, and changes the others only.
 type round struct {
-	after archives.File // the new archive
-	begun time.Time
-	count uint64          // of purges
-	left  []archives.File // still to be looked at, the newest first
+	after   string    // the name of the newest archive
+	current time.Time // when that one held all, by the cluster's clock
+	begun   time.Time
+	count   uint64          // of purges
+	left    []archives.File // still to be looked at, the newest first
 	// clean has, by name, how many purges there were when an archive had none of their agents.
 	// Stuck has the archives that still have some, and why.
 	clean map[string]uint64
 	stuck map[string]error
 }
 
-// beginRound begins with the archives of the cluster, the newest first.
-func (s *Schedule) beginRound(ctx context.Context, complete []archives.File) error {
+// beginRound begins with the archives of the cluster, also with those from the future.
+func (s *Schedule) beginRound(ctx context.Context, l listing) error {
 	purges, err := s.cfg.Purges(ctx)
 	if err != nil {
 		return err
@@ -49,12 +50,14 @@ func (s *Schedule) beginRound(ctx context.Context, complete []archives.File) err
 	if err = errors.Join(err, purges.Close()); err != nil {
 		return err
 	}
-	next := round{after: complete[0], begun: time.Now(), count: count, clean: map[string]uint64{}, stuck: map[string]error{}}
+	next := round{after: l.newest().Name, current: s.Status().Current, begun: time.Now(), count: count, clean: map[string]uint64{}, stuck: map[string]error{}}
 	if count > 0 {
-		for _, f := range complete[1:] {
-			if s.round.clean[f.Name] == count {
+		for _, f := range l.complete {
+			switch {
+			case f.Name == next.after:
+			case s.round.clean[f.Name] == count:
 				next.clean[f.Name] = count
-			} else {
+			default:
 				next.left = append(next.left, f)
 			}
 		}
@@ -64,9 +67,11 @@ func (s *Schedule) beginRound(ctx context.Context, complete []archives.File) err
 }
 
 // takeOut takes agents that were purged out of one archive, and reports whether more are left.
-func (s *Schedule) takeOut(ctx context.Context, complete []archives.File) (more bool, err error) {
-	if len(s.round.left) == 0 && len(complete) > 0 && s.round.after.Name != complete[0].Name {
-		err = s.beginRound(ctx, complete)
+// IsCurrent says that the newest archive stands for a new one, which then begins a round too.
+func (s *Schedule) takeOut(ctx context.Context, l listing, isCurrent bool) (more bool, err error) {
+	isNew := s.round.after != l.newest().Name || isCurrent && time.Since(s.round.begun) >= s.cfg.Every
+	if len(s.round.left) == 0 && len(l.past) > 0 && isNew {
+		err = s.beginRound(ctx, l)
 	}
 	defer s.tellRound()
 	r := &s.round
@@ -115,6 +120,6 @@ func (s *Schedule) tellRound() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.status.Unpurged = text; len(r.left)+len(r.stuck) == 0 {
-		s.status.Purged = r.after.At
+		s.status.Purged = r.current
 	}
 }

@@ -80,10 +80,12 @@ func TestSchedule_Purges(t *testing.T) {
 		eventually(t, "there are new archives", func() bool { return s.count(t) > n+1 })
 	}
 	round() // for what was new when the last one began
-	worked := nodes[1].works()
+	before, _, _ := archives.List(t.Context(), s, cluster)
 	round()
-	if nodes[1].works() != worked {
-		t.Error("archives without the agent were written again")
+	for _, f := range before {
+		if !s.has(f.Name) {
+			t.Errorf("%s, without the agent, was written again", f.Name)
+		}
 	}
 	if status := nodes[1].Status(); status.Unpurged != "" || time.Since(status.Purged) > time.Minute {
 		t.Errorf("%+v", status)
@@ -115,5 +117,22 @@ func TestSchedule_PurgesNoDamaged(t *testing.T) {
 	eventually(t, "all others are done", func() bool { return s.holding(t) <= 1 })
 	if f, err := s.Open(t.Context(), damaged); err != nil || f.Size() != int64(len(held)) {
 		t.Errorf("the damaged one is gone: %v", err)
+	}
+}
+
+// A purge needs no new archive in a cluster that is otherwise unchanged, and reaches archives from the future.
+func TestSchedule_PurgesWhileIdle(t *testing.T) {
+	s := &shelf{files: map[string]*item{}, every: time.Second, idle: true}
+	s.putHeld(2)
+	s.files[archives.Name(cluster, time.Now().Add(1000*time.Hour))] = &item{Buffer: *bytes.NewBuffer(bytes.Clone(held)), shelf: s, complete: true}
+	s.put(time.Now().Add(-time.Minute))
+	n := start(s, 0, 0)
+	defer n.Close()
+	eventually(t, "the first round is over", func() bool { return !n.Status().Purged.IsZero() })
+	purged := time.Now()
+	s.set(func() { s.purges = 1 })
+	eventually(t, "no archive has the agent", func() bool { return s.holding(t) == 0 && n.Status().Purged.After(purged) })
+	if status := n.Status(); status.Written != 0 {
+		t.Errorf("%+v", status)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/internal/archives"
 	"github.com/hawserdb/hawser/internal/seal"
 	"github.com/hawserdb/hawser/internal/throttle"
+	"github.com/hawserdb/hawser/snapshot"
 )
 
 const (
@@ -23,8 +25,6 @@ const (
 	mostPause = 5 * time.Minute
 	// looks is how many of them there are at least between two archives.
 	looks = 20
-	// abandoned is how long an unfinished archive has not grown if nobody writes it any more.
-	abandoned = 10 * time.Minute
 )
 
 // Config configures a [Schedule]. All fields but Keep are required.
@@ -37,10 +37,14 @@ type Config struct {
 	Cluster func() string
 	// Turn returns how many members come before this one, and whether it can write now.
 	Turn func() (before int, able bool)
+	// Now returns the cluster's time. It dates archives, and tells their age.
+	Now func(context.Context) (time.Time, error)
 	// Secrets returns the keys, the first of which encrypts, nil for none.
 	Secrets func(context.Context) (seal.Secrets, error)
-	// Write writes an archive of all that the cluster has.
-	Write func(context.Context, io.Writer) error
+	// Write writes an archive of all that the cluster has, which is begun at a time.
+	Write func(context.Context, io.Writer, time.Time) error
+	// Unchanged reports whether a new archive would hold the same as this one.
+	Unchanged func(context.Context, *snapshot.Archive) (bool, error)
 	// Purges returns what is known of purges now. Rest is as in archives.Purge.
 	Purges func(context.Context) (Purges, error)
 	Rest   func(context.Context, int64) error
@@ -51,6 +55,10 @@ type Config struct {
 type Status struct {
 	// Newest is the newest complete archive, zero if there is none.
 	Newest archives.File
+	// Current is the last time at which Newest is known to have held all data of the cluster.
+	Current time.Time
+	// Ahead says which archives have dates in the future, "" if none has.
+	Ahead string
 	// Took is how long the last archive took that this node has written.
 	Took time.Duration
 	// Written and Failed count archives and failures of this node since its start.
@@ -63,26 +71,36 @@ type Status struct {
 	Unpurged string
 }
 
-// Schedule writes archives when they are due. Make one with [Start].
+// Schedule writes archives when they are due. Make one with [Start]. Its times are readings of the
+// monotonic clock; those of [Status] are the cluster's.
 type Schedule struct {
 	cfg  Config
 	stop context.CancelFunc
 	done sync.WaitGroup
-	// began is when the node began to look.
-	began time.Time
-	// seen is the list of archives at the last look, and changed is when that list was new.
+	// seen is the list of archives at the last look, and changed is when somebody last worked on it.
 	seen    string
 	changed time.Time
-	round   round
+	// due is when the node noticed that an archive is due, zero if none is.
+	due time.Time
+	// pruned is when the node last looked for archives that are too old.
+	pruned time.Time
+	// verified has, by name, when the node last verified an archive.
+	verified map[string]time.Time
+	uploads  map[string]upload
+	round    round
+	// isApart says that the node's clock differed from the cluster's at the last look.
+	isApart bool
 
 	mu     sync.Mutex
 	status Status
+	// current is status.Current by the monotonic clock, or when the node began.
+	current time.Time
 }
 
 // Start starts a Schedule. Close ends it.
 func Start(cfg Config) *Schedule {
 	ctx, stop := context.WithCancel(context.Background())
-	s := &Schedule{cfg: cfg, stop: stop, began: time.Now()}
+	s := &Schedule{cfg: cfg, stop: stop, pruned: time.Now(), current: time.Now(), verified: map[string]time.Time{}}
 	s.done.Go(func() {
 		for ctx.Err() == nil {
 			more, err := s.look(ctx)
@@ -115,21 +133,21 @@ func (s *Schedule) Status() Status {
 	return s.status
 }
 
-// Overdue says what is wrong if the newest archive is too old: half as old again as it should
-// ever be. Otherwise, and of a nil Schedule, it is "".
+// Overdue says what is wrong if the newest archive has lacked data for too long: half as long again
+// as it ever should. Otherwise, and of a nil Schedule, it is "".
 func (s *Schedule) Overdue() string {
 	if s == nil {
 		return ""
 	}
-	status := s.Status()
-	text := fmt.Sprintf("%s has no archive of this cluster", s.cfg.To)
-	age := time.Since(s.began)
-	if !status.Newest.At.IsZero() {
-		age = time.Since(status.Newest.At)
-		text = fmt.Sprintf("the newest archive in %s was begun %v ago", s.cfg.To, age.Round(time.Second))
-	}
+	s.mu.Lock()
+	status, age := s.status, time.Since(s.current)
+	s.mu.Unlock()
 	if age <= s.cfg.Every*3/2 {
 		return ""
+	}
+	text := fmt.Sprintf("%s has no archive of this cluster", s.cfg.To)
+	if !status.Newest.At.IsZero() {
+		text = fmt.Sprintf("the newest archive in %s was begun %v ago", s.cfg.To, (age + status.Current.Sub(status.Newest.At)).Round(time.Second))
 	}
 	text += fmt.Sprintf(", and one is due every %v", s.cfg.Every)
 	if status.Err != nil {
@@ -151,102 +169,156 @@ func (s *Schedule) note(err error) {
 	}
 }
 
-func (s *Schedule) saw(newest archives.File) {
+// saw notes the newest archive, zero for none. IsCurrent says that it holds all data of now.
+func (s *Schedule) saw(newest archives.File, now time.Time, isCurrent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.status.Newest = newest
+	if newest.Name != s.status.Newest.Name {
+		s.status.Current, s.due = newest.At, time.Time{}
+	}
+	if s.status.Newest = newest; isCurrent {
+		s.status.Current = now
+	}
+	if newest.Name != "" {
+		s.current = time.Now().Add(-now.Sub(s.status.Current))
+	}
 }
 
-// look writes an archive if it is time for one, and this node's turn. If not, it takes purged
-// agents out of an older one. More says that there are others.
+// listing is what one look has found.
+type listing struct {
+	// now is the cluster's time.
+	now time.Time
+	// complete has all archives, the newest first, and past those whose dates are not in the future.
+	complete, past []archives.File
+}
+
+// newest returns the newest archive with a date that can be true, zero if there is none.
+func (l listing) newest() archives.File {
+	if len(l.past) == 0 {
+		return archives.File{}
+	}
+	return l.past[0]
+}
+
+// look writes an archive if it is time for one, and this node's turn. If not, it removes old archives
+// and takes purged agents out of one. More says that there is more to do at once.
 func (s *Schedule) look(ctx context.Context) (more bool, err error) {
-	cluster, now := s.cfg.Cluster(), time.Now()
-	complete, unfinished, err := archives.List(ctx, s.cfg.To, cluster)
+	before, able := s.cfg.Turn()
+	if !able {
+		s.due = time.Time{}
+		return false, s.glance(ctx)
+	}
+	l, unfinished, err := s.list(ctx)
 	if err != nil {
 		return false, err
 	}
-	if seen := fmt.Sprint(complete, unfinished); seen != s.seen {
-		s.seen, s.changed = seen, now
+	growing := s.tidy(ctx, unfinished, l.now)
+	if growing {
+		s.changed = time.Now()
 	}
-	// A clock that was wrong once must not keep the next archives from being written.
-	complete = slices.DeleteFunc(complete, func(f archives.File) bool { return f.At.After(now.Add(time.Hour)) })
-	last := s.began.Add(-s.cfg.Every) // without an archive one is due at once
-	newest := archives.File{}
-	if len(complete) > 0 {
-		newest = complete[0]
-		last = newest.At
-	}
-	s.saw(newest)
-	before, able := s.cfg.Turn()
-	wait := time.Duration(2*before) * s.pause()
-	due := now.Sub(last) >= s.cfg.Every+wait
-	if !able || !due && len(s.round.left) == 0 && now.Sub(s.changed) < wait {
-		return false, nil
-	}
-	if growing, err := s.tidy(ctx, unfinished); err != nil || growing {
+	isCurrent, err := s.judge(ctx, l)
+	if err != nil || growing {
 		return false, err
 	}
-	if due {
-		err := s.write(ctx, archives.Name(cluster, now))
+	wait := time.Duration(2*before) * s.pause()
+	if !s.due.IsZero() && time.Since(s.due) >= wait {
+		err := s.write(ctx)
 		return err == nil, err
 	}
-	return s.takeOut(ctx, complete)
+	if time.Since(s.pruned) >= s.cfg.Every { // nobody may write archives, and some get too old
+		err = s.prune(ctx, l, time.Duration(min(before, 1))*s.cfg.Every)
+		return err == nil, err
+	}
+	if len(s.round.left) == 0 && time.Since(s.changed) < wait {
+		return false, nil
+	}
+	return s.takeOut(ctx, l, isCurrent)
 }
 
-// tidy removes unfinished archives that nobody writes any more, and reports whether one is
-// being written.
-func (s *Schedule) tidy(ctx context.Context, unfinished []archives.File) (growing bool, err error) {
-	for _, f := range unfinished {
-		if time.Since(f.Changed) < abandoned {
-			growing = true
-			continue
-		}
-		if err := s.cfg.To.Remove(ctx, f); err != nil {
-			return growing, err
-		}
-		s.cfg.Logger.Info("unfinished archive removed", "to", s.cfg.To.String(), "name", f.Name)
-	}
-	return growing, nil
-}
-
-// write writes an archive, sees that it can be opened, and removes those that are too old.
-func (s *Schedule) write(ctx context.Context, name string) error {
-	secrets, err := s.cfg.Secrets(ctx)
-	if err != nil {
-		return err
-	}
-	begun := time.Now()
-	if err := archives.Write(ctx, s.cfg.To, name, secrets, func(f io.Writer) error { return s.cfg.Write(ctx, f) }); err != nil {
-		return err
-	}
-	took := time.Since(begun)
+// glance notes the newest archive while the node cannot ask the cluster. It judges nothing.
+func (s *Schedule) glance(ctx context.Context) error {
 	complete, _, err := archives.List(ctx, s.cfg.To, s.cfg.Cluster())
-	if err != nil {
-		return err
-	}
-	at := slices.IndexFunc(complete, func(f archives.File) bool { return f.Name == name })
-	if at < 0 {
-		return fmt.Errorf("%s: the new archive %s is not there", s.cfg.To, name)
-	}
-	if _, _, err := archives.NewestGood(ctx, s.cfg.To, complete[at:at+1], secrets); err != nil {
-		// It would be taken for a recent archive, and the next one would come late.
-		return errors.Join(fmt.Errorf("the new archive cannot be read back: %w", err), s.cfg.To.Remove(ctx, complete[at]))
-	}
-	s.wrote(complete[at], took)
-	s.cfg.Logger.Info("archive written", "to", s.cfg.To.String(), "name", name, "bytes", complete[at].Size, "duration", took.Round(time.Millisecond))
-	if s.cfg.Keep == 0 {
-		return nil
-	}
-	removed, err := archives.Prune(ctx, s.cfg.To, complete, secrets, begun.Add(-s.cfg.Keep))
-	if removed > 0 {
-		s.cfg.Logger.Info("old archives removed", "to", s.cfg.To.String(), "archives", removed)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, past := archives.SplitAt(complete, time.Now()); len(past) > 0 && s.status.Newest.Name == "" {
+		s.status.Newest, s.status.Current = past[0], past[0].At
 	}
 	return err
 }
 
-func (s *Schedule) wrote(newest archives.File, took time.Duration) {
+// list looks at the place and at the cluster's clock.
+func (s *Schedule) list(ctx context.Context) (l listing, unfinished []archives.File, err error) {
+	if l.complete, unfinished, err = archives.List(ctx, s.cfg.To, s.cfg.Cluster()); err != nil {
+		return l, nil, err
+	}
+	if l.now, err = s.cfg.Now(ctx); err != nil {
+		return l, nil, fmt.Errorf("ask the leader for the cluster's time: %w", err)
+	}
+	if seen := fmt.Sprint(l.complete); seen != s.seen {
+		s.seen, s.changed = seen, time.Now()
+	}
+	maps.DeleteFunc(s.verified, func(name string, _ time.Time) bool {
+		return !slices.ContainsFunc(l.complete, func(f archives.File) bool { return f.Name == name })
+	})
+	var future []archives.File
+	future, l.past = archives.SplitAt(l.complete, l.now)
+	s.warnOfClocks(future, l.now)
+	return l, unfinished, nil
+}
+
+// judge notes whether an archive is due, and reports whether the newest one is old and lacks nothing.
+// Until the place has as many archives as always stay, one is due also without a change: no cluster
+// is to depend on a single file.
+func (s *Schedule) judge(ctx context.Context, l listing) (isCurrent bool, err error) {
+	newest := l.newest()
+	isOld := newest.Name == "" || l.now.Sub(newest.At) >= s.cfg.Every
+	if isOld && len(l.past) >= archives.Spared && (s.due.IsZero() || newest.Name != s.Status().Newest.Name) {
+		isCurrent, err = s.isCurrent(ctx, newest)
+	}
+	s.saw(newest, l.now, isCurrent)
+	if isOld && !isCurrent && err == nil && s.due.IsZero() {
+		s.due = time.Now()
+	}
+	return isCurrent, err
+}
+
+// write writes an archive, sees that it can be opened, and removes those that are too old.
+func (s *Schedule) write(ctx context.Context) error {
+	secrets, err := s.cfg.Secrets(ctx)
+	if err != nil {
+		return err
+	}
+	at, err := s.cfg.Now(ctx) // a look that has verified an archive is not new
+	if err != nil {
+		return err
+	}
+	begun, name := time.Now(), archives.Name(s.cfg.Cluster(), at)
+	if err := archives.Write(ctx, s.cfg.To, name, secrets, func(f io.Writer) error { return s.cfg.Write(ctx, f, at) }); err != nil {
+		return err
+	}
+	took := time.Since(begun)
+	l, _, err := s.list(ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(l.complete, func(f archives.File) bool { return f.Name == name })
+	if i < 0 {
+		return fmt.Errorf("%s: the new archive %s is not there", s.cfg.To, name)
+	}
+	made := l.complete[i]
+	if err := s.check(ctx, made, secrets, false); err != nil {
+		// It would be taken for a recent archive, and the next one would come late.
+		return errors.Join(fmt.Errorf("the new archive cannot be read back: %w", err), s.cfg.To.Remove(ctx, made))
+	}
+	s.saw(made, l.now, false)
+	s.wrote(took)
+	s.cfg.Logger.Info("archive written", "to", s.cfg.To.String(), "name", name, "bytes", made.Size, "duration", took.Round(time.Millisecond))
+	return s.prune(ctx, l, 0)
+}
+
+func (s *Schedule) wrote(took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.status.Newest, s.status.Took = newest, took
+	s.status.Took = took
 	s.status.Written++
 }

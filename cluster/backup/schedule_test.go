@@ -57,6 +57,33 @@ type shelf struct {
 	broken error
 	purges uint64
 	every  time.Duration // 6 hours if it is 0
+	// ahead is how far the cluster's clock is ahead of the nodes' own.
+	ahead time.Duration
+	// idle says that the newest archive has all data of the cluster.
+	idle bool
+	// stuck says that unfinished files cannot be removed, unmeasured that their growth cannot be seen.
+	stuck      bool
+	unmeasured error
+}
+
+func (s *shelf) set(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+}
+
+// put puts a good archive with a date onto the shelf, and returns its name.
+func (s *shelf) put(at time.Time) string {
+	name := archives.Name(cluster, at)
+	s.set(func() {
+		s.files[name] = &item{Buffer: *bytes.NewBuffer(bytes.Clone(archive)), shelf: s, complete: true}
+	})
+	return name
+}
+
+func (s *shelf) has(name string) (there bool) {
+	s.set(func() { there = s.files[name] != nil })
+	return there
 }
 
 // purges are so many, as a node knows them. The first one was of the agent "purged", at revision 15.
@@ -73,6 +100,7 @@ type item struct {
 	shelf    *shelf
 	complete bool
 	changed  time.Time
+	writes   int64
 }
 
 func (s *shelf) String() string { return "the shelf" }
@@ -83,7 +111,7 @@ func (s *shelf) List(context.Context) (files []archives.File, err error) {
 	for name, i := range s.files {
 		f, _ := archives.NewFile(name, int64(i.Len()))
 		if !i.complete {
-			f.Unfinished, f.Changed = name, i.changed
+			f.Unfinished, f.Changed, f.Size, f.Unmeasured = name, i.changed, i.writes, s.unmeasured
 		}
 		files = append(files, f)
 	}
@@ -112,6 +140,9 @@ func (s *shelf) Open(_ context.Context, name string) (archives.Content, error) {
 func (s *shelf) Remove(_ context.Context, f archives.File) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.stuck && f.Unfinished != "" {
+		return fs.ErrPermission
+	}
 	delete(s.files, f.Name)
 	return s.broken
 }
@@ -125,6 +156,7 @@ func (u upload) Write(p []byte) (int, error) {
 	u.shelf.mu.Lock()
 	defer u.shelf.mu.Unlock()
 	u.changed = time.Now()
+	u.writes++
 	return u.Buffer.Write(p)
 }
 
@@ -168,14 +200,23 @@ func start(s *shelf, before int, takes time.Duration) *node {
 			return n.before, n.before >= 0
 		},
 		Secrets: func(context.Context) (seal.Secrets, error) { return nil, nil },
-		Purges: func(context.Context) (backup.Purges, error) {
-			return purges(s.purges), nil
+		Now: func(context.Context) (now time.Time, _ error) {
+			s.set(func() { now = time.Now().Add(s.ahead) })
+			return now, nil
+		},
+		Unchanged: func(context.Context, *snapshot.Archive) (idle bool, _ error) {
+			s.set(func() { idle = s.idle })
+			return idle, nil
+		},
+		Purges: func(context.Context) (known backup.Purges, _ error) {
+			s.set(func() { known = purges(s.purges) })
+			return known, nil
 		},
 		Rest: func(ctx context.Context, _ int64) error {
 			n.set(func() { n.rested++ })
 			return throttle.Sleep(ctx, 10*time.Millisecond)
 		},
-		Write: func(ctx context.Context, f io.Writer) error {
+		Write: func(ctx context.Context, f io.Writer, _ time.Time) error {
 			for end := time.Now().Add(n.takes); time.Now().Before(end); { // it grows all the time
 				select {
 				case <-time.After(time.Minute):
@@ -268,7 +309,7 @@ func TestSchedule_Unfinished(t *testing.T) {
 }
 
 // Archives are removed when they are too old. Where none can be written, that is told after a
-// while, with the reason, and the newest good one stays.
+// while, with the reason, and the last good ones stay.
 func TestSchedule_KeepsAndComplains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &shelf{files: map[string]*item{}}
@@ -291,8 +332,8 @@ func TestSchedule_KeepsAndComplains(t *testing.T) {
 			t.Errorf("%d archives are left", count)
 		}
 		n.set(func() { n.fault = nil })
-		time.Sleep(10 * time.Minute)
-		if text := n.Overdue(); text != "" || s.count(t) != 1 {
+		time.Sleep(7 * time.Hour)
+		if text := n.Overdue(); text != "" || s.count(t) != 3 {
 			t.Errorf("%q, %d archives", text, s.count(t))
 		}
 	})

@@ -42,6 +42,9 @@ Examples:
 				if !v.Complete {
 					name += " (unfinished)"
 				}
+				if future, _ := archives.SplitAt([]archives.File{{At: v.Begun}}, time.Now()); len(future) > 0 {
+					name += " (dated in the future)"
+				}
 				t.add(v.Begun.Format(time.RFC3339), ageText(roughly(max(0, time.Since(v.Begun)))), byteCount(v.Size), v.Cluster, name)
 			}
 			return t.write(p.stdout)

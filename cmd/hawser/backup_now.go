@@ -17,6 +17,9 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
+// clockLevel is the feature level from which every node tells the cluster's time in its status.
+const clockLevel = 3
+
 func (p *program) backupNow() *cli.Command {
 	return &cli.Command{
 		Name: "now", Usage: "make an archive at once, beside those that the nodes make",
@@ -60,7 +63,11 @@ func (j saveJob) runTo(ctx context.Context, from *client.Client, place archives.
 	if err != nil || len(id) != 16 {
 		return savedView{}, fmt.Errorf("the node belongs to no cluster yet, its id is %q", status.ClusterID)
 	}
-	name := archives.Name(archives.ClusterOf([16]byte(id)), time.Now())
+	at := status.MachineTime
+	if status.FeatureLevel < clockLevel { // older followers tell the time of the last entry
+		at = time.Now()
+	}
+	name := archives.Name(archives.ClusterOf([16]byte(id)), at)
 	var w *snapshot.Writer
 	var start client.ExportStart
 	err = archives.Write(ctx, place, name, j.secrets, func(f io.Writer) (err error) {

@@ -79,7 +79,7 @@ func serverFlags() []cli.Flag {
 		encryptionFlags("")[1],
 		&cli.StringFlag{Name: flagBackupTo, Usage: "have the cluster write archives of itself to `PLACE`, a directory that is best shared by all nodes, or s3://BUCKET/PREFIX"},
 		&cli.StringFlag{Name: flagBackupEvery, Value: defaultBackupEvery, Usage: "`TIME` from one archive to the next, such as 6h or 1d"},
-		&cli.StringFlag{Name: flagBackupKeep, Value: defaultBackupKeep, Usage: "remove archives after this `TIME`, but never the newest good one; 0 keeps all"},
+		&cli.StringFlag{Name: flagBackupKeep, Value: defaultBackupKeep, Usage: "remove archives after this `TIME`, but never the three newest good ones; 0 keeps all"},
 		&cli.StringFlag{Name: flagLogLevel, Value: "info", Usage: "`LEVEL` of the log on stderr: debug, info, warn, error, or a file that holds it"},
 		&cli.StringFlag{Name: flagLogFormat, Value: "text", Usage: "`FORMAT` of the log, text or json"},
 		&cli.IntFlag{Name: flagPprof, Usage: "open Go's profiler at this `PORT` of 127.0.0.1, which only this machine reaches", DefaultText: "it is closed"},

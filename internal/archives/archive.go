@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/hawserdb/hawser/internal/seal"
 	"github.com/hawserdb/hawser/snapshot"
@@ -83,49 +82,21 @@ func Read(in io.ReaderAt, size int64, secrets seal.Secrets) (*snapshot.Archive, 
 	return snapshot.Open(content, length)
 }
 
-// NewestGood returns the first of files that opens as an archive of everything, and those
-// after it. Without one the error says what is wrong with the first. It tries a few only.
-func NewestGood(ctx context.Context, p Place, files []File, secrets seal.Secrets) (good File, older []File, err error) {
-	const most = 10
-	for i, f := range files[:min(len(files), most)] {
-		a, done, openErr := Open(ctx, p, f.Name, secrets)
-		if openErr == nil {
-			if err := done(); err != nil {
-				return File{}, nil, err
-			}
-			if a.Header().Whole() {
-				return f, files[i+1:], nil
-			}
-			openErr = fmt.Errorf("%s: does not hold all namespaces", f.Name)
-		}
-		if err == nil {
-			err = openErr
-		}
+// Verify reads all of an archive and rebuilds its versions. Rest is as in [Purge].
+func Verify(ctx context.Context, a *snapshot.Archive, rest func(context.Context, int64) error) error {
+	before := int64(0)
+	report, err := a.Verify(ctx, func(done, _ int64) {
+		_ = rest(ctx, done-before) // that ctx has ended Verify sees itself
+		before = done
+	})
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = fmt.Errorf("%s has no archive", p)
-	}
-	return File{}, nil, err
+	return report.Err()
 }
 
-// Prune removes archives that were begun before a time. The newest good one and all that are
-// newer stay. Files are those of one cluster, the newest first.
-func Prune(ctx context.Context, p Place, files []File, secrets seal.Secrets, before time.Time) (removed int, err error) {
-	if len(files) == 0 || !files[len(files)-1].At.Before(before) {
-		return 0, nil
-	}
-	_, older, err := NewestGood(ctx, p, files, secrets)
-	if err != nil {
-		return 0, err
-	}
-	for _, f := range older {
-		if !f.At.Before(before) {
-			continue
-		}
-		if err := p.Remove(ctx, f); err != nil {
-			return removed, err
-		}
-		removed++
-	}
-	return removed, nil
+// HasKey reports whether an archive is encrypted as [Write] would encrypt it with these secrets.
+func HasKey(f Content, secrets seal.Secrets) bool {
+	_, _, key, err := seal.OpenArchive(f, f.Size(), secrets)
+	return err == nil && (len(secrets) == 0 || key == secrets[0].ID())
 }

@@ -127,13 +127,13 @@ func TestWrite(t *testing.T) {
 	}
 }
 
-// Old archives go, but for the newest good one and all that are newer. Other files stay, also
-// those of other clusters.
+// Old archives go, the oldest first and a span at a time, except for the three newest good ones and all
+// that are newer. Other files stay, also those of other clusters.
 func TestPrune(t *testing.T) {
 	dir := t.TempDir()
 	p := archives.Directory(dir)
 	var all []string
-	for hour := range 4 {
+	for hour := range 14 {
 		all = append(all, write(t, p, ours, noon.Add(time.Duration(hour)*time.Hour)))
 	}
 	others := []string{write(t, p, theirs, noon), "notes.txt", "monday.hawser", archives.Name(ours, noon) + ".partial-1"}
@@ -142,35 +142,62 @@ func TestPrune(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	damaged := filepath.Join(dir, all[3])
-	if err := os.WriteFile(damaged, []byte("no archive"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	prune := func(before time.Time, want ...string) {
+	damaged, verified := all, false
+	prune := func(before, span time.Duration, want ...string) error {
 		t.Helper()
 		files, unfinished, err := archives.List(context.Background(), p, ours)
 		if err != nil || len(unfinished) != 1 {
 			t.Fatal(unfinished, err)
 		}
-		if _, err := archives.Prune(t.Context(), p, files, nil, before); err != nil {
-			t.Error(err)
-		}
+		_, _, err = archives.Prune{Before: noon.Add(before), Span: span, Check: func(f archives.File, thorough bool) error {
+			if verified = thorough; slices.Contains(damaged, f.Name) {
+				return errors.New("damaged")
+			}
+			return nil
+		}}.In(t.Context(), p, files)
 		left, expected := names(t, dir), slices.Sorted(slices.Values(append(slices.Clone(others), want...)))
 		if !slices.Equal(left, expected) {
 			t.Errorf("before %v: %q, want %q", before, left, expected)
 		}
+		return err
 	}
-	prune(noon, all...)
-	prune(noon.Add(time.Minute), all[1:]...)
-	prune(noon.Add(24*time.Hour), all[2:]...) // the last one is damaged
-	if err := os.Remove(filepath.Join(dir, all[2])); err != nil {
-		t.Fatal(err)
+	const day = 24 * time.Hour
+	if err := prune(day, day, all...); err == nil {
+		t.Error("that none is good is not told")
 	}
-	files, _, err := archives.List(t.Context(), p, ours)
+	damaged = all[13:]
+	if err := errors.Join(prune(0, day, all...), prune(time.Minute, day, all[1:]...)); err != nil || verified {
+		t.Errorf("%v; verified while many are left: %v", err, verified)
+	}
+	if err := errors.Join(prune(day, 2*time.Hour, all[3:]...), prune(day, day, all[10:]...)); err != nil || !verified {
+		t.Errorf("%v; the last ones were verified: %v", err, verified)
+	}
+}
+
+// An archive has the key of the nodes only if their first key encrypts it.
+func TestHasKey(t *testing.T) {
+	secrets, err := seal.ParseSecrets([]byte("000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n202122232425262728292a2b2c2d2e2f303132333435363738393a3b3c3d3e3f"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n, err := archives.Prune(t.Context(), p, files, nil, noon.Add(24*time.Hour)); n != 0 || err == nil {
-		t.Errorf("without a good one %d were removed, %v", n, err)
+	p := archives.Directory(t.TempDir())
+	keys := []seal.Secrets{nil, secrets, {secrets[1], secrets[0]}}
+	for i, written := range keys {
+		name := archives.Name(ours, noon.Add(time.Duration(i)*time.Hour))
+		if err := archives.Write(t.Context(), p, name, written, empty); err != nil {
+			t.Fatal(err)
+		}
+		f, err := p.Open(t.Context(), name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for j, have := range keys {
+			if archives.HasKey(f, have) != (i == j) {
+				t.Errorf("written with keys %d, asked with keys %d: %v", i, j, i != j)
+			}
+		}
+		if err := f.Close(); err != nil {
+			t.Error(err)
+		}
 	}
 }

@@ -169,13 +169,5 @@ func (p Purge) verify(ctx context.Context, place Place, name string) (size int64
 	if err != nil {
 		return 0, err
 	}
-	before := int64(0)
-	report, err := a.Verify(ctx, func(done, _ int64) {
-		_ = p.rest(ctx, done-before) // that ctx has ended Verify sees itself
-		before = done
-	})
-	if err != nil {
-		return 0, err
-	}
-	return f.Size(), report.Err()
+	return f.Size(), Verify(ctx, a, p.rest)
 }

@@ -1,0 +1,201 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backup_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+const day = 24 * time.Hour
+
+// otherHeader is the beginning of an archive of another revision.
+var otherHeader = archiveOf(snapshot.Header{Generation: 1, Revision: 21, CreatedAt: time.Unix(1, 0)})[:len(archive)-88]
+
+// stocked returns a shelf with the eight archives of the last two days of a cluster whose clock is
+// ahead of the nodes' own. The next archive is due in an hour.
+func stocked(ahead time.Duration) (s *shelf, names []string) {
+	s = &shelf{files: map[string]*item{}, ahead: ahead}
+	for i := range 8 {
+		names = append(names, s.put(time.Now().Add(ahead-5*time.Hour-time.Duration(i)*6*time.Hour)))
+	}
+	return s, names
+}
+
+func (s *shelf) left(names []string) (n int) {
+	for _, name := range names {
+		if s.has(name) {
+			n++
+		}
+	}
+	return n
+}
+
+// A node whose clock is ahead or behind writes when the cluster's clock says so, gives archives that
+// time, and removes none that is young by either clock.
+func TestSchedule_OwnClockIsWrong(t *testing.T) {
+	for wrongBy, wantLeft := range map[time.Duration]int{32 * day: 7, -32 * day: 8} {
+		synctest.Test(t, func(t *testing.T) {
+			s, names := stocked(-wrongBy)
+			n := start(s, 0, 0)
+			defer n.Close()
+			time.Sleep(50 * time.Minute)
+			if status := n.Status(); status.Written != 0 || status.Newest.Name != names[0] {
+				t.Errorf("wrong by %v, before it is due: %+v", wrongBy, status)
+			}
+			time.Sleep(time.Hour)
+			status := n.Status()
+			if age := time.Now().Add(-wrongBy).Sub(status.Newest.At); status.Written != 1 || age < 0 || age > time.Hour || n.Overdue() != "" {
+				t.Errorf("wrong by %v: %+v, %q", wrongBy, status, n.Overdue())
+			}
+			time.Sleep(6 * time.Hour)
+			if left := s.left(names); left != wantLeft {
+				t.Errorf("wrong by %v: %d of 8 archives are left", wrongBy, left)
+			}
+		})
+	}
+}
+
+// When all clocks jump, which looks like a long downtime, old archives go a few at a time, and
+// the three newest good ones stay. A damaged one does not count among them.
+func TestSchedule_AllClocksJump(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, names := stocked(0)
+		s.files[names[0]].Bytes()[len(archive)-20] ^= 1
+		time.Sleep(32 * day)
+		n := start(s, 0, 0)
+		defer n.Close()
+		time.Sleep(time.Hour)
+		if left := s.left(names); n.Status().Written != 1 || left != 4 {
+			t.Errorf("after one archive %d are left: %+v", left, n.Status())
+		}
+		s.set(func() { s.idle = true })
+		time.Sleep(100 * day)
+		if s.left(names[:3]) != 3 || s.count(t) != 4 {
+			t.Errorf("%d archives are left, %d of the newest old ones", s.count(t), s.left(names[:3]))
+		}
+	})
+}
+
+// Archives from the future are told. They delay no archive, stay, and make no other one go.
+func TestSchedule_ArchivesFromTheFuture(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &shelf{files: map[string]*item{}}
+		var old, future []string
+		for i := range time.Duration(3) {
+			old = append(old, s.put(time.Now().Add(-(10+i)*day)))
+			future = append(future, s.put(time.Now().Add(30*time.Minute+i*400*day)))
+		}
+		n := start(s, 0, 0)
+		defer n.Close()
+		time.Sleep(time.Minute)
+		if status := n.Status(); status.Written != 1 || !strings.Contains(status.Ahead, future[2]) || s.left(future) != 3 || s.left(old[:2]) != 2 {
+			t.Errorf("%+v; %d and %d archives are left", status, s.left(future), s.left(old))
+		}
+	})
+}
+
+// Nothing is written while nothing changes, nothing is overdue, and the last archives stay. A change,
+// or damage to the newest archive, has one node write the next.
+func TestSchedule_Unchanged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, names := stocked(0)
+		s.idle = true
+		nodes := []*node{start(s, 0, 0), start(s, 1, 0)}
+		defer nodes[0].Close()
+		defer nodes[1].Close()
+		want := func(when string, written uint64) {
+			t.Helper()
+			for i, n := range nodes {
+				if status := n.Status(); status.Written != written*uint64(1-i) || n.Overdue() != "" || time.Since(status.Current) > 7*time.Hour {
+					t.Errorf("%s, node %d: %+v, %q", when, i, status, n.Overdue())
+				}
+			}
+		}
+		time.Sleep(10*day + time.Minute)
+		want("idle", 0)
+		if s.count(t) != 3 || s.left(names[:3]) != 3 {
+			t.Errorf("%d archives are left", s.count(t))
+		}
+		s.set(func() { s.idle = false })
+		want("just changed", 0)
+		time.Sleep(time.Hour)
+		want("changed", 1)
+		s.set(func() { s.idle = true })
+		time.Sleep(day)
+		want("idle again", 1)
+		// The SHA-256 in the trailer is right of no other header: only a verification sees this.
+		s.set(func() { copy(s.files[nodes[0].Status().Newest.Name].Bytes(), otherHeader) })
+		time.Sleep(7 * time.Hour)
+		want("damaged", 2)
+	})
+}
+
+// An idle cluster writes archives until there are three.
+func TestSchedule_UnchangedFromTheStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &shelf{files: map[string]*item{}, idle: true}
+		n := start(s, 0, 0)
+		defer n.Close()
+		time.Sleep(3 * day)
+		if n.Status().Written != 3 || s.count(t) != 3 {
+			t.Errorf("%d archives, %+v", s.count(t), n.Status())
+		}
+	})
+}
+
+// A leftover upload delays an archive by minutes, whatever its date, also if the node may neither
+// measure nor remove it. One that cannot be measured may be growing, and stays for a day.
+func TestSchedule_Leftovers(t *testing.T) {
+	for name, test := range map[string]struct {
+		s       *shelf
+		dated   time.Duration
+		removed time.Duration
+	}{
+		"from the future": {&shelf{}, 32 * day, time.Hour},
+		"unmeasured":      {&shelf{unmeasured: errors.New("denied")}, 0, 25 * time.Hour},
+		"stuck":           {&shelf{stuck: true}, 0, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, leftover := test.s, archives.Name(cluster, time.Now().Add(-time.Minute))
+			s.files = map[string]*item{leftover: {changed: time.Now().Add(test.dated)}}
+			n := start(s, 0, 0)
+			defer n.Close()
+			time.Sleep(16 * time.Minute)
+			if status := n.Status(); status.Written != 1 || status.Failed != 0 || s.unmeasured != nil && !s.has(leftover) {
+				t.Errorf("%s: %+v", name, status)
+			}
+			if time.Sleep(test.removed); s.has(leftover) != s.stuck {
+				t.Errorf("%s: is it there? %v", name, s.has(leftover))
+			}
+		})
+	}
+}
+
+// A node does not remove an upload that grows, however old the place's clock makes it look.
+func TestSchedule_GrowingUploadStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		name := archives.Name(cluster, time.Now())
+		s := &shelf{files: map[string]*item{name: {changed: time.Now().Add(-32 * day)}}}
+		n := start(s, 1, 0)
+		defer n.Close()
+		for range 60 {
+			time.Sleep(time.Minute)
+			s.set(func() {
+				if up := s.files[name]; up != nil {
+					up.writes++
+				}
+			})
+		}
+		if !s.has(name) || n.Status().Written != 0 {
+			t.Errorf("is it there? %v; %+v", s.has(name), n.Status())
+		}
+	})
+}

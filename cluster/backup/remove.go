@@ -1,0 +1,123 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backup
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/archives"
+)
+
+const (
+	// catchUp is how many intervals' worth of archives a node removes at a time. So a wrong clock of
+	// the whole cluster has to last for days to cost most of the archives.
+	catchUp = 4
+	// maxApart is by how much the node's clock may differ from the cluster's without a warning.
+	maxApart = time.Minute
+	// abandoned is how long an unfinished archive has not grown if nobody writes it any more.
+	// Where the place does not tell whether it grows, it is abandonedUnseen.
+	abandoned, abandonedUnseen = 10 * time.Minute, 24 * time.Hour
+	// leastPatience is how long an upload that does not grow keeps others from writing, at least.
+	leastPatience = 30 * time.Second
+)
+
+// earlier returns the earlier of the cluster's time and the node's own. Something is too old only if
+// both clocks say so.
+func earlier(cluster time.Time) time.Time {
+	if own := time.Now(); own.Before(cluster) {
+		return own
+	}
+	return cluster
+}
+
+// warnOfClocks tells of archives from the future, and of a clock that is not the cluster's.
+func (s *Schedule) warnOfClocks(future []archives.File, now time.Time) {
+	isApart := time.Since(now).Abs() > maxApart
+	if isApart && !s.isApart {
+		s.cfg.Logger.Warn("this machine's clock differs from the cluster's; archives get the cluster's time, and go only when both clocks call them old",
+			"clock", time.Now().UTC(), "cluster_clock", now.UTC())
+	}
+	s.isApart = isApart
+	text := ""
+	if len(future) > 0 {
+		text = fmt.Sprintf("archives in %s have a date in the future: %d, such as %s", s.cfg.To, len(future), future[0].Name)
+	}
+	if text != "" && text != s.Status().Ahead {
+		s.cfg.Logger.Warn("archives have a date in the future, and do not count as the newest", "to", s.cfg.To.String(), "archives", len(future), "name", future[0].Name)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.Ahead = text
+}
+
+// prune removes archives that have been too old for longer than grace.
+func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) error {
+	s.pruned = time.Now()
+	before := earlier(l.now).Add(-s.cfg.Keep).Add(-grace)
+	if s.cfg.Keep == 0 || len(l.past) == 0 || !l.past[len(l.past)-1].At.Before(before) {
+		return nil
+	}
+	secrets, err := s.cfg.Secrets(ctx)
+	if err != nil {
+		return err
+	}
+	removed, left, err := archives.Prune{
+		Before: before, Span: catchUp * s.cfg.Every,
+		Check: func(f archives.File, thorough bool) error { return s.check(ctx, f, secrets, thorough) },
+	}.In(ctx, s.cfg.To, l.past)
+	if removed > 0 {
+		s.cfg.Logger.Info("old archives removed", "to", s.cfg.To.String(), "archives", removed)
+	}
+	if left > 0 {
+		s.cfg.Logger.Warn("many archives are too old at once, and go only a few at a time; check the clocks", "to", s.cfg.To.String(), "left", left, "cluster_clock", l.now.UTC())
+	}
+	return err
+}
+
+// upload is what a node has seen of an unfinished archive.
+type upload struct {
+	// size is what it has had since a time. Grew says that it had less before.
+	size  int64
+	since time.Time
+	grew  bool
+	// warned says that the log has told that it cannot be removed.
+	warned bool
+}
+
+// tidy removes unfinished archives that nobody writes any more, and reports whether one is being
+// written. It goes by what the node has seen, because the place has a clock of its own. No leftover
+// keeps the node from writing for long, not even one that it cannot remove.
+func (s *Schedule) tidy(ctx context.Context, unfinished []archives.File, now time.Time) (growing bool) {
+	patience := min(max(s.cfg.Every, leastPatience), abandoned)
+	uploads := make(map[string]upload, len(unfinished))
+	for _, f := range unfinished {
+		u, known := s.uploads[f.Unfinished]
+		if !known && f.Unmeasured != nil {
+			s.cfg.Logger.Warn("the node cannot see whether an unfinished archive grows", "error", f.Unmeasured)
+		}
+		if !known || f.Size > u.size {
+			u = upload{size: f.Size, since: time.Now(), grew: known}
+		}
+		still, dated, limit := time.Since(u.since), earlier(now).Sub(f.Changed), abandoned
+		if f.Unmeasured != nil {
+			limit = abandonedUnseen
+		}
+		switch {
+		case still < patience:
+			growing = growing || u.grew || dated < abandoned
+		case max(still, dated) >= limit:
+			if err := s.cfg.To.Remove(ctx, f); err == nil {
+				s.cfg.Logger.Info("unfinished archive removed", "to", s.cfg.To.String(), "name", f.Name)
+			} else if !u.warned {
+				u.warned = true
+				s.cfg.Logger.Warn("an unfinished archive cannot be removed", "error", err)
+			}
+		}
+		uploads[f.Unfinished] = u
+	}
+	s.uploads = uploads
+	return growing
+}

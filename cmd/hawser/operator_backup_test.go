@@ -1,0 +1,204 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/procs"
+)
+
+// startArchiving starts nodes that write archives to a place.
+func startArchiving(t *testing.T, nodes int, place string, args ...string) *fleet {
+	t.Helper()
+	dir := t.TempDir()
+	plan, err := procs.PlanFree(dir, nodes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return startFleetOf(t, dir, plan, nil, append(args, "--backup-to", place)...)
+}
+
+// archivesIn returns the complete archives of a directory, the newest first.
+func archivesIn(t *testing.T, dir string) []archives.File {
+	t.Helper()
+	complete, _, err := archives.List(t.Context(), archives.Directory(dir), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return complete
+}
+
+func (*fleet) await(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(commandLimit); !ok(); time.Sleep(200 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("in vain: " + what)
+		}
+	}
+}
+
+// archiveChanges saves a change and waits until the newest archive has it, several times.
+func (f *fleet) archiveChanges(t *testing.T, dir string, times int) {
+	t.Helper()
+	for range times {
+		state := time.Now().String()
+		f.await(t, "a save succeeds", func() bool { return f.hawser(t, state, "state", "save", "a").code == codeOK })
+		f.await(t, "an archive has the save", func() bool {
+			all := archivesIn(t, dir)
+			return len(all) > 0 && command(t, nil, "snapshot", "extract", filepath.Join(dir, all[0].Name), "a", "-f", "-").stdout == state
+		})
+	}
+}
+
+// awaitLevel waits until archives hold tokens and rules.
+func (f *fleet) awaitLevel(t *testing.T) {
+	t.Helper()
+	f.await(t, "the new cluster has the newest feature level", func() bool {
+		return decode[statusView](t, f.hawser(t, "", "cluster", "status", "-o", "json").stdout).FeatureLevel >= clockLevel
+	})
+}
+
+// Claim: an idle cluster writes no archive, keeps the last three beyond --backup-keep, and reports
+// nothing, also after all nodes were restarted. The next change is archived.
+func TestOperator_Unchanged(t *testing.T) {
+	long.Test(t)
+	place := t.TempDir()
+	f := startArchiving(t, 3, place, "--backup-every", "2s", "--backup-keep", "4s")
+	f.awaitLevel(t)
+	f.archiveChanges(t, place, 4)
+	f.await(t, "three archives are left, and the newest is too old", func() bool {
+		all := archivesIn(t, place)
+		return len(all) == 3 && time.Since(all[0].At) > 8*time.Second
+	})
+	last := archivesIn(t, place)
+	if err := f.KillAll(); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.StartAll(); err != nil {
+		t.Fatal(err)
+	}
+	f.waitReady(t)
+	restarted := time.Now()
+	f.await(t, "no node reports old archives, some intervals later", func() bool {
+		if time.Since(restarted) < 5*time.Second {
+			return false
+		}
+		got := f.hawser(t, "", "cluster", "status", "-o", "json")
+		return got.code == codeOK && !strings.Contains(got.stdout, "backup-")
+	})
+	if all := archivesIn(t, place); !slices.Equal(all, last) {
+		t.Errorf("the archives were %v, and are %v", last, all)
+	}
+	f.archiveChanges(t, place, 1)
+}
+
+// Claim: after a recovery, a drill takes the new cluster's archive from among those of both clusters. An
+// archive with a date in the future does not pass for the newest, and an unrelated cluster is no successor.
+func TestOperator_DrillAfterRecovery(t *testing.T) {
+	long.Test(t)
+	place := t.TempDir()
+	f := startArchiving(t, 1, place, "--backup-every", "1s")
+	f.archiveChanges(t, place, 1)
+	old, dir := archivesIn(t, place)[0], f.Nodes()[0].Dir
+	if err := f.KillAll(); err != nil {
+		t.Fatal(err)
+	}
+	f.want(t, codeOK, "", "cluster", "recover", dir, "--into", dir+".new", "--yes")
+	for _, move := range [][2]string{{dir, dir + ".lost"}, {dir + ".new", dir}} {
+		if err := os.Rename(move[0], move[1]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := f.StartAll(); err != nil {
+		t.Fatal(err)
+	}
+	f.waitReady(t)
+	f.archiveChanges(t, place, 1)
+	earlier := archivesIn(t, place)[0]
+	f.archiveChanges(t, place, 1)
+	if err := f.KillAll(); err != nil {
+		t.Fatal(err)
+	}
+	newest := archivesIn(t, place)[0]
+	link := func(from archives.File, cluster string, at time.Time) {
+		if err := os.Link(filepath.Join(place, from.Name), filepath.Join(place, archives.Name(cluster, at))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	link(earlier, earlier.Cluster, time.Now().AddDate(1, 0, 0))
+	got := f.want(t, codeOK, "", "backup", "drill", "--backup-to", place, "-o", "json")
+	if view := decode[drillView](t, got.stdout); view.Archive != newest.Name || newest.Cluster == old.Cluster {
+		t.Errorf("the drill took %s, want %s", view.Archive, newest.Name)
+	}
+	link(old, "00000000", old.At)
+	if got := command(t, nil, "backup", "drill", "--backup-to", place); got.code != codeUsage || !strings.Contains(got.stderr, "several clusters") {
+		t.Errorf("beside another cluster: %+v", got)
+	}
+}
+
+// Claim: new machines get tokens, rules and their enforcement from an archive, which holds no secret. Only
+// an administrator gets them into an archive, and a repeat of the restore brings no revoked token back.
+func TestOperator_AccessInArchives(t *testing.T) {
+	long.Test(t)
+	dir := t.TempDir()
+	file := func(name string) string { return filepath.Join(dir, name) }
+	as := func(f *fleet, who string, code int, args ...string) result {
+		t.Helper()
+		return f.want(t, code, "state", append(args, "--token-file", file(who))...)
+	}
+	old := startFleet(t, 1)
+	old.awaitLevel(t)
+	for who, role := range map[string][]string{"alice": {"admin"}, "bob": {"operate", "--everywhere"}, "ci": {"write", "crew"}} {
+		old.want(t, codeOK, "", "token", "create", who, "--expires", "1d", "--save-token", file(who))
+		old.want(t, codeOK, "", append([]string{"access", "grant", who}, role...)...)
+	}
+	as(old, "alice", codeOK, "access", "enable")
+	as(old, "ci", codeOK, "state", "save", "crew/a")
+	if got := as(old, "bob", codeOK, "snapshot", "save", file("bob.hawser"), "--all-namespaces"); strings.Contains(got.stdout, "3 tokens") || !strings.Contains(got.stderr, "lacks tokens") {
+		t.Errorf("by the role operate: %+v", got)
+	}
+	if got := as(old, "alice", codeOK, "snapshot", "save", file("part.hawser")); strings.Contains(got.stdout, "3 tokens") {
+		t.Errorf("of one namespace: %+v", got)
+	}
+	saved := decode[savedView](t, as(old, "alice", codeOK, "backup", "now", "--backup-to", dir, "-o", "json").stdout)
+	archive, err := os.ReadFile(saved.File)
+	if err != nil || saved.Tokens != 3 || saved.Rules != 3 || bytes.Contains(archive, []byte("hwt_")) {
+		t.Fatalf("%+v, %v", saved, err)
+	}
+	old.want(t, codeOK, "", "backup", "drill", "--backup-to", dir)
+
+	copied := startFleet(t, 1)
+	copied.want(t, codeOK, "", "snapshot", "restore", saved.File, "--without-access")
+	if got := copied.want(t, codeOK, "", "access", "list"); strings.Contains(got.stdout, "alice") {
+		t.Errorf("--without-access: %s", got.stdout)
+	}
+
+	next := startFleet(t, 1)
+	next.awaitLevel(t)
+	next.want(t, codeOK, "", "token", "create", "admin", "--save-token", file("admin"))
+	next.want(t, codeOK, "", "access", "grant", "admin", "admin")
+	next.want(t, codeOK, "", "snapshot", "restore", saved.File, "--continues", "archive")
+	refused := func(what string, got result) {
+		t.Helper()
+		if got.code == codeOK {
+			t.Errorf("%s: %+v", what, got)
+		}
+	}
+	refused("without a token", next.hawser(t, "", "state", "restore", "crew/a"))
+	refused("outside its prefix", next.hawser(t, "x", "state", "save", "other", "--token-file", file("ci")))
+	as(next, "ci", codeOK, "state", "restore", "crew/a")
+	revoked := strings.Fields(strings.Split(as(next, "admin", codeOK, "token", "list", "ci").stdout, "\n")[1])[0]
+	as(next, "alice", codeOK, "token", "revoke", revoked)
+	as(next, "admin", codeOK, "snapshot", "restore", saved.File)
+	refused("revoked before a repeat", next.hawser(t, "", "state", "restore", "crew/a", "--token-file", file("ci")))
+}
