@@ -1,0 +1,11 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Agents of Pydantic AI within durable runs."""
+
+from .._extra import extra
+
+with extra("pydantic-ai"):
+    from .durability import HawserDurability
+
+__all__ = ["HawserDurability"]

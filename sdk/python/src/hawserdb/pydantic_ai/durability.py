@@ -1,0 +1,232 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The capability that makes an agent durable."""
+
+from __future__ import annotations
+
+import collections
+import contextvars
+import weakref
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from pydantic import TypeAdapter
+from pydantic_ai import (
+    DeferredToolRequests,
+    DeferredToolResults,
+    ModelResponse,
+    ModelRetry,
+    RunContext,
+    ToolCallPart,
+    ToolDefinition,
+    ToolFailed,
+    ToolReturn,
+    UserError,
+    _usage_attribution,
+    external_events,
+)
+from pydantic_ai.capabilities import WrapperCapability
+from pydantic_ai.capabilities.abstract import leaf_capabilities
+from pydantic_ai.durable_exec import (
+    JSON_CODEC,
+    BaseDurabilityCapability,
+    DurabilityEngineSpec,
+    DurableOperationId,
+    JournalCallableOperationBackend,
+    RoleBasedOperationConfig,
+)
+from pydantic_ai.exceptions import ToolFailedError, ToolRetryError
+from pydantic_ai.models import Model
+
+from ..durable import AsyncRun
+from ..durable.run import current
+from .changes import Changes, replay, watch_contexts
+from .request import Request, record_history, surround_hooks
+from .steps import Steps, outcome_of, raise_recorded
+
+RETURNED: TypeAdapter[ToolReturn[Any]] = TypeAdapter(ToolReturn)  # without a parameter it knows images and files
+ERRORS = {"retry": ModelRetry, "failed": ToolFailed}  # what a tool may tell the model instead of a result
+
+_steps: contextvars.ContextVar[Steps | None] = contextvars.ContextVar("hawserdb agent", default=None)
+_begun: weakref.WeakKeyDictionary[object, collections.Counter[str]] = weakref.WeakKeyDictionary()  # runs of agents, by replay
+
+
+class HawserDurability(BaseDurabilityCapability[Any]):
+    """Makes each answer of the model, result of a tool, processed history and durable operation a step of a durable run.
+
+    Pass it to ``agent.run`` with the ``run``, or give it to the agent without one: then it finds the
+    run by itself, and does nothing outside of a coroutine workflow. Tools that require an approval ask a person.
+    ``key`` tells two calls for the same agent apart; the default is the agent's name.
+    """
+
+    # wrap_tool_execute records the tools of all toolsets, so these need no ids and may be added for one run.
+    engine_spec = DurabilityEngineSpec(
+        engine_name="Hawser",
+        durable_unit_noun="step",
+        durable_container_noun="workflow",
+        codec=JSON_CODEC,
+        wrapped_toolset_kinds=frozenset(),
+        _records_unit_failures=True,
+    )
+
+    def __init__(self, run: AsyncRun | None = None, *, key: str = "") -> None:
+        super().__init__(name=key or "agent")
+        self._run, self._key = run, key
+        self._counts: collections.Counter[Any] = collections.Counter()  # of all agents that get this capability with a run
+        watch_contexts()
+        surround_hooks()
+
+    @property
+    def in_durable_context(self) -> bool:
+        """Whether the caller is in a workflow."""
+        return (self._run or current.get()) is not None
+
+    def get_durable_operation_backend(self) -> _Backend:
+        """Return what makes steps of Pydantic AI's operations."""
+        return _Backend(self)
+
+    def get_ordering(self) -> Any:
+        """Keep the place in the list of capabilities if there is a run: the wrap hooks of later ones are within the steps."""
+        return None if self._run else super().get_ordering()
+
+    def external_event_waiter(self) -> Any:
+        """Wait for external events as an agent does without Hawser. The wait is not recorded."""
+        return external_events._current_waiter.get() or external_events._IN_PROCESS_WAITER
+
+    def _begin(self, agent: Any) -> Steps:
+        name = self._key or (agent and agent.name) or "agent"
+        if self._run:
+            return Steps(self, self._run, name, self._counts)
+        run = current.get()
+        assert run  # noqa: S101
+        begun = _begun.setdefault(run.sync._execution.scope()[0], collections.Counter())
+        begun[name] += 1
+        return Steps(self, run, f"{name} #{begun[name]}" if begun[name] > 1 else name, collections.Counter())
+
+    def _current(self) -> Steps:
+        steps = _steps.get()
+        return steps if steps and steps.owner is self else self._begin(self.agent)
+
+    async def before_run(self, ctx: RunContext[Any]) -> None:
+        """Accept a cancellation token, which the base class refuses. A continued run is not cancelled by an earlier token."""
+
+    async def wrap_run(self, ctx: RunContext[Any], *, handler: Any) -> Any:
+        """Number the steps of one run of the agent."""
+        if not self.in_durable_context:
+            return await handler()
+        for capability in leaf_capabilities(ctx.root_capability) if ctx.root_capability else ():
+            while isinstance(capability, WrapperCapability):
+                capability = capability.wrapped
+            record_history(type(capability))
+        model: Any = ctx.model
+        model._refresh_http_client()  # Pydantic AI leaves that to an engine, and each workflow has an event loop of its own
+        token = _steps.set(self._begin(ctx.agent))
+        try:
+            async with model._run_scope():
+                return await super().wrap_run(ctx, handler=handler)
+        finally:
+            _steps.reset(token)
+
+    async def wrap_model_request(self, ctx: RunContext[Any], *, request_context: Any, handler: Any) -> ModelResponse:
+        """Return the recorded answer, or ask the model."""
+        if not self.in_durable_context:
+            return await super().wrap_model_request(ctx, request_context=request_context, handler=handler)
+        return await Request(self._current(), ctx, request_context).answer(handler)
+
+    async def before_model_request(self, ctx: RunContext[Any], request_context: Any) -> Any:
+        """Leave the model as it is. The base class would replace it by one that cannot stream."""
+        return request_context
+
+    prepare_model_request = before_model_request
+
+    async def wrap_tool_execute(
+        self, ctx: RunContext[Any], *, call: ToolCallPart, tool_def: ToolDefinition, args: dict[str, Any], handler: Any
+    ) -> Any:
+        """Return the recorded result, or call the tool. What it tells the model instead is recorded too."""
+        if not self.in_durable_context:
+            return await handler(args)
+        raised: list[BaseException] = []
+
+        async def run() -> Any:
+            try:
+                result = await handler(args)
+            except ToolRetryError as error:
+                content = error.tool_retry.content
+                return {"retry": content if isinstance(content, str) else str(error)}
+            except ToolFailedError as error:
+                return {"failed": str(error)}
+            returned = result if isinstance(result, ToolReturn) else ToolReturn(result)
+            return RETURNED.dump_python(returned, mode="json")
+
+        async def noted() -> dict[str, Any]:
+            changes = Changes(ctx, with_history=False)
+            return await outcome_of(run(), raised) | changes.end()
+
+        found, is_replayed = await self._current().step(ctx, f"{call.tool_name} {call.tool_call_id}", noted, call.args_as_dict())
+        if is_replayed:
+            await replay(ctx, found)
+        raise_recorded(found, raised)
+        for kind, error in ERRORS.items():
+            if kind in found:
+                raise error(found[kind])
+        if is_replayed:
+            _usage_attribution.record_tool_call(ctx.usage)  # as the handler did, for the usage and its limits
+        return RETURNED.validate_python(found)
+
+    async def handle_deferred_tool_calls(
+        self, ctx: RunContext[Any], *, requests: DeferredToolRequests
+    ) -> DeferredToolResults | None:
+        """Have people allow the tools that need it."""
+        if not self.in_durable_context:
+            return None
+        results = DeferredToolResults()
+        for call in requests.approvals:
+            question = f"The agent wants to call {call.tool_name} with {call.args_as_json_str()} ({call.tool_call_id}). Allow it?"
+            results.approvals[call.tool_call_id] = self._current().run.sync._allows(question)
+        return results
+
+    # A step runs in the process of its workflow, so models and toolsets need no registration.
+
+    def _bind_to_agent(self, agent: Any) -> None:
+        pass
+
+    def _bind_models(self, agent: Any) -> None:
+        self._models_by_id = {}
+        if agent.model is not None:
+            super()._bind_models(agent)
+        self._models_by_id = weakref.WeakValueDictionary(self._models_by_id)  # type: ignore[assignment]
+
+    def _find_model_id(self, model: Model) -> str | None:
+        try:
+            return super()._find_model_id(model)
+        except UserError:
+            name = f"{model.model_id} {id(model)}"
+            self._models_by_id[name] = model
+            return name
+
+
+class _Backend(JournalCallableOperationBackend[None]):
+    """Makes steps of the durable operations of capabilities."""
+
+    def __init__(self, durability: HawserDurability) -> None:
+        super().__init__(agent_name="", config=RoleBasedOperationConfig(model=None, event=None, capability=None, tool=None))
+        self._durability = durability
+
+    async def execute(
+        self,
+        *,
+        operation_id: DurableOperationId,
+        name: str,
+        body: Callable[[], Awaitable[object]],
+        cache_key: tuple[object, ...],
+        config: None,
+    ) -> object:
+        async def work() -> object:
+            return await body()
+
+        steps = self._durability._current()
+        call = getattr(cache_key[-1], "tool_call_id", None) if cache_key else None  # parallel tools each count for themselves
+        kind = name.strip("_") if hasattr(operation_id, "capability_id") else type(operation_id).__name__.removesuffix("Id")
+        key = steps.next(f"{kind} {call}" if call else kind)
+        return await body() if steps.run.sync._is_in_old_part() else await steps.run.step(key, work)

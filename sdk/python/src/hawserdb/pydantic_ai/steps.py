@@ -1,0 +1,110 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The steps of one run of an agent."""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import dataclasses
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+import anyio
+from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext
+from pydantic_ai._agent_graph import _OutputSubmitted
+
+from ..durable import AsyncRun
+from ..durable.failure import pack_error, unpack_error
+from ..durable.step import Policy
+
+HANDLER = Policy(replays=True)  # Pydantic AI refuses a second call of a handler
+TURNS = (ModelRetry, ApprovalRequired, CallDeferred)  # errors after which the agent goes on, with what the step has changed
+
+
+class _Unfinished(BaseException):
+    """Ends a step without an outcome, because of its cause. A replay makes the call again."""
+
+
+async def outcome_of(call: Awaitable[dict[str, Any]], raised: list[BaseException]) -> dict[str, Any]:
+    """Return the result of a call. An error after which the agent goes on is a result too, and is added to ``raised``."""
+    try:
+        return await call
+    except TURNS as error:
+        raised.append(error)
+        return {"raised": pack_error(error)}
+
+
+def raise_recorded(found: dict[str, Any], raised: list[BaseException]) -> None:
+    """Raise the error of a result of outcome_of, if it has one."""
+    if "raised" in found:
+        raise raised[0] if raised else unpack_error(found["raised"])
+
+
+@dataclasses.dataclass
+class Steps:
+    """The steps of one run of an agent."""
+
+    owner: object
+    run: AsyncRun
+    name: str
+    counts: collections.Counter[tuple[str, str]]
+
+    def next(self, kind: str) -> str:
+        """Return the key of the next step of a kind. The steps within another one count for themselves: a replay skips them."""
+        key = self.run.sync._execution.scope()[1], kind
+        self.counts[key] += 1
+        return f"{self.name}: {kind} {self.counts[key]}"
+
+    async def step(
+        self, ctx: RunContext[Any], key: str, call: Callable[[], Awaitable[dict[str, Any]]], args: Any, policy: Policy = HANDLER
+    ) -> tuple[dict[str, Any], bool]:
+        """Return the result of a step, and whether it comes from the record without a call.
+
+        A step ends when its agent is cancelled, and ``ctx.cancel()`` is recorded as its outcome. If only the
+        caller is cancelled, a tool still runs to its end, so that it is not called twice.
+        """
+        working: list[Any] = []  # the task of the call, once it has begun
+        is_given_up = False
+
+        async def work(_: Any) -> dict[str, Any]:
+            if is_given_up:
+                raise _Unfinished from asyncio.CancelledError()
+            working.append(asyncio.current_task())
+            try:
+                result = await call()
+            except (Exception, asyncio.CancelledError) as error:
+                if _has_cancelled_itself(ctx):
+                    return {"cancelled": True}
+                if isinstance(error, (asyncio.CancelledError, _OutputSubmitted)):
+                    raise _Unfinished from error
+                raise
+            return {"cancelled": True} if _has_cancelled_itself(ctx) else result
+
+        step = asyncio.ensure_future(self.run._step(key, work, [args], policy))
+        step.add_done_callback(lambda _: step.cancelled() or step.exception())  # nobody may look any more
+        try:
+            found = await asyncio.shield(step)
+        except _Unfinished as unfinished:
+            raise unfinished.__cause__ or unfinished from None
+        except asyncio.CancelledError:
+            is_given_up = not ctx.tool_call_id or _cancellation(ctx).cancel_requested
+            (working[-1] if working and is_given_up else step).cancel()
+            with anyio.CancelScope(shield=True):  # so that the step is recorded before the workflow goes on
+                await asyncio.wait([step])
+            raise
+        if found.get("cancelled"):
+            _cancellation(ctx).cancel()
+            await anyio.sleep_forever()
+        return found, not working
+
+
+def _cancellation(ctx: RunContext[Any]) -> Any:
+    return ctx._cancellation
+
+
+def _has_cancelled_itself(ctx: RunContext[Any]) -> bool:
+    """Report whether the program has cancelled the agent. A token or a deadline of this process does not cancel a continued run."""
+    state = _cancellation(ctx)
+    return state.cancel_requested and not state.timed_out and not any(token.cancelled for token in state._tokens)
