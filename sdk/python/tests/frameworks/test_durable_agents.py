@@ -21,6 +21,7 @@ import pytest
 from outside import Outside, output, python
 
 from hawserdb import durable, testing
+from hawserdb.durable.resume import DIED
 
 EXAMPLES = pathlib.Path(__file__).parents[2] / "examples"
 FRAMEWORKS = ["researcher", "researcher_pydantic_ai", "researcher_langchain"]
@@ -63,9 +64,12 @@ def test_repeats_nothing_that_was_recorded(
             process = processes[run] = context.Process(target=work, args=(framework, environment, run))
             process.start()
             while process.is_alive():
-                version = hawser.agent(f"runs/{run}").show().version if outside.calls[f"{run}/researcher: answer 2"] else None
+                version = hawser.agent(f"runs/{run}").show().version if outside.calls[f"{run}/researcher: answer 1"] else None
                 if version and version.labels["run"] == "waiting":
-                    durable.answer(run, "yes", hawser=hawser)
+                    # Two searches that are both killed twice can make five deaths in a row, which set the run aside.
+                    for question, kept in hawser.agent(f"runs/{run}").load()["questions"].items():
+                        if "answer" not in kept:
+                            durable.answer(run, "again" if question == DIED else "yes", question=question, hawser=hawser)
                 process.join(0.05)
             if process.exitcode == 0:
                 return
