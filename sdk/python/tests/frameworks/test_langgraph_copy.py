@@ -229,6 +229,8 @@ def test_a_thread_that_went_on_in_both_is_left(address: str, target: HawserSaver
     with opened(address) as source:
         for thread in ("mine", "other"):
             crew(source).invoke({"messages": ["first"]}, where(thread))
+        for none in ([], [""]):
+            assert copy_threads(source, target, threads=none).threads == verify_threads(source, target, threads=none).threads == 0
         copy_threads(source, target)
         crew(target).invoke(Command(resume="here"), where("mine"))
         assert copy_threads(source, target).problems == []  # nothing to take

@@ -41,7 +41,7 @@ def main() -> None:
     verifying = commands.add_parser("verify", help="compare each checkpoint with its copy; exit code 1 if they differ")
     for command in (copying, verifying):
         command.add_argument("source", help=ADDRESS + "; it stays as it is")
-        command.add_argument("--thread", action="append", default=[], metavar="ID", help="only this thread; may be repeated")
+        command.add_argument("--thread", action="append", metavar="ID", help="only this thread; may be repeated")
         command.add_argument("--encrypted", action="store_true", help="the values are encrypted with $LANGGRAPH_AES_KEY")
     arguments = parser.parse_args()
     try:

@@ -52,11 +52,11 @@ def copy_threads(
     source: BaseCheckpointSaver[Any],
     target: HawserSaver | None = None,
     *,
-    threads: Collection[str] = (),
+    threads: Collection[str] | None = None,
     dry_run: bool = False,
     progress: Callable[[Report], None] = lambda _: None,
 ) -> Report:
-    """Copy the threads of a ``PostgresSaver`` or ``SqliteSaver`` with all their checkpoints, or some of them by id.
+    """Copy the threads of a ``PostgresSaver`` or ``SqliteSaver`` with all their checkpoints, or those in ``threads``.
 
     Call it again to continue, and to take what the source has got since. The source stays as it is.
     """
@@ -68,7 +68,7 @@ def verify_threads(
     source: BaseCheckpointSaver[Any],
     target: HawserSaver | None = None,
     *,
-    threads: Collection[str] = (),
+    threads: Collection[str] | None = None,
     progress: Callable[[Report], None] = lambda _: None,
 ) -> Report:
     """Compare each checkpoint of the source with its copy. The report has the differences as its problems."""
@@ -87,11 +87,11 @@ class _Copier:
         self._turn = threading.Lock()  # guards the report and the places that are left
         self._is_stopped = False
 
-    def run(self, threads: Collection[str], work: Callable[[Place], None]) -> Report:
-        """Do something with the threads and their subgraphs, and return what was done."""
-        many(threads, "threads")
+    def run(self, threads: Collection[str] | None, work: Callable[[Place], None]) -> Report:
+        """Do something with the threads and their subgraphs, and return what was done. None means all threads."""
+        many(() if threads is None else threads, "threads")
         self.report.total = self.source.count(threads)
-        self.report.problems = [f"the source has no thread {id!r}" for id in threads if not self.source.count([id])]  # noqa: A001
+        self.report.problems = [f"the source has no thread {id!r}" for id in threads or () if not self.source.count([id])]  # noqa: A001
         places = self.source.places(threads)
         with ThreadPoolExecutor(WORKERS) as pool:
             workers = [pool.submit(self._work, places, work) for _ in range(WORKERS)]

@@ -77,19 +77,19 @@ class Source:
             for row in cursor:
                 yield tuple(row.values()) if isinstance(row, dict) else row
 
-    def count(self, threads: Collection[str] = ()) -> int:
+    def count(self, threads: Collection[str] | None = None) -> int:
         """Return how many checkpoints there are, all or those of some threads."""
-        [[number]] = self._rows(f"SELECT count(*) FROM checkpoints WHERE {_among(threads)}", *threads)  # noqa: S608
+        [[number]] = self._rows(f"SELECT count(*) FROM checkpoints WHERE {_among(threads)}", *threads or ())  # noqa: S608
         return int(number)
 
-    def places(self, threads: Collection[str] = ()) -> Iterator[Place]:
+    def places(self, threads: Collection[str] | None = None) -> Iterator[Place]:
         """Yield the threads and their subgraphs, all or those of some threads."""
         query = (
             "SELECT DISTINCT thread_id, checkpoint_ns FROM checkpoints "  # noqa: S608
             f"WHERE (thread_id, checkpoint_ns) > (?, ?) AND {_among(threads)} ORDER BY thread_id, checkpoint_ns LIMIT {PAGE}"
         )
         last: tuple[Any, ...] = ("", "")
-        while rows := list(self._rows(query, *last, *threads)):
+        while rows := list(self._rows(query, *last, *threads or ())):
             yield from (Place(*row) for row in rows)
             last = rows[-1]
 
@@ -138,8 +138,8 @@ def _reading(place: Place, id: str) -> Iterator[None]:  # noqa: A002
         raise Unreadable(f"checkpoint {id} of thread {place.thread!r} has values that cannot be read ({error})") from error
 
 
-def _among(threads: Collection[str]) -> str:
-    return f"thread_id IN ({', '.join('?' * len(threads))})" if threads else "1 = 1"
+def _among(threads: Collection[str] | None) -> str:
+    return "1 = 1" if threads is None else f"thread_id IN ({', '.join('?' * len(threads)) or 'NULL'})"
 
 
 def _digest(value: str | bytes | None) -> bytes:
