@@ -83,10 +83,10 @@ def _next_copy(base: bytes, at: int, new: bytes, done: int) -> tuple[int, int, i
 def _alike(a: bytes, i: int, b: bytes, j: int) -> int:
     """Return how many bytes are the same from a[i] and b[j] on."""
     same, step, is_near = 0, 32, False
-    most = min(len(a) - i, len(b) - j)
+    most, view = min(len(a) - i, len(b) - j), memoryview(b)  # slices of which copy nothing
     while step and same < most:
         size = min(step, most - same)
-        if a[i + same : i + same + size] == b[j + same : j + same + size]:
+        if a.startswith(view[j + same : j + same + size], i + same):
             same += size
         else:
             is_near = True

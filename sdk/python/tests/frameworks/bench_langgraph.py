@@ -7,11 +7,14 @@
 Then it copies the threads of the others.
 
 Each turn is done with one after the other, so that whatever else the machine does meets them all.
+
+With "quick" after the number of turns it takes a minute, and measures only the median turn and the list.
 """
 
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import pathlib
 import random
 import statistics
@@ -25,6 +28,7 @@ from unittest import mock
 from databases import postgres
 from langchain_core.messages import AIMessage, HumanMessage, ToolMessage
 from langgraph.checkpoint.base import BaseCheckpointSaver
+from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.checkpoint.postgres import PostgresSaver
 from langgraph.checkpoint.sqlite import SqliteSaver
 from langgraph.graph import END, START, MessagesState, StateGraph
@@ -99,6 +103,56 @@ def list_conversations(hawser: testing.Server) -> None:
     print(f"10 of 200 conversations were listed in {took:.1f} ms, with {reads} reads of checkpoints")
 
 
+def earlier(rng: random.Random, turns: int) -> list[Any]:
+    """Return the messages of so many turns."""
+    messages: list[Any] = []
+    for _ in range(turns):
+        call = {"name": "search", "args": {"query": text(rng, 5)}, "id": f"call-{rng.randrange(2000)}"}
+        messages += [HumanMessage(text(rng, 20)), AIMessage("", tool_calls=[call])]
+        messages += [ToolMessage(text(rng, 100), tool_call_id=call["id"]), AIMessage(text(rng, 80))]
+    return messages
+
+
+def once(work: Callable[..., Any], *args: Any) -> float:
+    """Return the milliseconds that a call takes."""
+    began = time.perf_counter()
+    work(*args)
+    return 1e3 * (time.perf_counter() - began)
+
+
+def quick(turns: int, measured: int = 30) -> None:
+    """Print the two figures of a thread with so many turns, and what bounds them.
+
+    It runs the turns around the middle, where the median is, and the last ones. The messages of the others come as input.
+    """
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        SqliteSaver.from_conn_string(f"{folder}/lite.db") as lite,
+        testing.server(nodes=3) as three,
+    ):
+        saver, thread, small, rng = HawserSaver(three), three.agent("langgraph/thread"), three.agent("small"), random.Random(2)
+        graphs = [agent(saver), agent(lite), agent(InMemorySaver())]
+
+        def turn(some: list[Any], skipped: int = 0) -> list[float]:
+            messages = [*earlier(rng, skipped), HumanMessage(text(rng, 20))]
+            return [once(graph.invoke, {"messages": messages}, CONFIG) for graph in some]
+
+        def hashing() -> float:
+            return min(once(hashlib.sha256, state) for state in [thread.load(as_=bytes)] * 5)
+
+        turn(graphs, (turns - measured) // 2)
+        first = thread.show().head
+        ours, theirs, memory = map(statistics.median, zip(*(turn(graphs) for _ in range(measured)), strict=True))
+        saves, save = (thread.show().head - first) / measured, statistics.median(once(small.save, n) for n in range(measured))
+        print(f"median turn: {ours:.0f} ms with 3 nodes, {theirs:.0f} ms with SQLite: {ours / theirs:.2f} times as long")
+        print(f"  in memory it takes {memory:.0f} ms. Hawser adds {saves:.1f} saves, one after the other. Each takes at least")
+        print(f"  {save:.1f} ms for a majority, and twice {hashing():.1f} ms for the SHA-256 in the program and in the node")
+        turn(graphs[:1], max(turns // 2 - measured, 0))
+        lists = [turn(graphs[:1]) and timed(lambda: list(saver.list(CONFIG, limit=10))) for _ in range(measured // 2)]
+        print(f"newest 10 checkpoints: {statistics.median(lists):.0f} ms, from {min(lists):.0f} to {max(lists):.0f} ms")
+        print(f"  their SHA-256 takes {10 * hashing():.0f} ms of one core in the program")
+
+
 def main(turns: int) -> None:
     """Print a table."""
     with contextlib.ExitStack() as stack:
@@ -149,4 +203,4 @@ def main(turns: int) -> None:
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]) if len(sys.argv) > 1 else 500)
+    (quick if sys.argv[2:] == ["quick"] else main)(int(sys.argv[1]) if len(sys.argv) > 1 else 500)
