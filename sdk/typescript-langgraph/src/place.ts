@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import type { RunnableConfig } from "@langchain/core/runnables";
 import type { Hawser } from "hawserdb";
-import { segmentOf } from "hawserdb/adapter";
+import { savable, segmentOf, textOfId } from "hawserdb/adapter";
 
 const longest = 200; // bytes of one segment: an agent's name may have 512
 const hashed = "sha256-";
@@ -28,9 +28,13 @@ export class Place {
   }
 
   /** Returns the name of the agent that holds the place. */
-  async agent(hawser: Hawser, prefix: string): Promise<string> {
-    const name = await below(hawser, prefix, this.thread);
-    return this.ns ? below(hawser, name, this.ns) : name;
+  agent(hawser: Hawser, prefix: string): Promise<string> {
+    return savable(hawser, this.path(prefix));
+  }
+
+  /** Returns the name that spells the place. The names of a thread's subgraphs are below it. */
+  path(prefix: string): string {
+    return [prefix, ...[this.thread, this.ns].filter(Boolean).map(short)].join("/");
   }
 }
 
@@ -40,7 +44,7 @@ export function placeOf(config: RunnableConfig): Place {
   if (thread === undefined || thread === null || thread === "") {
     throw new TypeError('the config needs a thread: { configurable: { thread_id: "..." } }');
   }
-  return new Place(String(thread), ns || "");
+  return new Place(textOfId(thread), ns || "");
 }
 
 /** Returns ids as texts. It refuses an empty id, and a single one, whose letters would be taken as ids. */
@@ -52,7 +56,7 @@ export function many(ids: unknown[], what: string): string[] {
 /** Returns an id as text, and refuses an empty one. */
 export function idOf(id: unknown, what: string): string {
   if (id === undefined || id === null || id === "") throw new TypeError(`${what} is ${JSON.stringify(id)}: name one`);
-  return String(id);
+  return textOfId(id);
 }
 
 /** Returns the id of the thread that a segment stands for, empty if the segment may be a hash. */
@@ -70,13 +74,4 @@ export function short(text: string): string {
     hash.update(character.isWellFormed() ? character : Uint8Array.of(0xed, 0x80 | ((code >> 6) & 63), 0x80 | (code & 63)));
   }
   return hashed + hash.digest("hex");
-}
-
-/** Returns the name for a text below another name. */
-async function below(hawser: Hawser, parent: string, text: string): Promise<string> {
-  const name = `${parent}/${short(text)}`;
-  if (!name.endsWith(" ")) return name;
-  // Nodes refuse a new name that ends in a space, but agents that have such a name stay usable.
-  for await (const { version } of hawser.agents({ prefix: name })) if (version) return name;
-  return `${name.slice(0, -1)}%20`;
 }

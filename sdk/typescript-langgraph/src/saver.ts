@@ -21,7 +21,7 @@ import {
   WRITES_IDX_MAP,
 } from "@langchain/langgraph-checkpoint";
 import { type ClaimOptions, Hawser, hasCode } from "hawserdb";
-import { Recent } from "hawserdb/adapter";
+import { optionsOf, Recent } from "hawserdb/adapter";
 import type { Cipher } from "./aes.js";
 import { answeredLabel, asksLabel, labelled, withQuestion } from "./asking.js";
 import { Filter, labelOf, labelsOf, type Metadata } from "./labels.js";
@@ -93,8 +93,9 @@ export class HawserSaver extends BaseCheckpointSaver {
   readonly #cipher: Cipher | undefined;
   readonly #lines: Recent<Line>;
 
-  constructor({ hawser = new Hawser(), prefix = "langgraph", writers = "any", serde, cipher }: HawserSaverOptions = {}) {
-    super(serde);
+  constructor(options: HawserSaverOptions = {}) {
+    super(options.serde);
+    const { hawser = new Hawser(), prefix = "langgraph", writers = "any", cipher } = optionsOf(options);
     if (writers !== "any" && writers !== "one") throw new TypeError(`writers is "any" or "one", not ${writers}`);
     if (!prefix) throw new TypeError('the prefix is empty: name one, such as "langgraph"');
     this.hawser = hawser;
@@ -337,11 +338,13 @@ export class HawserSaver extends BaseCheckpointSaver {
       yield await placeOf({ configurable }).agent(this.hawser, this.#prefix);
       return;
     }
-    const prefix = thread === undefined ? this.#prefix : await new Place(String(thread)).agent(this.hawser, this.#prefix);
+    const place = new Place(thread === undefined ? "" : String(thread));
     const wanted = ns && short(ns);
-    for await (const { agent, version } of this.hawser.agents({ prefix })) {
-      const [, found = ""] = agent.slice(this.#prefix.length + 1).split("/");
-      if (version && (ns === undefined || found.replace(/%20$/, " ") === wanted)) yield agent;
+    for (const prefix of new Set([await place.agent(this.hawser, this.#prefix), place.path(this.#prefix)])) {
+      for await (const { agent, version } of this.hawser.agents({ prefix })) {
+        const [, found = ""] = agent.slice(this.#prefix.length + 1).split("/");
+        if (version && (ns === undefined || found.replace(/%20$/, " ") === wanted)) yield agent;
+      }
     }
   }
 

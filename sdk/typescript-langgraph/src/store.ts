@@ -18,7 +18,7 @@ import {
   type SearchOperation,
 } from "@langchain/langgraph-checkpoint";
 import { type Agent, Hawser, hasCode } from "hawserdb";
-import { Recent, Remembered, segmentOf } from "hawserdb/adapter";
+import { optionsOf, Recent, Remembered, savable, segmentOf } from "hawserdb/adapter";
 import { mostConflicts } from "./kept.js";
 
 const batch = 100; // namespaces that are read together
@@ -70,7 +70,7 @@ class Shelf extends Remembered {
         for (const [key, value] of values) {
           const created = items.get(key)?.created_at ?? now;
           items.delete(key); // the newest stand last, so that a delta is short
-          if (value) items.set(key, { value, created_at: created, updated_at: now });
+          if (value !== null && value !== undefined) items.set(key, { value, created_at: created, updated_at: now });
         }
         try {
           if (items.size > 0) this.size = (await this.#agent.save(Object.fromEntries(items), { labels })).size;
@@ -106,23 +106,21 @@ export class HawserStore extends BaseStore {
   readonly #prefix: string;
   readonly #shelves: Recent<Shelf>;
 
-  constructor({ hawser = new Hawser(), prefix = "langgraph-store" }: HawserStoreOptions = {}) {
+  constructor(options: HawserStoreOptions = {}) {
     super();
+    const { hawser = new Hawser(), prefix = "langgraph-store" } = optionsOf(options);
     if (!prefix) throw new TypeError('the prefix is empty: name one, such as "langgraph-store"');
     this.hawser = hawser;
     this.#prefix = prefix;
     this.#shelves = new Recent((name) => new Shelf(hawser.agent(name)));
   }
 
-  /** Returns the name of a namespace's agent. It ends in a hash if nodes would refuse it. */
+  /** Returns the name of a namespace's agent. It ends in a hash if it would be too long. */
   async #name(namespace: string[]): Promise<string> {
     const name = [this.#prefix, ...segmentsOf(namespace)].join("/");
     if (Buffer.byteLength(name) <= longest) {
-      if (!name.endsWith(" ")) return name;
-      // Nodes refuse a new name that ends in a space, but agents that have such a name stay usable.
-      for await (const found of this.hawser.agents({ prefix: name, limit: 1 })) {
-        if (found.version && found.agent === name) return name;
-      }
+      const saved = await savable(this.hawser, name);
+      if (Buffer.byteLength(saved) <= longest) return saved;
     }
     return `${this.#stem(namespace.slice(0, -1))}/${hashed}${createHash("sha256").update(pathOf(namespace)).digest("hex")}`;
   }

@@ -7,7 +7,7 @@ import { Annotation, Command, DeltaChannel, interrupt, START, StateGraph } from 
 import { type BaseCheckpointSaver, emptyCheckpoint, MemorySaver } from "@langchain/langgraph-checkpoint";
 import { Hawser, HawserError } from "hawserdb";
 import { type Server, startServer } from "hawserdb/testing";
-import { CheckpointGone, ConcurrentRun, HawserSaver, type HawserSaverOptions } from "../src/index.js";
+import { CheckpointGone, ConcurrentRun, HawserSaver, type HawserSaverOptions, HawserStore } from "../src/index.js";
 
 let hawser: Server;
 let prefix: string;
@@ -79,6 +79,30 @@ it("takes any id and any question", async () => {
     await saver().deleteThread(id);
   }
   expect(await all(saver().list({}))).toEqual([]);
+});
+
+it("escapes a space at the end of a name as Python does, unless the agent exists", async () => {
+  const names = async () => (await all(hawser.agents({ prefix }))).map(({ agent }) => agent.slice(prefix.length + 1)).sort();
+  const store = new HawserStore({ hawser, prefix: `${prefix}/store` });
+  await hawser.agent(`${prefix}/store/Old `).save({}, { labels: { "hawser.archive": "old" } }); // nodes take such names
+  for (const user of ["Anna ", "Old "]) await store.put([user], "key", { a: 1 });
+  await remembering(saver()).invoke(hello, at("Anna "));
+  expect(await names()).toEqual(["Anna /sub", "Anna%20", "store/Anna%20", "store/Old "]);
+  expect(await store.listNamespaces()).toEqual([["Anna "], ["Old "]]);
+  await saver().deleteThread("Anna ");
+  expect(await all(saver().list(at("Anna ")))).toEqual([]);
+  expect(await all(saver().list(at("Anna ", { checkpoint_ns: "sub" })))).toEqual([]);
+});
+
+it("takes no mistake for the default cluster, for one thread, or for a deletion", async () => {
+  for (const Kind of [HawserSaver, HawserStore]) {
+    expect(new Kind(hawser as never).hawser).toBe(hawser);
+    expect(() => new Kind({ hawser: hawser.url as never })).toThrow("new Hawser(url)");
+  }
+  await expect(echo(saver()).invoke(hello, at({ id: 1 }))).rejects.toThrow("an id is a text");
+  const store = new HawserStore({ hawser, prefix });
+  await store.put(["u"], "count", 0 as never);
+  expect((await store.get(["u"], "count"))?.value).toBe(0);
 });
 
 it("lists the threads of a user without reading others", async () => {

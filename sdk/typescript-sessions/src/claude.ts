@@ -15,7 +15,7 @@ import {
   type SessionSummaryEntry,
 } from "@anthropic-ai/claude-agent-sdk";
 import { Hawser, type Version } from "hawserdb";
-import { Recent } from "hawserdb/adapter";
+import { optionsOf, Recent } from "hawserdb/adapter";
 import { Lines, nameOf } from "./lines.js";
 
 const summaryLabel = "claude.summary-"; // with a number: the labels with the summary of a session, in JSON
@@ -44,7 +44,8 @@ export class HawserSessionStore implements SessionStore {
   readonly #open: Recent<Transcript>;
 
   /** Names a place for transcripts. */
-  constructor({ hawser = new Hawser(), prefix = "claude", project }: HawserSessionStoreOptions = {}) {
+  constructor(options: HawserSessionStoreOptions = {}) {
+    const { hawser = new Hawser(), prefix = "claude", project } = optionsOf(options);
     this.#hawser = hawser;
     this.#prefix = prefix;
     this.#project = project;

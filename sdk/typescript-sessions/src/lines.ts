@@ -5,15 +5,16 @@
 
 import { createHash } from "node:crypto";
 import { type Agent, type Hawser, hasCode } from "hawserdb";
-import { Remembered, segmentOf } from "hawserdb/adapter";
+import { Remembered, savable, segmentOf, textOfId } from "hawserdb/adapter";
 
 const contentType = "application/jsonl";
 const mostName = 512; // bytes of an agent's name
 
 /** Returns the name of an agent with one segment for each id. A hash stands for an id that does not fit into a name. */
 export function nameOf(prefix: string, ...ids: string[]): string {
-  return ids.reduce((name, id) => {
-    if (!id) throw new TypeError("an id of a session cannot be empty");
+  return ids.reduce((name, given) => {
+    if (!given) throw new TypeError("an id of a session cannot be empty");
+    const id = textOfId(given);
     const isWhole = !/\p{Surrogate}/u.test(id);
     const plain = isWhole && `${name}/${segmentOf(id)}`;
     if (plain && Buffer.byteLength(plain) <= mostName) return plain;
@@ -41,6 +42,8 @@ export class Lines extends Remembered {
   }
 
   async #refresh(): Promise<void> {
+    const name = this.#agent.head > 0 ? this.#agent.name : await savable(this.#hawser, this.#agent.name);
+    if (name !== this.#agent.name) this.#agent = this.#hawser.agent(name);
     try {
       const state = await this.#agent.loadNewer<Uint8Array>();
       if (!state) return;
@@ -50,11 +53,6 @@ export class Lines extends Remembered {
       if (!hasCode(error, "not_found")) throw error;
       this.#lines = [];
       this.size = 0;
-      if (this.#agent.name.endsWith(" ")) {
-        // The cluster creates no name that ends in a space.
-        this.#agent = this.#hawser.agent(`${this.#agent.name.slice(0, -1)}%20`);
-        await this.#refresh();
-      }
     }
   }
 

@@ -19,6 +19,7 @@ import {
   UserError,
 } from "@openai/agents";
 import { Hawser } from "hawserdb";
+import { optionsOf } from "hawserdb/adapter";
 import { Lines, nameOf } from "./lines.js";
 
 // Labels of the version that a transaction has made, by which a repetition is recognised.
@@ -43,7 +44,8 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
   readonly #lines: Lines;
 
   /** Names a session, which need not exist. */
-  constructor(sessionId: string, { hawser = new Hawser(), prefix = "sessions" }: HawserSessionOptions = {}) {
+  constructor(sessionId: string, options: HawserSessionOptions = {}) {
+    const { hawser = new Hawser(), prefix = "sessions" } = optionsOf(options);
     this.#id = sessionId;
     this.#lines = new Lines(hawser, nameOf(prefix, sessionId), { beginsEmpty: true });
   }
@@ -54,9 +56,9 @@ export class HawserSession implements SessionHistoryTransactionAwareSession, Ses
   }
 
   /** Returns the history, or the newest items of it, the oldest first. */
-  async getItems(limit = Number.POSITIVE_INFINITY): Promise<AgentInputItem[]> {
+  async getItems(limit?: number): Promise<AgentInputItem[]> {
     const lines = (await this.#lines.read()) ?? [];
-    return lines.slice(Math.max(lines.length - Math.max(limit, 0), 0)).map(decode);
+    return lines.slice(Math.max(lines.length - Math.max(limit ?? lines.length, 0), 0)).map(decode);
   }
 
   /** Adds items to the history: all or none. */
@@ -120,7 +122,11 @@ const decode = (line: string): AgentInputItem => JSON.parse(line);
 
 /** Returns an item as a line. Bytes become base64, which the SDK takes as well. */
 function encode(item: AgentInputItem): string {
-  return JSON.stringify(item, (_, value) => (value instanceof Uint8Array ? Buffer.from(value).toString("base64") : value));
+  if (typeof item !== "object" || item === null) throw new TypeError(`an item of a session is an object, not ${item}`);
+  return JSON.stringify(item, function (this: Record<string, unknown>, key, value) {
+    const given = this[key]; // `value` is what the toJSON of a Buffer has made
+    return given instanceof Uint8Array ? Buffer.from(given).toString("base64") : value;
+  });
 }
 
 /** Returns a line with its keys in order, to compare it. */

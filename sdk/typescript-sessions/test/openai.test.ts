@@ -136,3 +136,12 @@ test("takes any id and any text", async () => {
     assert.deepEqual(await new HawserSession(id, { hawser }).getItems(), items);
   }
 });
+
+test("refuses what would mix sessions or make one unreadable", async () => {
+  assert.throws(() => new HawserSession({ sessionId: "a" } as never), /an id is a text/);
+  assert.throws(() => new HawserSession("a", hawser.url as never), /new Hawser\(url\)/);
+  const session = new HawserSession("mistakes", hawser as never);
+  await assert.rejects(session.addItems([undefined as never]), TypeError);
+  await session.addItems([{ image: Buffer.from("ab") } as never]);
+  assert.deepEqual(await new HawserSession("mistakes", { hawser }).getItems(null as never), [{ image: "YWI=" }]);
+});

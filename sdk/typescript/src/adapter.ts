@@ -8,6 +8,7 @@
  */
 
 import type { Agent } from "./agent.js";
+import { Hawser } from "./client.js";
 import { HawserError, hasCode } from "./errors.js";
 import { timeFor } from "./http.js";
 
@@ -15,10 +16,39 @@ const plain = /%(20|24|26|2B|2C|3A|3B|3D|40|7C)/g; // " $&+,:;=@|" stay as they 
 const most = 256;
 const mostBytes = 32 << 20; // of the newest states
 
+/** Returns the options of an adapter. A client in their place, as Python takes it, must not mean the default cluster. */
+export function optionsOf<T extends { hawser?: Hawser }>(options: T): T {
+  if (options instanceof Hawser) return { hawser: options as Hawser } as T;
+  if (typeof options === "string" || typeof options.hawser === "string") {
+    throw new TypeError("name the cluster by a client: { hawser: new Hawser(url) }");
+  }
+  return options;
+}
+
+/** Returns an id as text. It refuses a plain object, because all of those have the same text. */
+export function textOfId(id: unknown): string {
+  if (typeof id !== "string" && String(id) === "[object Object]") throw new TypeError("an id is a text, not an object");
+  return String(id);
+}
+
 /** Returns any text, such as the id of a thread, as one segment of an agent's name. `decodeURIComponent` undoes it. */
 export function segmentOf(text: string): string {
   const name = encodeURIComponent(text).replace(plain, decodeURIComponent);
   return /^\.+$/.test(name) ? name.replaceAll(".", "%2E") : name; // "." and ".." are refused
+}
+
+/**
+ * Returns the name under which an agent is saved. Nodes refuse a new name that ends in a space, so that
+ * space becomes %20, unless an earlier release has saved the agent. Python has the same rule.
+ */
+export async function savable(hawser: Hawser, name: string): Promise<string> {
+  if (!name.endsWith(" ")) return name;
+  try {
+    if ((await hawser.agent(name).show()).version) return name;
+  } catch (error) {
+    if (!hasCode(error, "not_found")) throw error;
+  }
+  return `${name.slice(0, -1)}%20`;
 }
 
 /** Throws the error that a write by a handle would get because the agent is claimed. It writes nothing. */

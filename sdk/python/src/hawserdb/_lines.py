@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from . import _state
-from ._segment import segment_of
+from ._segment import savable, segment_of
 from .agent import Agent, Unchanged
 from .errors import Conflict, Invalid, NotFound
 from .several import Saving, save_all
@@ -34,16 +34,6 @@ def name_of(prefix: str, *ids: str) -> str:
             segment = HASHED + hashlib.sha256(data).hexdigest()[:32]
         name += "/" + segment
     return name
-
-
-def savable(agent: Agent) -> Agent:
-    """Return an agent, or the agent that stands for it if the cluster would refuse to create its name."""
-    if agent.name.endswith(" "):
-        try:
-            agent.show()
-        except NotFound:
-            return agent._db.agent(agent.name[:-1] + "%20")
-    return agent
 
 
 def line_of(value: Any) -> bytes:
@@ -90,8 +80,8 @@ class Lines:
             return self._lines, self._agent.head
 
     def _refresh(self) -> None:
-        if not self._agent.head:
-            self._agent = savable(self._agent)
+        if not self._agent.head and (name := savable(self._agent._db, self._agent.name)) != self._agent.name:
+            self._agent = self._agent._db.agent(name)
         try:
             self._lines, self.size = self._agent._load(lambda state, _: (state.splitlines(), len(state)), unless=self._agent.head)
         except Unchanged:

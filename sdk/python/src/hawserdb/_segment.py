@@ -5,7 +5,11 @@
 
 from __future__ import annotations
 
+import contextlib
 from urllib.parse import quote, unquote
+
+from .client import Hawser
+from .errors import NotFound
 
 PLAIN = " !$&'()*+,:;=@|~"  # characters that stay as they are, beside letters, digits and "_.-"
 
@@ -19,3 +23,16 @@ def segment_of(text: str) -> str:
 def text_of(segment: str) -> str:
     """Return the text that a segment stands for."""
     return unquote(segment)
+
+
+def savable(hawser: Hawser, name: str) -> str:
+    """Return the name under which an agent is saved. TypeScript has the same rule.
+
+    Nodes refuse a new name that ends in a space, so that space becomes %20, unless an earlier release has saved the agent.
+    """
+    if not name.endswith(" "):
+        return name
+    with contextlib.suppress(NotFound):
+        if hawser.agent(name).show().version:
+            return name
+    return name[:-1] + "%20"

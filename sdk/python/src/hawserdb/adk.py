@@ -12,9 +12,9 @@ from typing import Any
 from . import _state
 from ._extra import extra
 from ._label import labels_of, text_in
-from ._lines import EMPTY, HASHED, Lines, line_of, name_of, savable
+from ._lines import EMPTY, HASHED, Lines, line_of, name_of
 from ._recent import Recent
-from ._segment import text_of
+from ._segment import savable, text_of
 from .agent import Agent
 from .aio import _call
 from .client import Hawser, client_of
@@ -56,7 +56,7 @@ class HawserSessionService(BaseSessionService):
 
     def _shared_agent(self, name: str) -> Agent:
         """Return the agent with the state of an app or a user."""
-        return savable(self._db.agent(name))
+        return self._db.agent(savable(self._db, name))
 
     def _lines(self, app_name: str, user_id: str, session_id: str) -> Lines:
         return self._open[self._name(app_name, user_id, session_id)]

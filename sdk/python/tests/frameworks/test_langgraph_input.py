@@ -13,8 +13,9 @@ from graphs import at, echo, remembering
 from langgraph.checkpoint.serde.encrypted import EncryptedSerializer
 from langgraph.types import Command, interrupt
 
-from hawserdb import Invalid, Unavailable, testing
-from hawserdb.langgraph import HawserSaver
+from hawserdb import Hawser, Invalid, Unavailable, testing
+from hawserdb._lines import Lines, name_of
+from hawserdb.langgraph import HawserSaver, HawserStore
 from hawserdb.langgraph import saver as module
 
 
@@ -127,3 +128,27 @@ def test_a_large_thread_gets_the_time_that_it_needs(saver: HawserSaver, monkeypa
     graph = echo(HawserSaver(saver.hawser, prefix=saver._prefix))
     assert graph.invoke({"messages": ["hello"]}, at())["messages"][1:] == ["answer", "hello", "answer"]
     assert len(list(graph.get_state_history(at()))) == 6
+
+
+@pytest.mark.parametrize("is_old", [False, True])
+def test_a_space_at_the_end_of_a_name_becomes_an_escape_unless_the_agent_exists(hawser: testing.Server, is_old: bool) -> None:
+    def use(db: Hawser) -> list[Any]:
+        saver, store, lines = HawserSaver(db), HawserStore(db), Lines(db.agent(name_of("sessions", "Anna ")))
+        found = [len(list(saver.list(at("Anna ")))), len(store.search(("Anna ",))), len(lines.read() or ())]
+        remembering(saver).invoke({"messages": ["hello"]}, at("Anna "))
+        store.put(("Anna ",), str(uuid.uuid4()), {"a": 1})
+        lines.change(lambda before: [*before, b"{}"])
+        return found
+
+    first, db = (Hawser(hawser.url, namespace=uuid.uuid4().hex) for _ in range(2))
+    assert use(first) == [0, 0, 0]
+    names = ["langgraph-store/Anna%20", "langgraph/Anna /node", "langgraph/Anna%20", "sessions/Anna%20"]
+    assert sorted(agent.name for agent in first.agents()) == names
+    copies = [name.replace("%20", " ") if is_old else name for name in names]
+    for name, copy in zip(names, copies, strict=True):  # nodes take any name from an archive
+        labels = {**first.agent(name).show().version.labels, "hawser.archive": "old"}
+        db.agent(copy).save(first.agent(name).load(as_=bytes), labels=labels)
+    assert use(db) == [2, 1, 1]
+    assert sorted(agent.name for agent in db.agents()) == sorted(copies)
+    HawserSaver(db).delete_thread("Anna ")
+    assert list(HawserSaver(db).list(None)) == []

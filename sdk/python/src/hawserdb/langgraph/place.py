@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from langchain_core.runnables import RunnableConfig
 
-from .._segment import segment_of, text_of
+from .._segment import savable, segment_of, text_of
 from ..client import Hawser
 from ..errors import Invalid
 
@@ -32,8 +32,11 @@ class Place:
 
     def agent(self, hawser: Hawser, prefix: str) -> str:
         """Return the name of the agent that holds the place."""
-        name = _below(hawser, prefix, self.thread)
-        return _below(hawser, name, self.ns) if self.ns else name
+        return savable(hawser, self.path(prefix))
+
+    def path(self, prefix: str) -> str:
+        """Return the name that spells the place. The names of a thread's subgraphs are below it."""
+        return "/".join([prefix, *map(_short, filter(None, (self.thread, self.ns)))])
 
 
 def thread_of(id: object) -> str:  # noqa: A002
@@ -61,14 +64,10 @@ def place_of(config: RunnableConfig) -> Place:
     return Place(str(where["thread_id"]), where.get("checkpoint_ns") or "")
 
 
-def _below(hawser: Hawser, parent: str, text: str) -> str:
-    """Return the name for a text below another name. A text that cannot be a segment is hashed."""
+def _short(text: str) -> str:
+    """Return a text as a segment, or its hash if it cannot be one."""
     data = text.encode(errors="surrogatepass")
     is_whole = data.decode(errors="replace") == text
     if not is_whole or len(segment := segment_of(text)) > LONGEST:
-        return f"{parent}/{HASHED}{hashlib.sha256(data).hexdigest()}"
-    name = f"{parent}/{segment}"
-    # Nodes refuse a new name that ends in a space, but agents that have such a name stay usable.
-    if name.endswith(" ") and not any(agent.version for agent in hawser.agents(name)):
-        return name[:-1] + "%20"
-    return name
+        return HASHED + hashlib.sha256(data).hexdigest()
+    return segment

@@ -362,8 +362,9 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def _agents_of(self, thread_id: object) -> Iterator[str]:
         """Yield the agents of a thread and of its subgraphs. An empty id has none."""
         if thread := thread_of(thread_id):
-            below = self.hawser.agents(Place(thread).agent(self.hawser, self._prefix))
-            yield from (agent.name for agent in below if agent.version)
+            place = Place(thread)
+            for name in dict.fromkeys([place.agent(self.hawser, self._prefix), place.path(self._prefix)]):
+                yield from (agent.name for agent in self.hawser.agents(name) if agent.version)
 
     def own(self, thread_id: str, *, ttl: float = TTL, timeout: float | None = None) -> Ownership:
         """Own a thread for the time of a block: the next worker waits until it ends.

@@ -31,7 +31,7 @@ from langgraph.store.base import (
 
 from .._label import labels_of, text_in
 from .._recent import Recent
-from .._segment import segment_of, text_of
+from .._segment import savable, segment_of, text_of
 from .._state import encode
 from ..agent import Agent, Unchanged
 from ..aio import _call
@@ -108,11 +108,9 @@ class HawserStore(BaseStore):
         self._shelves = Recent(lambda name: Shelf(self.hawser.agent(name)))
 
     def _name(self, namespace: tuple[str, ...]) -> str:
-        """Return the name of a namespace's agent. It ends in a hash if nodes would refuse it."""
+        """Return the name of a namespace's agent. It ends in a hash if it would be too long."""
         name = "/".join([self._prefix, *_segments(namespace)])
-        fits = len(name.encode()) <= LONGEST
-        # Nodes refuse a new name that ends in a space, but agents that have such a name stay usable.
-        if fits and (not name.endswith(" ") or any(a.version and a.name == name for a in self.hawser.agents(name, limit=1))):
+        if len(name.encode()) <= LONGEST and len((name := savable(self.hawser, name)).encode()) <= LONGEST:
             return name
         return f"{self._stem(namespace[:-1])}/{HASHED}{hashlib.sha256(_path(namespace).encode()).hexdigest()}"
 
