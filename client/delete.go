@@ -129,8 +129,12 @@ func (a *Agent) sendDelete(ctx context.Context, id hawser.RequestID, o *writeOpt
 // the last 7 days. It returns the newest version, also of an agent that is there. Messages that
 // waited for it are gone.
 //
-// Errors: hawser.ErrNotFound when there is nothing to bring back, hawser.ErrRefused when somebody
-// has made a new agent of that name since, hawser.ErrOutcomeUnknown; a repetition is harmless.
+// If a new agent has the name, the deleted versions come back before the new ones, and the newest
+// version stays the newest. [Agent.Rollback] and [Agent.Fork] continue from a deleted version.
+//
+// Errors: hawser.ErrNotFound when there is nothing to bring back, hawser.ErrRefused when a new agent
+// has the name and the delete was below feature level 3, hawser.ErrOutcomeUnknown; a repetition is
+// harmless.
 func (a *Agent) Undelete(ctx context.Context) (hawser.Version, error) {
 	if a.err != nil {
 		return hawser.Version{}, a.err

@@ -13,14 +13,14 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: a deleted agent comes back as it was and goes on, unless it was deleted for good or
-// somebody has made a new one of its name.
+// Claim: a deleted agent comes back as it was and goes on, unless it was deleted for good. If a new
+// agent has its name, its versions come back before those of the new one.
 func TestUndelete(t *testing.T) {
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1).Client()
 	waitFor(t, "a new cluster has the newest feature level", func() bool {
 		status, err := c.Cluster().Status(t.Context())
-		return err == nil && status.FeatureLevel >= 2
+		return err == nil && status.FeatureLevel >= 3
 	})
 	ctx := t.Context()
 	a := c.Agent("a")
@@ -58,8 +58,11 @@ func TestUndelete(t *testing.T) {
 	if _, err := c.Agent("a").Save(ctx, []byte("another one")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.Undelete(ctx); !errors.Is(err, hawser.ErrRefused) {
-		t.Errorf("brought back over a new agent: %v", err)
+	if v, err := a.Undelete(ctx); err != nil || v.Number != 74 {
+		t.Errorf("the new agent has lost its head: %+v %v", v, err)
+	}
+	if got, err := c.Agent("a").Restore(ctx, client.AtVersion(72)); err != nil || string(got.State) != "goes on" {
+		t.Errorf("the last version before the delete: %q %v", got.State, err)
 	}
 	if err := c.Agent("a").Delete(ctx); err != nil {
 		t.Fatal(err)

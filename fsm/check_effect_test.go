@@ -96,8 +96,8 @@ func (k *checker) checkEffects() {
 	k.t.Helper()
 	x := &k.effects
 	owned, children, shared := map[uint64]int{}, map[uint64]uint64{}, map[uint64]uint64{}
-	for _, agents := range []map[hawser.AgentID]table.AgentRecord{k.agents, k.graves} {
-		for id, a := range agents {
+	for id, present := range k.agents {
+		for _, a := range append([]table.AgentRecord{present}, k.graves[id]...) {
 			if a.Journal != 0 {
 				owned[a.Journal]++
 				k.equal(x.journals[a.Journal] != nil, true, "%s: journal %d", id, a.Journal)

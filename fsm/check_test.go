@@ -27,7 +27,7 @@ func CheckStore(t *testing.T, m *Machine) {
 	}
 	defer v.Close()
 	k := &checker{
-		t: t, v: v, agents: map[hawser.AgentID]table.AgentRecord{}, graves: map[hawser.AgentID]table.AgentRecord{}, chains: map[hawser.AgentID][]*table.VersionRecord{}, segments: map[uint64]*storedSegment{},
+		t: t, v: v, agents: map[hawser.AgentID]table.AgentRecord{}, graves: map[hawser.AgentID][]table.AgentRecord{}, chains: map[hawser.AgentID][]*table.VersionRecord{}, segments: map[uint64]*storedSegment{},
 		contents: map[table.Place]record.Content{}, uploads: map[[16]byte]storedUpload{}, parts: map[[16]byte]map[uint32][]byte{}, derived: map[string]bool{},
 		garbage: map[hawser.AgentID]bool{}, leases: map[hawser.LeaseID]claim.LeaseRecord{}, resources: map[hawser.Resource]claim.ResourceRecord{},
 		txn: newTxnChecker(), effects: newEffectChecker(), message: newMessageChecker(),
@@ -95,7 +95,7 @@ type checker struct {
 	t         *testing.T
 	v         *View
 	agents    map[hawser.AgentID]table.AgentRecord
-	graves    map[hawser.AgentID]table.AgentRecord
+	graves    map[hawser.AgentID][]table.AgentRecord
 	chains    map[hawser.AgentID][]*table.VersionRecord
 	garbage   map[hawser.AgentID]bool
 	segments  map[uint64]*storedSegment
@@ -147,7 +147,7 @@ func (k *checker) value(key, value []byte) (err error) {
 		k.agents[id], err = parse[table.AgentRecord](value)
 	case key[0] == table.PrefixGrave:
 		id, _ := table.SplitAgentKey(key)
-		k.graves[id], err = parse[table.AgentRecord](value)
+		k.graves[id], err = parseGrave(value)
 	case key[0] == table.PrefixPurge && len(key) > 1:
 		k.purges++
 	case key[0] == table.PrefixPurge:
@@ -287,7 +287,7 @@ func (k *checker) equal(got, want any, format string, args ...any) {
 // floor is the number below which versions of an agent can go.
 func (k *checker) floor(id hawser.AgentID) uint64 {
 	if was, ok := k.graves[id]; ok {
-		return was.Floor
+		return was[0].Floor
 	}
 	return k.agents[id].Floor
 }
@@ -527,4 +527,16 @@ func parseUpload(value []byte) (u storedUpload, err error) {
 func derivedIndex(source, version hawser.VersionRef) string {
 	key := binary.BigEndian.AppendUint64(append(table.AgentKey(nil, table.PrefixDerived, source.Agent), 0), source.Number)
 	return string(key) + version.Agent.Namespace + "\x00" + version.Agent.Name + "\x00" + string(binary.BigEndian.AppendUint64(nil, version.Number))
+}
+
+// parseGrave returns the deleted agents of a name, the oldest first.
+func parseGrave(value []byte) ([]table.AgentRecord, error) {
+	f, lives := table.Decoder(value), make([]table.AgentRecord, 1)
+	if lives[0].Fields(&f); f.More(false) {
+		for range f.Count(1) {
+			lives = append(lives, table.AgentRecord{})
+			lives[len(lives)-1].Fields(&f)
+		}
+	}
+	return lives, f.End()
 }

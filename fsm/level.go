@@ -44,5 +44,6 @@ func CheckLevel(c Command, have uint32) error {
 		return nil
 	}
 	return &hawser.Error{Code: hawser.CodeUnavailable, Msg: fmt.Sprintf(
-		"this needs feature level %d and the cluster is at %d: the level rises by itself once all nodes run the new version", need, have)}
+		"this needs feature level %d and the cluster is at %d: the level rises once all nodes run the new version, "+
+			"or with \"hawser cluster finish-upgrade\" if the upgrade is held", need, have)}
 }

@@ -41,12 +41,13 @@ type model struct {
 	// retention is the stamp that a prune needs.
 	retention uint64
 	cuts      map[hawser.AgentID]*modelCut
+	level     uint32
 }
 
 type modelAgent struct {
 	live, floor uint64
-	// grave is what it was before it was deleted, nil if it cannot come back.
-	grave *modelGrave
+	// grave is what it was before each delete that can be undone, the oldest first.
+	grave []modelGrave
 	// numbers holds what every number was given to; number n is at n-1.
 	numbers []*modelNumber
 	// epoch and fenced are of its claims.
@@ -151,6 +152,8 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 	switch c := c.(type) {
 	case *fsm.LeaderStart:
 		m.generation, m.coordination.term = c.Generation, c.Term
+	case *fsm.RaiseLevel:
+		m.level = max(m.level, c.Level)
 	case *history.Save:
 		if code, number, repeated = m.answered(c.Agent, hawser.RequestSave, c.Request, m.fence(c.Agent, c.Fence, c.Force), c.Expect, &c.SHA256); !repeated {
 			code, number = m.save(c, got, states)
@@ -172,9 +175,11 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 		if code == hawser.CodeNotFound && c.Purge && c.Fence == 0 { // it was deleted before
 			code, number, repeated, a.grave = hawser.CodeOK, a.head(), false, nil
 		} else if !repeated {
-			a.grave = nil
+			if !c.Keep || m.level < table.Level3 {
+				a.grave = nil
+			}
 			if c.Keep {
-				a.grave = &modelGrave{a.live, a.floor, a.head()}
+				a.grave = append(a.grave[max(0, len(a.grave)-7):], modelGrave{a.live, a.floor, a.head()})
 			}
 			number = m.add(a, modelNumber{kind: hawser.RequestDelete, nonce: c.Request.Nonce, expect: &c.Request.Seen, gone: true})
 			a.live, a.floor = 0, number
@@ -234,12 +239,15 @@ func (m *model) undelete(id hawser.AgentID) (hawser.Code, uint64) {
 		return hawser.CodeNotFound, 0
 	case was == nil:
 		return hawser.CodeOK, a.live
-	case a.live != 0 || a.head() != was.head+1:
+	case m.level < table.Level3 && (a.live != 0 || a.head() != was[0].head+1):
 		return hawser.CodeRefused, 0
 	case m.locked(id):
 		return hawser.CodeTxnLocked, 0
 	default:
-		a.live, a.floor, a.grave = was.live, was.floor, nil
+		if a.live != 0 || len(was) > 1 {
+			m.outcomes["undeleted before other versions"]++
+		}
+		a.live, a.floor, a.grave = max(a.live, was[len(was)-1].live), was[0].floor, nil
 		m.revision++
 		return hawser.CodeOK, a.live
 	}

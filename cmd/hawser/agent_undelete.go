@@ -6,9 +6,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 )
 
@@ -17,22 +19,66 @@ func (p *program) agentUndelete() *cli.Command {
 		Name: "undelete", Usage: "bring back an agent that was deleted", ArgsUsage: "AGENT",
 		Description: `The agent comes back with all its versions, pins and effects, within 7 days after
 it was deleted. Messages that waited for it are gone, and so is its owner's claim.
-An agent that is there stays as it is.
+
+If a program has made a new agent of that name, the deleted versions come back
+before the new ones, and the newest version stays the newest. The command prints
+how to continue from the last version before the delete, under this name or another.
 
 Example:
    hawser agent undelete researcher-7`,
 		Action: func(c *cli.Context) error {
 			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				v, err := conn.Agent(c.Args().First()).Undelete(ctx)
+				agent := conn.Agent(c.Args().First())
+				v, err := agent.Undelete(ctx)
 				if err != nil {
 					return err
 				}
-				if wantsJSON(c) {
-					return p.writeJSON(viewVersion(v))
+				before, err := lastBeforeDeletes(ctx, agent)
+				if err != nil {
+					return hint(err, "the agent is back; repeat the command to see which versions were deleted")
 				}
-				_, err = fmt.Fprintf(p.stdout, "%s is there, the newest version is %d\n", escape(v.Agent.String()), v.Number)
+				if wantsJSON(c) {
+					return p.writeJSON(struct {
+						versionView
+						BeforeDeletes []uint64 `json:"before_deletes"`
+					}{viewVersion(v), before})
+				}
+				text := fmt.Sprintf("%s is there, the newest version is %d\n", escape(v.Agent.String()), v.Number)
+				for _, number := range before {
+					text += continueFrom(c, v.Agent.Name, number)
+				}
+				_, err = fmt.Fprint(p.stdout, text)
 				return err
 			})
 		},
 	}
+}
+
+// lastBeforeDeletes returns the numbers of the versions after which the agent was deleted and made
+// anew, the newest first. The first version of a new agent has no parent.
+func lastBeforeDeletes(ctx context.Context, agent *client.Agent) ([]uint64, error) {
+	numbers, wasFirst := []uint64{}, false
+	for v, err := range agent.Versions(ctx, client.Limit(0)) {
+		if err != nil {
+			return nil, err
+		}
+		if wasFirst {
+			numbers = append(numbers, v.Number)
+		}
+		wasFirst = v.Parent == 0
+	}
+	return numbers, nil
+}
+
+// continueFrom tells how to continue from the last version before a delete.
+func continueFrom(c *cli.Context, name string, number uint64) string {
+	var flags []string
+	if c.IsSet(flagNamespace) {
+		flags = []string{"--" + flagNamespace, c.String(flagNamespace)}
+	}
+	text := strconv.FormatUint(number, 10)
+	rollback := hawser.Suggest("hawser state rollback", []string{name, text}, append(flags, "--"+flagForce)...)
+	fork := hawser.Suggest("hawser agent fork", []string{name + "@" + text, name + "-" + text}, flags...)
+	return fmt.Sprintf("it was deleted after version %d and made anew; to continue from that version:\n   %s\nor under another name:\n   %s\n",
+		number, escape(string(rollback)), escape(string(fork)))
 }

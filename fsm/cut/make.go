@@ -233,6 +233,9 @@ func (d *DeleteCut) Apply(tx *table.Tx) (table.Result, error) {
 		if err != nil {
 			return table.Result{}, err
 		}
+		if rec == nil && of.number <= a.Floor { // below level 3 a new agent of the name has dropped it
+			continue
+		}
 		if rec == nil || rec.Cuts == 0 {
 			return table.Result{}, table.DamagedKey("record", a.ID, of.number)
 		}

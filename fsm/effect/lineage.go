@@ -16,10 +16,6 @@ func (c Journals) Inherit(a *table.Agent, source hawser.AgentID, from uint64) er
 	if err != nil || parent == 0 {
 		return err
 	}
-	p, err := c.journal(parent)
-	if err != nil {
-		return err
-	}
 	j := &journalRecord{owned: true, next: 1}
 	if a.Journal != 0 {
 		if j, err = c.journal(a.Journal); err != nil {
@@ -29,26 +25,61 @@ func (c Journals) Inherit(a *table.Agent, source hawser.AgentID, from uint64) er
 		return err
 	}
 	a.Changed = true
+	return c.link(a.Journal, j, parent, position, from)
+}
+
+// Adopt lets a journal read that of the deleted agent which had the same name before, as a fork of
+// that agent would. It does nothing to a journal that has a parent or children, because their depths
+// would change.
+func (c Journals) Adopt(journal uint64, earlier *table.AgentRecord) error {
+	parent, position, from, err := c.heritageOf(earlier.Journal, earlier.Live)
+	if err != nil || parent == 0 {
+		return err
+	}
+	j, err := c.journal(journal)
+	if err != nil || j.parent != 0 || j.children > 0 {
+		return err
+	}
+	if p, err := c.journal(parent); err != nil || p.depth+1 >= maxForkDepth {
+		return err
+	}
+	return c.link(journal, j, parent, position, from)
+}
+
+// link makes j, which has that number, a child of a journal, and stores both.
+func (c Journals) link(number uint64, j *journalRecord, parent, position, from uint64) error {
+	p, err := c.journal(parent)
+	if err != nil {
+		return err
+	}
 	p.children, p.shared = p.children+1, max(p.shared, position)
 	j.parent, j.position, j.from, j.depth = parent, position, from, p.depth+1
 	j.inherited, j.inheritedBytes = p.count+p.inherited, p.bytes+p.open*maxEffectResult+p.inheritedBytes
 	c.putJournal(parent, p)
-	c.putJournal(a.Journal, j)
+	c.putJournal(number, j)
 	return nil
 }
 
 // heritage returns the journal that a fork inherits: the agent's own, or its parent if it is empty.
 func (c Journals) heritage(source hawser.AgentID, number uint64) (parent, position, from uint64, err error) {
 	a, err := c.Agent(source)
-	if err != nil || a.Journal == 0 {
+	if err != nil {
 		return 0, 0, 0, err
 	}
-	j, err := c.journal(a.Journal)
+	return c.heritageOf(a.Journal, number)
+}
+
+// heritageOf is heritage for the agent that has a journal, 0 for none.
+func (c Journals) heritageOf(journal, number uint64) (parent, position, from uint64, err error) {
+	if journal == 0 {
+		return 0, 0, 0, nil
+	}
+	j, err := c.journal(journal)
 	if err != nil {
 		return 0, 0, 0, err
 	}
 	if j.count > 0 {
-		return a.Journal, j.next, number, nil
+		return journal, j.next, number, nil
 	}
 	return j.parent, j.position, j.from, nil
 }

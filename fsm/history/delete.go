@@ -128,20 +128,15 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 		Nonce: d.Request.Nonce, Expect: &d.Request.Seen,
 		Parent: a.Live, Created: c.State.Time, Revision: hawser.Revision(c.State.Revision),
 	}
-	if c.State.Level >= table.Level2 {
-		was, err := c.grave(a.ID)
-		if err == nil && was != nil { // of an earlier agent of that name
-			err = c.bury(a.ID, was)
-		}
-		if err != nil {
+	if d.Keep {
+		if err := c.dig(a); err != nil {
 			return table.Result{}, err
 		}
-	}
-	if d.Keep {
-		c.dig(a)
 		if err := c.take(a, rec); err != nil { // while its versions count as there
 			return table.Result{}, err
 		}
+	} else if err := c.buryAll(a.ID); err != nil { // earlier agents of that name
+		return table.Result{}, err
 	}
 	a.Live, a.Versions, a.Stored, a.Pins, a.Floor = 0, 0, 0, 0, rec.Number
 	a.Oldest, a.Stubs, a.Deleted = rec.Number+1, 0, c.State.Time

@@ -6,30 +6,62 @@ package history
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// A deleted agent that can come back has a grave: its record as it was before, with the time of
-// the delete. As long as that is there, [Reclaim] leaves its versions alone. Graves are of
-// [table.Level2].
+// A deleted agent that can come back has a grave. As long as that is there, [Reclaim] leaves its
+// versions alone. Graves are of [table.Level2].
 
-// maxBury is the most agents of one [Bury]. It is frozen at [table.Level2].
-const maxBury = 512
+const (
+	// maxBury is the most agents of one [Bury]. It is frozen at [table.Level2].
+	maxBury = 512
+	// maxLives is the most deletes of one name that can be undone. It is frozen at [table.Level3].
+	maxLives = 8
+)
 
 // reasonUndeleted is that of the event which tells that an agent has come back.
 const reasonUndeleted = "undeleted"
 
-// Undelete brings back an agent that was deleted last, with all its versions. One that is there is
-// no reason to refuse, so that a repeat is harmless.
+// grave holds the deleted agents of one name.
+type grave struct {
+	// lives are their records as they were before each delete, with its time, the oldest first.
+	lives []table.AgentRecord
+	// isSafe is set in graves from [table.Level3] on. An earlier grave has one life, and the saves
+	// of a new agent may have dropped versions of it.
+	isSafe bool
+}
+
+// Fields implements [table.Record].
+func (g *grave) Fields(f *table.Fields) {
+	if f.Decoding() {
+		g.lives = make([]table.AgentRecord, 1)
+	}
+	g.lives[0].Fields(f)
+	if !f.More(g.isSafe) {
+		return
+	}
+	later := g.lives[1:]
+	for i := range table.Items(f, 1, &later) {
+		later[i].Fields(f)
+	}
+	if f.Decoding() {
+		g.lives, g.isSafe = append(g.lives, later...), true
+	}
+}
+
+// Undelete brings back all deleted agents of a name, as one history. From [table.Level3] on their
+// versions go before those of a new agent of that name. An agent without a grave is no reason to
+// refuse, so that a repeat is harmless.
 type Undelete struct{ Agent hawser.AgentID }
 
 // Fields implements [table.Record].
 func (u *Undelete) Fields(f *table.Fields) { f.Agent(&u.Agent) }
 
-// Apply makes the agent what it was. The number that the delete took stays taken.
+// Apply lowers the agent's floor to what it was. The numbers that deletes took stay taken.
 func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(u.Agent) {
@@ -39,44 +71,64 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	was, err := c.grave(u.Agent)
+	g, err := c.grave(u.Agent)
 	if err != nil {
 		return table.Result{}, err
 	}
 	switch {
-	case was == nil && a.Live == 0:
+	case g == nil && a.Live == 0:
 		return c.Refuse(table.NotFound("undelete", u.Agent, "there is no such agent, and none that can come back"))
-	case was == nil:
+	case g == nil:
 		return c.undeleted(a)
-	case a.Live != 0 || a.Head != was.Head+1:
+	case !g.isSafe && (a.Live != 0 || a.Head != g.lives[0].Head+1):
 		return c.Refuse(&hawser.Error{
-			Code: hawser.CodeRefused, Op: "undelete", Key: u.Agent.String(), Msg: "somebody has made a new agent of that name since",
+			Code: hawser.CodeRefused, Op: "undelete", Key: u.Agent.String(),
+			Msg: "somebody has made a new agent of that name since, and the delete was before the upgrade was final; restore it from an archive",
 		})
 	}
-	refusal, err := c.checkLock(a)
+	if refusal, err := c.checkLock(a); err != nil || refusal != nil {
+		return c.RefuseOr(refusal, err)
+	}
+	isBack := a.Live == 0
+	earlier := &g.lives[0]
+	for i := 1; i < len(g.lives) && err == nil; i++ {
+		err = c.prepend(earlier, &g.lives[i])
+		earlier = &g.lives[i]
+	}
+	if err == nil {
+		err = c.prepend(earlier, &a.AgentRecord)
+	}
 	if err != nil {
 		return table.Result{}, err
 	}
-	if refusal != nil {
-		return c.Refuse(refusal)
-	}
-	journal := was.Journal
-	if a.Journal != 0 { // it has effects since
-		if err := c.leave(was); err != nil {
-			return table.Result{}, err
-		}
-		journal = a.Journal
-	}
 	c.Drop(graveKey(u.Agent))
-	c.State.Agents++
 	c.Revise()
-	a.Live, a.Versions, a.Stored, a.Pins, a.Journal = was.Live, was.Versions, was.Stored, was.Pins, journal
-	a.Floor, a.Oldest, a.Created, a.Stubs, a.Changed = was.Floor, was.Oldest, was.Created, a.Head, true
+	a.Stubs, a.Changed = a.Head, true
 	if err := c.Account(a); err != nil {
 		return table.Result{}, err
 	}
-	c.Emit(hawser.Event{Kind: hawser.EventVersionSaved, Name: a.ID, Number: a.Live, Reason: reasonUndeleted})
+	if isBack {
+		c.State.Agents++
+		c.Emit(hawser.Event{Kind: hawser.EventVersionSaved, Name: a.ID, Number: a.Live, Reason: reasonUndeleted})
+	}
 	return c.undeleted(a)
+}
+
+// prepend gives a the versions and effects of the agent that had its name before.
+func (c Histories) prepend(earlier, a *table.AgentRecord) error {
+	a.Live = max(a.Live, earlier.Live)
+	a.Versions, a.Stored, a.Pins = a.Versions+earlier.Versions, a.Stored+earlier.Stored, a.Pins+earlier.Pins
+	a.Floor, a.Oldest, a.Created = earlier.Floor, earlier.Oldest, earlier.Created
+	if a.Journal == 0 {
+		a.Journal = earlier.Journal
+		return nil
+	}
+	if c.State.Level >= table.Level3 {
+		if err := c.Journals.Adopt(a.Journal, earlier); err != nil {
+			return err
+		}
+	}
+	return c.leave(earlier)
 }
 
 // undeleted is the answer for an agent that is there.
@@ -117,30 +169,72 @@ func (b *Bury) Apply(tx *table.Tx) (table.Result, error) {
 		}
 	}
 	for _, id := range b.Agents {
-		was, err := c.grave(id)
-		if err == nil && was != nil && was.Deleted < b.Before {
-			err = c.bury(id, was)
-		}
+		g, err := c.grave(id)
 		if err != nil {
+			return table.Result{}, err
+		}
+		if g == nil {
+			continue
+		}
+		old := 0
+		for old < len(g.lives) && g.lives[old].Deleted < b.Before {
+			old++
+		}
+		if err := c.bury(id, g, old); err != nil {
 			return table.Result{}, err
 		}
 	}
 	return c.Result(), nil
 }
 
-// dig makes a grave of an agent that is about to be deleted. Its journal stays.
-func (c Histories) dig(a *table.Agent) {
+// dig adds an agent that is about to be deleted to the grave of its name. Its journal stays.
+func (c Histories) dig(a *table.Agent) error {
+	g, err := c.grave(a.ID)
+	switch {
+	case err != nil:
+	case g == nil:
+		g = &grave{}
+	case !g.isSafe || len(g.lives) == maxLives:
+		err = c.bury(a.ID, g, 1)
+	}
+	if err != nil {
+		return err
+	}
 	was := a.AgentRecord
 	was.Deleted = c.State.Time
-	c.Put(graveKey(a.ID), table.Encode(nil, &was))
+	g.lives, g.isSafe = append(g.lives, was), c.State.Level >= table.Level3
+	c.Put(graveKey(a.ID), table.Encode(nil, g))
 	a.Journal = 0
+	return nil
 }
 
-// bury removes a grave.
-func (c Histories) bury(id hawser.AgentID, was *table.AgentRecord) error {
-	c.Drop(graveKey(id))
+// bury removes the n oldest lives from a grave, and the grave with the last one.
+func (c Histories) bury(id hawser.AgentID, g *grave, n int) error {
+	if n == 0 {
+		return nil
+	}
+	gone := g.lives[:n]
+	if g.lives = g.lives[n:]; len(g.lives) == 0 {
+		c.Drop(graveKey(id))
+	} else {
+		c.Put(graveKey(id), table.Encode(nil, g))
+	}
 	c.MarkGarbage(id, true)
-	return c.leave(was)
+	for i := range gone {
+		if err := c.leave(&gone[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// buryAll removes the grave of a name, if there is one.
+func (c Histories) buryAll(id hawser.AgentID) error {
+	g, err := c.grave(id)
+	if err != nil || g == nil {
+		return err
+	}
+	return c.bury(id, g, len(g.lives))
 }
 
 // leave gives up the journal of an agent that does not come back.
@@ -150,29 +244,29 @@ func (c Histories) leave(was *table.AgentRecord) error {
 
 // Reclaimable is the number up to which versions of an agent can go: nobody can bring them back.
 func (c Histories) Reclaimable(a *table.Agent) (uint64, error) {
-	if c.State.Level < table.Level2 {
-		return a.Floor, nil
-	}
-	was, err := c.grave(a.ID)
-	if err != nil || was == nil {
+	g, err := c.grave(a.ID)
+	if err != nil || g == nil {
 		return a.Floor, err
 	}
-	return was.Floor, nil
+	return g.lives[0].Floor, nil
 }
 
 func graveKey(id hawser.AgentID) []byte { return table.AgentKey(nil, table.PrefixGrave, id) }
 
-// grave returns what an agent was before it was deleted, nil if it cannot come back.
-func (c Histories) grave(id hawser.AgentID) (*table.AgentRecord, error) {
+// grave returns the grave of a name, nil if nothing can come back.
+func (c Histories) grave(id hawser.AgentID) (*grave, error) {
+	if c.State.Level < table.Level2 {
+		return nil, nil //nolint:nilnil // nil says that there is none, as documented
+	}
 	value, err := c.Get(graveKey(id))
 	if err != nil || value == nil {
 		return nil, err
 	}
-	was, err := table.Parse[table.AgentRecord](value)
-	if err != nil || was.Live == 0 {
+	g, err := table.Parse[grave](value)
+	if err != nil || slices.ContainsFunc(g.lives, func(was table.AgentRecord) bool { return was.Live == 0 }) {
 		return nil, table.DamagedKey("grave", id, 0)
 	}
-	return was, nil
+	return g, nil
 }
 
 // Graves lists agents that were deleted before a moment of the cluster's clock and can come back,
@@ -186,11 +280,11 @@ func (v *View) Graves(before time.Time, limit int) ([]hawser.AgentID, error) {
 	limit = table.Page(limit)
 	var ids []hawser.AgentID
 	for err == nil && len(ids) < limit && it.Next() {
-		var was table.AgentRecord
+		var g grave
 		id, ok := table.SplitAgentKey(it.Key())
-		if err = table.Decode(it.Value(), &was); err != nil || !ok {
+		if err = table.Decode(it.Value(), &g); err != nil || !ok {
 			err = table.DamagedKey("grave", id, 0)
-		} else if was.Deleted < before.UnixNano() {
+		} else if g.lives[0].Deleted < before.UnixNano() {
 			ids = append(ids, id)
 		}
 	}

@@ -88,11 +88,7 @@ func (c Histories) purge(id hawser.AgentID) (*purgeCounts, []byte, error) {
 // purgeDeleted purges an agent that was deleted before. Any name is good: maybe only archives know it.
 // All that they have of it is of earlier revisions, so that this makes none.
 func (c Histories) purgeDeleted(a *table.Agent) (table.Result, error) {
-	was, err := c.grave(a.ID)
-	if err == nil && was != nil {
-		err = c.bury(a.ID, was)
-	}
-	if err != nil {
+	if err := c.buryAll(a.ID); err != nil {
 		return table.Result{}, err
 	}
 	a.Deleted, a.Changed = c.State.Time, true // the purge is remembered for as long as the tomb is there

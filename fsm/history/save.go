@@ -328,6 +328,11 @@ func (c Histories) take(a *table.Agent, rec *table.VersionRecord) error {
 	if err != nil || old == nil || old.State != hawser.VersionGone && old.Number > a.Floor {
 		return err
 	}
+	if old.State != hawser.VersionGone && c.State.Level >= table.Level3 {
+		if floor, err := c.Reclaimable(a); err != nil || old.Number > floor { // it can come back
+			return err
+		}
+	}
 	return c.dropVersion(a, old)
 }
 

@@ -62,7 +62,7 @@ import (
 //	z ns 0 name 0 revision   decision that an agent has not acknowledged
 //	C ns                     number of cuts of a namespace
 //	C ns 0 name              cut
-//	G ns 0 name              agent that was deleted and can come back: as it was
+//	G ns 0 name              agents of that name that were deleted and can come back: as they were
 //	E segment position       content of a version that somebody removed, to be erased
 //	M ns                     bytes that the metrics of a namespace take
 //	M ns 0 name              metrics of an agent: their counters, and what was odd

@@ -73,7 +73,8 @@ type StateClient interface {
 	// Delete removes an agent and every version of it.
 	Delete(ctx context.Context, in *DeleteRequest, opts ...grpc.CallOption) (*DeleteResponse, error)
 	// Undelete brings back an agent that was deleted within the last 7 days, with its
-	// versions. An agent that is there stays as it is.
+	// versions. If a new agent has the name, they come back before its versions, and
+	// its newest version stays the newest.
 	Undelete(ctx context.Context, in *UndeleteRequest, opts ...grpc.CallOption) (*UndeleteResponse, error)
 	// Outcome tells what became of a request whose answer was lost.
 	Outcome(ctx context.Context, in *OutcomeRequest, opts ...grpc.CallOption) (*OutcomeResponse, error)
@@ -357,7 +358,8 @@ type StateServer interface {
 	// Delete removes an agent and every version of it.
 	Delete(context.Context, *DeleteRequest) (*DeleteResponse, error)
 	// Undelete brings back an agent that was deleted within the last 7 days, with its
-	// versions. An agent that is there stays as it is.
+	// versions. If a new agent has the name, they come back before its versions, and
+	// its newest version stays the newest.
 	Undelete(context.Context, *UndeleteRequest) (*UndeleteResponse, error)
 	// Outcome tells what became of a request whose answer was lost.
 	Outcome(context.Context, *OutcomeRequest) (*OutcomeResponse, error)

@@ -1,0 +1,176 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package fsm_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/cut"
+	"github.com/hawserdb/hawser/fsm/effect"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testseed"
+)
+
+// lives drives a name whose agents are deleted and made anew.
+type lives struct {
+	*importer
+	id         hawser.AgentID
+	head, live uint64
+}
+
+func newLives(t *testing.T, level uint32) *lives {
+	t.Helper()
+	l := &lives{importer: newImporter(t, 1e18), id: agentID("a")}
+	l.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{8}, Generation: 77})
+	l.must(&fsm.RaiseLevel{Level: level})
+	return l
+}
+
+// save saves so many versions. The state of each has its number.
+func (l *lives) save(versions int) {
+	for range versions {
+		l.head = l.must(newSaveAt(l.id, int(l.head+1), history.Request{Nonce: hawser.NewNonce(), Seen: l.head})).Number
+		l.live = l.head
+	}
+}
+
+func (l *lives) delete() {
+	l.head = l.must(&history.Delete{Agent: l.id, Request: history.Request{Nonce: hawser.NewNonce(), Seen: l.live}, Keep: true}).Number
+	l.must(&history.Reclaim{Agent: l.id})
+	l.stamp++
+}
+
+// undelete undeletes, and fails unless the agent then has so many versions, all intact.
+func (l *lives) undelete(versions int) {
+	l.t.Helper()
+	l.must(&history.Reclaim{Agent: l.id})
+	fsm.CheckStore(l.t, l.m)
+	for range 2 {
+		if res := l.must(&history.Undelete{Agent: l.id}); res.Number != l.live {
+			l.t.Errorf("the newest version is %d, want %d", res.Number, l.live)
+		}
+	}
+	fsm.CheckStore(l.t, l.m)
+	checkArchive(l.t, l.m)
+	l.see(func(v *fsm.View) error {
+		found := 0
+		for number := range l.head {
+			if _, state, err := v.Materialise(l.id, number+1); err == nil && string(state) == fmt.Sprint("state ", number+1) {
+				found++
+			}
+		}
+		if found != versions {
+			l.t.Errorf("%d versions are there, want %d", found, versions)
+		}
+		return nil
+	})
+}
+
+// Claim: all versions come back, however often a new agent of the name has saved, and also if that
+// one was deleted too. Each delete expires by itself, and a name keeps eight of them.
+func TestUndelete_BeforeANewAgent(t *testing.T) {
+	t.Run("more saves than the window", func(t *testing.T) {
+		l := newLives(t, table.Level3)
+		l.save(70)
+		l.delete()
+		l.save(70)
+		l.undelete(140)
+	})
+	t.Run("deleted twice", func(t *testing.T) {
+		l := newLives(t, table.Level3)
+		l.save(5)
+		l.delete()
+		l.save(2)
+		l.delete()
+		l.undelete(7)
+	})
+	t.Run("the first delete has expired", func(t *testing.T) {
+		l := newLives(t, table.Level3)
+		l.save(5)
+		l.delete()
+		l.save(2)
+		l.delete()
+		l.must(&history.Bury{Agents: []hawser.AgentID{l.id}, Before: l.stamp - 1})
+		l.undelete(2)
+	})
+	t.Run("deleted ten times", func(t *testing.T) {
+		l := newLives(t, table.Level3)
+		for range 10 {
+			l.save(1)
+			l.delete()
+		}
+		l.undelete(8)
+	})
+}
+
+// Claim: no effect that one of the agents of a name has done runs again after an undelete.
+func TestUndelete_KeepsEffects(t *testing.T) {
+	l := newLives(t, table.Level3)
+	calls := []string{"first", "second", "third"}
+	for i, call := range calls {
+		if i > 0 {
+			l.delete()
+		}
+		l.save(1)
+		l.must(beginOf(l.id, call))
+		l.must(&effect.FinishEffect{Agent: l.id, End: effect.EffectEnd{ID: call, Result: []byte(call)}})
+	}
+	l.undelete(3)
+	for _, call := range calls {
+		if res := l.must(beginOf(l.id, call)); res.Begun || string(res.Effect.Result) != call {
+			t.Errorf("%s: begun %t, result %q", call, res.Begun, res.Effect.Result)
+		}
+	}
+	l.must(&history.Delete{Agent: l.id, Request: history.Request{Nonce: hawser.NewNonce(), Seen: l.live}, Purge: true})
+	fsm.CheckStore(t, l.m)
+}
+
+// Claim: below level 3 a new agent drops versions of the deleted one. That one is not brought back
+// with gaps, and a cut that has lost its version can be deleted.
+func TestUndelete_GraveOfLevel2(t *testing.T) {
+	l := newLives(t, table.Level2)
+	l.save(1)
+	made := l.must(&cut.MakeCut{Name: agentID("cut"), Agents: []string{"a"}})
+	l.delete()
+	l.save(70)
+	l.must(&cut.DeleteCut{Cut: agentID("cut"), Revision: uint64(made.Revision)})
+	l.must(&fsm.RaiseLevel{Level: table.Level3})
+	if res := l.apply(&history.Undelete{Agent: l.id})[0]; !errors.Is(res.Err, hawser.ErrRefused) {
+		t.Errorf("%+v", res)
+	}
+	l.delete()
+	l.undelete(70)
+}
+
+// Claim: as TestMachine_Model, at level 3 and with many deletes and undeletes.
+func TestUndelete_Model(t *testing.T) {
+	long.Medium(t)
+	g := newGenerator(t, rand.New(rand.NewPCG(testseed.Of(t), 0)))
+	g.newer, g.raised = true, true
+	g.apply(g.stamp(0), &fsm.RaiseLevel{Level: table.Level3})
+	for n := range 600 {
+		commands, id := g.commands(), g.name()
+		switch g.rng.IntN(12) {
+		case 0:
+			commands = append(commands, &history.Undelete{Agent: id})
+		case 1:
+			commands = append(commands, &history.Delete{Agent: id, Request: history.Request{Nonce: nonce(fmt.Sprint(n)), Seen: g.model.agent(id).live}, Keep: true})
+		}
+		for _, c := range commands {
+			g.apply(g.stamp(n), c)
+			if fsm.CheckStore(t, g.m); t.Failed() {
+				t.Fatalf("after %T %+v", c, c)
+			}
+		}
+		g.model.check(g.m)
+	}
+	t.Log(g.model.outcomes)
+}
