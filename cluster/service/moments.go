@@ -44,15 +44,19 @@ func (s *Service) History(ctx context.Context, r *hawserv1.HistoryRequest) (*haw
 	}
 	info := view.Info()
 	resp := &hawserv1.HistoryResponse{Header: b.header(info, info.Revision), Last: last, More: more}
+	var members []string
+	for _, m := range b.Describe().GetMembers() {
+		members = append(members, m.GetId())
+	}
 	for _, m := range moments {
-		resp.Moments = append(resp.Moments, momentToProto(m))
+		resp.Moments = append(resp.Moments, momentToProto(m, members))
 	}
 	return resp, nil
 }
 
-func momentToProto(m *trail.Moment) *hawserv1.Moment {
+func momentToProto(m *trail.Moment, members []string) *hawserv1.Moment {
 	out := &hawserv1.Moment{
-		Sequence: m.Sequence, Time: timestamppb.New(table.Unix(m.Time)), Revision: m.Revision, Kind: uint32(m.Kind), Text: audit.Sentence(m),
+		Sequence: m.Sequence, Time: timestamppb.New(table.Unix(m.Time)), Revision: m.Revision, Kind: uint32(m.Kind), Text: audit.Sentence(m, members...),
 		Node: m.Node, Instance: m.Instance, Other: m.Other, Name: m.Name, Number: m.Number, Reason: m.Reason, Count: max(m.Count, 1),
 	}
 	if m.Agent != (hawser.AgentID{}) {

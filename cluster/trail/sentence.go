@@ -6,6 +6,7 @@ package trail
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,14 +16,16 @@ import (
 	"github.com/hawserdb/hawser/fsm/trail"
 )
 
-// Sentence tells people what happened, with the evidence.
-func Sentence(m *trail.Moment) string {
+// Sentence tells people what happened, with the evidence. Members are the ids of the present nodes,
+// by which it tells a node from another one of its name.
+func Sentence(m *trail.Moment, members ...string) string {
+	node := roster(members).name
 	if m.Kind.IsOfAgent() {
 		return ofAgent(m)
 	}
 	switch m.Kind { //nolint:exhaustive // the others are of agents, or of a later version
 	case hawser.MomentLeaderElected:
-		return elected(m)
+		return elected(m, node)
 	case hawser.MomentNodeStarted:
 		return node(m.Node) + " started with version " + cmp.Or(m.Name, "unknown")
 	case hawser.MomentNodeJoined:
@@ -36,9 +39,9 @@ func Sentence(m *trail.Moment) string {
 	case hawser.MomentNodeBack:
 		return node(m.Node) + " answers the leader again" + after(m)
 	case hawser.MomentConditionBegan:
-		return because(condition(m), m.Reason)
+		return because(condition(m, node), m.Reason)
 	case hawser.MomentConditionEnded:
-		return condition(m) + ": over" + after(m)
+		return condition(m, node) + ": over" + after(m)
 	case hawser.MomentLevelRaised:
 		return fmt.Sprintf("all nodes know the features of level %d", m.Number)
 	case hawser.MomentArchiveRestored:
@@ -47,12 +50,27 @@ func Sentence(m *trail.Moment) string {
 	return fmt.Sprintf("%s, of which this node knows no more", m.Kind)
 }
 
-// node returns the name of a node, which people know, or what is there in place of an id.
-func node(id string) string { return cmp.Or(membership.NodeName(id), id) }
+// roster has the ids of the present members.
+type roster []string
+
+// name returns the name of a node, which people know. It adds or takes the id if a member has the
+// same name.
+func (r roster) name(id string) string {
+	name := membership.NodeName(id)
+	switch {
+	case name == "":
+		return id
+	case !slices.ContainsFunc(r, func(other string) bool { return other != id && membership.NodeName(other) == name }):
+		return name
+	case slices.Contains(r, id):
+		return id
+	}
+	return "the old " + name + " (" + id + ")"
+}
 
 // elected tells who leads in whose place, and why. The reason names the leader before, as the election
 // has judged it.
-func elected(m *trail.Moment) string {
+func elected(m *trail.Moment, node func(id string) string) string {
 	now, before := node(m.Node), node(m.Other)
 	if now == before && m.Node != m.Other {
 		now, before = m.Node, m.Other // only their ids tell them apart
@@ -128,7 +146,7 @@ func decided(agent, reason string) string {
 }
 
 // condition returns the name of a condition, such as "disk-slow", in words.
-func condition(m *trail.Moment) string {
+func condition(m *trail.Moment, node func(id string) string) string {
 	words := strings.ReplaceAll(m.Name, "-", " ")
 	if m.Node == "" {
 		return words

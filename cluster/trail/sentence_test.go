@@ -40,3 +40,25 @@ func TestSentence(t *testing.T) {
 		}
 	}
 }
+
+// Claim: a node that was replaced is told from the one that has its name now, also while both are members.
+func TestSentence_Namesakes(t *testing.T) {
+	t.Parallel()
+	const n1, old, fresh = "n1-8b704aa9", "n3-00000001", "n3-00000002"
+	for _, test := range []struct {
+		fact    trail.Fact
+		members []string
+		want    string
+	}{
+		{trail.Fact{Kind: hawser.MomentNodePromoted, Node: fresh}, []string{n1, fresh}, "n3 became a voter"},
+		{trail.Fact{Kind: hawser.MomentNodeRemoved, Node: old}, []string{n1, fresh}, "the old n3 (n3-00000001) was removed from the cluster"},
+		{trail.Fact{Kind: hawser.MomentLeaderElected, Node: n1, Other: old}, []string{n1, fresh}, "n1 became the leader in place of the old n3 (n3-00000001)"},
+		{trail.Fact{Kind: hawser.MomentConditionBegan, Node: old, Name: "disk-low"}, []string{n1, fresh}, "the old n3 (n3-00000001): disk low"},
+		{trail.Fact{Kind: hawser.MomentNodeSilent, Node: old}, []string{n1, old, fresh}, "n3-00000001 does not answer the leader"},
+		{trail.Fact{Kind: hawser.MomentNodeRemoved, Node: old}, []string{n1}, "n3 was removed from the cluster"},
+	} {
+		if got := audit.Sentence(&trail.Moment{Fact: test.fact}, test.members...); got != test.want {
+			t.Errorf("got  %q\nwant %q", got, test.want)
+		}
+	}
+}
