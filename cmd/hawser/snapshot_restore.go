@@ -40,7 +40,8 @@ version (or --version N) as a new version on top, with the label hawser.archive;
 agents that are not there are made. Messages, effects and cuts stay as the cluster
 has them. Nothing is rewritten, an agent that somebody
 saved to meanwhile is a conflict (exit code 4), and one whose newest version has
-the same bytes already is left alone.
+the same bytes already is left alone. If a process owns one of the agents, nothing
+is restored: stop it, or add --force.
 
 With --at, agents get the version that they had at that time: one with --agent, a crew
 with --prefix, else all of --namespace. Those that had none are left alone. The archive
@@ -61,6 +62,7 @@ Examples:
 			&cli.StringFlag{Name: flagPrefix, Usage: "only agents of --namespace whose names start with the segments of `PREFIX`"},
 			&cli.StringFlag{Name: flagContinues, Usage: "let the clients of `CLUSTER` go over to this one: its id, or \"archive\" for the cluster that the archive was made of"},
 			&cli.BoolFlag{Name: flagWithoutAccess, Usage: "restore everything except tokens and rules of access"},
+			&cli.BoolFlag{Name: flagForce, Usage: "also agents that a process owns: its claim ends, and the next owner goes on from the restored version"},
 			&cli.BoolFlag{Name: flagDryRun, Usage: "change nothing, print what would happen"},
 		}, archiveFlags()...),
 		Action: p.runRestore,
@@ -76,6 +78,8 @@ func (p *program) runRestore(c *cli.Context) error {
 		return usageErrorf("--%s and --%s exclude each other", flagAgent, flagPrefix)
 	case c.String(flagAgent) == "" && (c.IsSet(flagVersion) || c.IsSet(flagAs)):
 		return usageErrorf("--%s and --%s need --%s", flagVersion, flagAs, flagAgent)
+	case !some && c.Bool(flagForce):
+		return usageErrorf("--%s needs --%s, --%s or --%s", flagForce, flagAgent, flagPrefix, flagAt)
 	case some && c.IsSet(flagContinues):
 		return usageErrorf("--%s is for a restore of everything", flagContinues)
 	case c.String(flagAgent) == "" && c.String(flagPrefix) == "" && (c.IsSet(flagAgent) || c.IsSet(flagPrefix)):
@@ -162,6 +166,9 @@ func (p *program) restoreAll(c *cli.Context, a *snapshot.Archive, conn *client.C
 		err = p.importArchive(c.Context, a, access, conn, stallTimeout(c))
 	}
 	if errors.Is(err, hawser.ErrRefused) {
+		if view.DryRun {
+			say(p.stderr, "hawser: if this same archive has filled the cluster, the real run succeeds; a dry run cannot tell that\n")
+		}
 		return hint(err, "--%s, --%s and --%s restore agents into a cluster that is in use", flagAgent, flagPrefix, flagAt)
 	}
 	if errors.Is(err, hawser.ErrInvalid) && !access.IsZero() && strings.Contains(err.Error(), "a newer Hawser") {

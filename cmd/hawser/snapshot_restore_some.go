@@ -67,6 +67,7 @@ func (p *program) restoreSome(c *cli.Context, a *snapshot.Archive, conn *client.
 	}
 	targets, unknown := findTargets(c, entries, conn)
 	numbers, young := make([]uint64, len(entries)), 0
+	var changed []target
 	for i, e := range entries {
 		if err := c.Err(); err != nil {
 			return err
@@ -78,7 +79,9 @@ func (p *program) restoreSome(c *cli.Context, a *snapshot.Archive, conn *client.
 		case err != nil:
 			return fmt.Errorf("nothing was restored: %w", err)
 		default:
-			numbers[i] = v.Number
+			if numbers[i] = v.Number; unknown == nil && !targets[i].has(v) {
+				changed = append(changed, targets[i])
+			}
 		}
 	}
 	if young > 0 {
@@ -86,6 +89,9 @@ func (p *program) restoreSome(c *cli.Context, a *snapshot.Archive, conn *client.
 	}
 	if unknown != nil { // what is wrong with the archive is said first: no cluster mends that
 		return unknown
+	}
+	if err := checkRestorable(c, conn, changed); err != nil {
+		return fmt.Errorf("nothing was restored: %w", err)
 	}
 	done := []restored{}
 	for i, e := range entries {
@@ -208,7 +214,12 @@ type target struct {
 	id     hawser.AgentID
 	head   uint64 // 0 for none
 	sha256 hawser.Hash
+	// wasOwned says that it takes saves only from an owner, or by force.
+	wasOwned bool
 }
+
+// has reports whether the head has the bytes of a version.
+func (t target) has(v *snapshot.Version) bool { return t.head != 0 && t.sha256 == v.SHA256 }
 
 // findTargets returns the target of each entry with the head that it has before anything
 // is rebuilt, which can take minutes: whoever saves in the meantime is not overruled.
@@ -228,7 +239,7 @@ func findTargets(c *cli.Context, entries []snapshot.Entry, conn *client.Client) 
 		if err != nil && !errors.Is(err, hawser.ErrNotFound) {
 			return nil, err
 		}
-		targets[i].id = id
+		targets[i].id, targets[i].wasOwned = id, info.Fenced
 		if err == nil && info.Version != nil {
 			targets[i].head, targets[i].sha256 = info.Version.Number, info.Version.SHA256
 		}
@@ -247,15 +258,21 @@ func (p *program) restoreOne(
 	switch {
 	case to.head == 0:
 		one.Action = actionCreate
-	case to.sha256 == v.SHA256:
+	case to.has(v):
 		one.Action, one.Version = actionNone, to.head
 	}
 	if one.DryRun || one.Action == actionNone {
 		return one, nil
 	}
+	options := []client.SaveOption{client.ExpectVersion(to.head), client.ContentType(v.ContentType), client.Schema(v.Schema)}
+	if to.wasOwned || c.Bool(flagForce) {
+		if err := checkOwner(c, conn, to); err != nil { // earlier agents may have taken minutes
+			return one, err
+		}
+		options = append(options, client.Force())
+	}
 	ctx, cancel := transferContext(c)
 	defer cancel()
-	options := []client.SaveOption{client.ExpectVersion(to.head), client.ContentType(v.ContentType), client.Schema(v.Schema)}
 	saved, err := conn.Agent(to.id.Name).Save(ctx, state, append(options, p.restoreLabels(a, from, v)...)...)
 	if err != nil {
 		return one, err

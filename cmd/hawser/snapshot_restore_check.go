@@ -1,0 +1,112 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+)
+
+// checkRestorable returns the refusal that a save to one of the targets would meet. A restore asks
+// before it saves anything, so that a dry run ends like the real run, and no crew is restored by half.
+// What the cluster does not tell this caller is left to the saves.
+func checkRestorable(c *cli.Context, conn *client.Client, targets []target) error {
+	if len(targets) == 0 {
+		return nil
+	}
+	for _, to := range targets {
+		if to.wasOwned {
+			if err := checkOwner(c, conn, to); err != nil {
+				return err
+			}
+		}
+	}
+	if err := checkRights(c, conn, targets); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout))
+	defer cancel()
+	status, _ := conn.Cluster().Status(ctx)
+	for _, held := range status.Conditions {
+		if held.Name == "storage-full" {
+			return &hawser.Error{Code: hawser.CodeStorageFull, Op: "restore", Msg: held.Text}
+		}
+	}
+	limits, _ := conn.Cluster().Limits(ctx)
+	for _, l := range limits {
+		if l.Namespace == targets[0].id.Namespace && !l.Counting {
+			return checkRoom(l, targets)
+		}
+	}
+	return nil
+}
+
+// checkOwner refuses a target that a process owns now, unless --force is given.
+func checkOwner(c *cli.Context, conn *client.Client, to target) error {
+	if c.Bool(flagForce) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout))
+	defer cancel()
+	info, err := conn.Agent(to.id.Name).Show(ctx)
+	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		return err
+	}
+	if info.Owner == "" {
+		return nil
+	}
+	return hint(&hawser.FencedError{Agent: to.id, Epoch: info.Epoch, Owner: info.Owner},
+		"stop the owner, or add --%s: its claim ends, and the next owner goes on from the restored version", flagForce)
+}
+
+// checkRights refuses targets to which the caller may not save.
+func checkRights(c *cli.Context, conn *client.Client, targets []target) error {
+	for _, to := range targets {
+		ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout))
+		x, _ := conn.Access().Explain(ctx, "", "save", to.id.Name)
+		cancel()
+		if !x.Enforced {
+			break
+		}
+		if !x.Allowed {
+			return &hawser.Error{
+				Code: hawser.CodePermissionDenied, Op: "restore", Key: to.id.String(),
+				Msg: fmt.Sprintf("%s needs the role %s for this agent", x.Identity, x.Needed),
+			}
+		}
+	}
+	return nil
+}
+
+// checkRoom refuses targets that a limit of their namespace has no room for. How many bytes a version
+// takes is not known before it is saved.
+func checkRoom(l client.Limited, targets []target) error {
+	created := uint64(0)
+	for _, to := range targets {
+		if to.head == 0 {
+			created++
+		}
+	}
+	for _, limit := range []struct {
+		what            string
+		has, adds, most uint64
+	}{
+		{"agents", l.Used.Agents, created, l.Limits.Agents},
+		{"versions", l.Used.Versions, uint64(len(targets)), l.Limits.Versions},
+		{"bytes", l.Used.Bytes, 1, l.Limits.Bytes},
+	} {
+		if limit.most != 0 && limit.adds != 0 && limit.has+limit.adds > limit.most {
+			return &hawser.Error{Code: hawser.CodeStorageFull, Op: "restore", Msg: fmt.Sprintf(
+				"namespace %q has %d %s of the %d that it may have, and the restore needs more; remove some, or raise the limit (hawser limits set)",
+				l.Namespace, limit.has, limit.what, limit.most)}
+		}
+	}
+	return nil
+}
