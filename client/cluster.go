@@ -73,6 +73,17 @@ func (c *Cluster) TransferLeadership(ctx context.Context, node string) error {
 	return err
 }
 
+// FinishUpgrade makes an upgrade final that nodes hold with --hold-upgrade, and returns the feature
+// level. New features work from then on, and no node can go back to the earlier version. A repetition
+// is harmless.
+//
+// Errors: hawser.ErrRefused while a member runs an earlier version, hawser.ErrUnavailable while a
+// member does not answer, hawser.ErrUnimplemented from nodes of bc06c10a and earlier.
+func (c *Cluster) FinishUpgrade(ctx context.Context) (level uint32, err error) {
+	resp, err := hawserv1.NewClusterClient(c.client.change("finish upgrade", "")).FinishUpgrade(ctx, &hawserv1.FinishUpgradeRequest{})
+	return resp.GetFeatureLevel(), err
+}
+
 // change returns the connection for a change of the nodes, and a new id for it.
 func (c *Cluster) change(op, node string) (hawserv1.ClusterClient, *hawserv1.RequestID) {
 	nonce := hawser.NewNonce()

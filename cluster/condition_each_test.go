@@ -77,6 +77,11 @@ var hurting = map[string]struct {
 	"clocks-apart":    {func(s *sight) { s.members[1].last.Wall += int64(-90 * time.Second) }, "n3", "is 1m30s behind the clocks of n1 and n2"},
 	"gossip-blocked":  {func(s *sight) { s.members[1].liveness = policy.Dead }, "n3", "open its gossip port"},
 	"versions-differ": {func(s *sight) { s.members[0].version = "0.9" }, "n2", "runs version 0.9, and the leader 1"},
+	"upgrade-held": {func(s *sight) {
+		s.upgrade = &upgrade{level: 2, known: 3, holders: []string{"n2"}, left: time.Hour}
+	}, "", "held by --hold-upgrade of n2, for another 1h0m0s"},
+	"secrets-differ":      {func(s *sight) { s.strangers = []string{"n2", "n3"} }, "n1", "differs from that of n2, n3"},
+	"secret-file-ignored": {func(s *sight) { s.secretIgnored = "it is empty" }, "n1", "it is empty"},
 }
 
 // told is all that a node says of what hurts: lines of its log, notes of its status, and

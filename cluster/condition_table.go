@@ -170,6 +170,27 @@ var conditions = []watched{
 		Do:      "hawser cluster members   # the column VERSION",
 		More:    "operations.md#restart-and-upgrade",
 	}, true, versionsDiffer},
+	{condition.Kind{
+		Name:    "upgrade-held",
+		Help:    "All nodes run the new version, and --hold-upgrade keeps the upgrade from becoming final.",
+		Follows: "New features stay off, and each node can go back to the earlier version.",
+		Do:      "hawser cluster finish-upgrade   # when you trust the new version",
+		More:    "operations.md#hold-an-upgrade",
+	}, true, upgradeHeld},
+	{condition.Kind{
+		Name: "secrets-differ", After: 10 * time.Second,
+		Help:    "Members refuse each other, because their cluster secrets differ.",
+		Follows: "A node without the secret of the majority is cut off.",
+		Do:      "sha256sum SECRET-FILE   # on each machine: copy the file of the majority to the others, which need no restart",
+		More:    "operations.md#rotate-the-cluster-secret",
+	}, false, secretsDiffer},
+	{condition.Kind{
+		Name: "secret-file-ignored", After: 30 * time.Second,
+		Help:    "A node does not use what its cluster secret file holds.",
+		Follows: "After its next restart the node is cut off, or does not start.",
+		Do:      "journalctl -u hawser | grep 'cluster secret'   # on its machine",
+		More:    "operations.md#rotate-the-cluster-secret",
+	}, false, secretFileIgnored},
 }
 
 // Conditions returns what a node looks for, with what to do about each.

@@ -11,6 +11,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"go.opentelemetry.io/otel/trace"
 
@@ -61,6 +62,9 @@ type Config struct {
 	// MinFreeDisk is the mark in bytes below which a node counts as full.
 	// Default: the larger of 5 % of the file system and 2 GiB. Negative: none.
 	MinFreeDisk int64
+	// HoldUpgrade keeps the feature level of an upgraded cluster down until this node has run for so
+	// long, or [HoldUntilFinished]. Meanwhile nodes can go back to the earlier version. Default: no hold.
+	HoldUpgrade time.Duration
 	// TLSCert and TLSKey are PEM files for the client port. Without them a
 	// client address that is not loopback needs Insecure.
 	TLSCert, TLSKey string

@@ -124,7 +124,7 @@ func newCore(n *Node) (*core, error) {
 	reads, err := read.New(read.Config{
 		Self: n.id, Term: c.replica.Term, ReadyTerm: c.proposer.ReadyTerm, CommitIndex: c.replica.CommitIndex,
 		Voters: c.replica.voters, Ask: c.ask, ReadIndexAtLeader: c.readIndexAtLeader, Machine: n.machine,
-		OnAnswer: c.heard,
+		OnAnswer: func(voter string, a read.Answer) { c.clock.Observe(voter, a.Wall) },
 	})
 	if err != nil {
 		c.elders.close()
@@ -179,7 +179,7 @@ func (c *core) startMember() {
 		Self: n.id, Machine: n.machine, Gate: c.gate, Proposer: c.proposer, Reads: c.reads, Members: c.manager,
 		Leader: c.leader, Term: c.replica.Term, Conn: n.port.Conn, Describe: c.describe,
 		Compact: c.compact, Leases: c.leases, Health: c.health, Hub: c.hub, Now: c.now,
-		LastCopy: c.lastCopy, Access: n.guard,
+		LastCopy: c.lastCopy, Access: n.guard, CheckUpgraded: func() error { return c.upgrade().checkUpgraded() },
 	})
 	c.catchUp.Start()
 }
@@ -212,12 +212,6 @@ func (c *core) swapped() {
 	}
 }
 
-// heard takes what a voter answered in a term round.
-func (c *core) heard(voter string, a read.Answer) {
-	c.clock.Observe(voter, a.Wall)
-	c.disks.observe(voter, space{free: a.FreeBytes, total: a.TotalBytes})
-}
-
 // leads reports whether this node leads and serves.
 func (c *core) leads() bool { return c.proposer.ReadyTerm() != 0 }
 
@@ -228,23 +222,6 @@ func (c *core) now() time.Time {
 		return time.Unix(0, c.clock.Stamp())
 	}
 	return c.node.machine.Info().Time
-}
-
-// level returns the highest feature level that every member knows, 0 when one
-// has not told.
-func (c *core) level() uint32 {
-	level := fsm.MaxLevel
-	for _, s := range c.replica.Configuration().Servers {
-		if s.ID == c.node.id {
-			continue
-		}
-		f, told := c.tracker.Follower(s.ID)
-		if !told {
-			return 0
-		}
-		level = min(level, f.FeatureLevel)
-	}
-	return level
 }
 
 // leader returns the leader and its client address as far as known.

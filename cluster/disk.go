@@ -17,13 +17,18 @@ const (
 )
 
 // space is the free and total bytes of a file system.
-type space struct{ free, total uint64 }
+type space struct {
+	free, total uint64
+	// mark is how much another node wants to stay free there. It is nil for this node, and for
+	// nodes of versions that do not tell it: then the mark of this node counts.
+	mark *uint64
+}
 
 // diskWatch knows how much disk the voters have and says when the cluster
-// must not grow: while no majority of them is above the mark, so that an
+// must not grow: while no majority of them is above its own mark, so that an
 // entry that is taken can also be written.
 type diskWatch struct {
-	// mark returns the bytes that must stay free of a file system's total.
+	// mark returns the bytes that this node wants to stay free of a file system's total.
 	mark func(total uint64) uint64
 
 	mu    sync.Mutex
@@ -61,11 +66,31 @@ func (w *diskWatch) full(voters []string) bool {
 	defer w.mu.Unlock()
 	room := 0
 	for _, v := range voters {
-		if s, known := w.known[v]; !known || s.free >= w.mark(s.total) {
+		if s, known := w.known[v]; !known || w.hasRoom(s) {
 			room++
 		}
 	}
 	return len(voters) > 0 && room <= len(voters)/2
+}
+
+func (w *diskWatch) hasRoom(s space) bool {
+	if s.mark != nil {
+		return s.free >= *s.mark
+	}
+	return s.free >= w.mark(s.total)
+}
+
+// lookAtDisks judges the disks of the voters: its own, and the others by their last answers to this
+// node as their leader.
+func (c *core) lookAtDisks(own space) {
+	c.disks.observe(c.node.id, own)
+	voters := c.replica.voters()
+	for _, id := range voters {
+		if f, told := c.tracker.Follower(id); told {
+			c.disks.observe(id, space{free: f.FreeBytes, total: f.TotalBytes, mark: f.MinFreeBytes})
+		}
+	}
+	c.storageFull.Store(c.disks.full(voters))
 }
 
 // forget drops what is known of nodes that are no longer members.

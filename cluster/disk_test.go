@@ -9,6 +9,7 @@ import "testing"
 func TestDiskWatch_MajorityDecides(t *testing.T) {
 	const gib = 1 << 30
 	roomy, tight := space{free: 50 * gib, total: 100 * gib}, space{free: gib, total: 100 * gib}
+	marked := func(s space, mark uint64) space { return space{free: s.free, total: s.total, mark: &mark} }
 	voters := []string{"a", "b", "c"}
 	for _, tt := range []struct {
 		name  string
@@ -21,6 +22,8 @@ func TestDiskWatch_MajorityDecides(t *testing.T) {
 		{"two full", map[string]space{"a": tight, "b": tight, "c": roomy}, true},
 		{"two full, one silent", map[string]space{"a": tight, "b": tight}, true},
 		{"one full, two silent", map[string]space{"a": tight}, false},
+		{"two want less free than the leader", map[string]space{"a": tight, "b": marked(tight, gib), "c": marked(tight, 0)}, false},
+		{"two want more free than the leader", map[string]space{"a": roomy, "b": marked(roomy, 60*gib), "c": marked(roomy, 60*gib)}, true},
 		{"a full node that does not vote", map[string]space{"x": tight, "y": tight, "a": roomy}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // startJobs starts the jobs that this node does while it leads.
 func (c *core) startJobs() {
 	n := c.node
-	c.janitor = &janitor.Janitor{Garbage: n.machine.Garbage, Level: c.level, Full: c.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
+	c.janitor = &janitor.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return c.upgrade().due() }, Full: c.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
 	c.jobs = lead.Start(lead.Config{
 		Await: c.proposer.AwaitTerm, Submit: c.proposer.Submit, View: n.machine.View, Now: c.now, Logger: n.log,
 	}, lead.Jobs{

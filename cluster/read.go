@@ -23,25 +23,26 @@ func (p *peerServer) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermRes
 		return nil, err
 	}
 	a := c.answer()
-	return &peerpb.TermResponse{
+	resp := &peerpb.TermResponse{
 		Node: a.Node, Term: a.Term, Wall: a.Wall.UnixNano(), AppliedIndex: a.AppliedIndex, LastIndex: a.LastIndex,
-		FreeBytes: a.FreeBytes, TotalBytes: a.TotalBytes, FeatureLevel: a.FeatureLevel,
+		FeatureLevel: a.FeatureLevel, HoldNanos: int64(c.node.holdLeft()),
 		GossipAddress: c.gossipAddress(), ClientAddress: c.node.clientAddr, PeerAddress: c.node.peerAddr,
 		AppendMicros: uint64(get(c.replica, (*consensus.Replica).AppendTime).Microseconds()),
-	}, nil
+	}
+	if s, ok := c.node.lastSpace.Load().(space); ok {
+		mark := c.disks.mark(s.total)
+		resp.FreeBytes, resp.TotalBytes, resp.MinFreeBytes = s.free, s.total, &mark
+	}
+	return resp, nil
 }
 
 // answer describes this node to another voter.
 func (c *core) answer() read.Answer {
 	applied, _ := c.node.machine.Applied()
-	a := read.Answer{
+	return read.Answer{
 		Node: c.node.id, Term: c.replica.Term(), Wall: c.node.cfg.Tuning.Wall.Now(), AppliedIndex: applied,
 		LastIndex: c.replica.LastIndex(), FeatureLevel: fsm.MaxLevel,
 	}
-	if s, ok := c.node.lastSpace.Load().(space); ok {
-		a.FreeBytes, a.TotalBytes = s.free, s.total
-	}
-	return a
 }
 
 // ask asks another voter, or this node, about itself.
@@ -59,7 +60,7 @@ func (c *core) ask(ctx context.Context, voter string, term uint64) (read.Answer,
 	}
 	return read.Answer{
 		Node: r.GetNode(), Term: r.GetTerm(), Wall: time.Unix(0, r.GetWall()), AppliedIndex: r.GetAppliedIndex(),
-		LastIndex: r.GetLastIndex(), FreeBytes: r.GetFreeBytes(), TotalBytes: r.GetTotalBytes(), FeatureLevel: r.GetFeatureLevel(),
+		LastIndex: r.GetLastIndex(), FeatureLevel: r.GetFeatureLevel(),
 	}, nil
 }
 

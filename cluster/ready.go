@@ -61,8 +61,7 @@ func (n *Node) look(ctx context.Context, told *gossip.Meta) {
 	if s, err := n.space(); err == nil {
 		n.lastSpace.Store(s)
 		if c := n.core.Load(); c != nil {
-			c.disks.observe(n.id, s) // a single voter asks nobody
-			c.storageFull.Store(c.disks.full(c.replica.voters()))
+			c.lookAtDisks(s)
 		}
 	}
 	c, err := n.joined()

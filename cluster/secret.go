@@ -9,9 +9,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
+	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/internal/disk"
 )
@@ -27,6 +30,8 @@ type secret struct {
 	current atomic.Pointer[peer.Secret]
 	// isShared says that gossip has the keys of current. Only renew uses it.
 	isShared bool
+	// ignored is the string for whyIgnored.
+	ignored atomic.Value
 }
 
 // openSecret reads the secret. A node that starts alone makes one.
@@ -62,23 +67,40 @@ func (s *secret) warn() {
 	}
 }
 
-var errStranger = errors.New("it has none of the secrets that this node uses, which would cut it off from the others; " +
+var errStranger = errors.New("it has none of the secrets that this node uses, and no other member accepts it, so it would cut the node off; " +
 	"to change the secret, first add the next one to the file of every node, as a second line")
 
-// renew implements renewable. The others are met before connections close and gossip
-// forgets a key, so that they know which secrets this node takes.
+// renew implements renewable.
 func (s *secret) renew(ctx context.Context) (changed bool, err error) {
+	changed, err = s.take(ctx)
+	why := ""
+	if err != nil {
+		why = err.Error()
+	}
+	s.ignored.Store(why)
+	return changed, errors.Join(err, s.share(s.node.core.Load()))
+}
+
+// whyIgnored says why the node did not take up its file the last time, "" if it did.
+func (s *secret) whyIgnored() string {
+	why, _ := s.ignored.Load().(string)
+	return why
+}
+
+// take takes up the file. The others are met before connections close and gossip
+// forgets a key, so that they know which secrets this node takes.
+func (s *secret) take(ctx context.Context) (changed bool, err error) {
 	now, c := s.current.Load(), s.node.core.Load()
 	if isPiped(s.path) {
-		return false, s.share(c)
+		return false, nil
 	}
 	read, err := peer.ReadSecretOn(s.files, s.path)
 	switch {
 	case err != nil:
 		return false, err
 	case read.Equal(*now):
-		return false, s.share(c)
-	case !read.Meets(*now):
+		return false, nil
+	case !read.Meets(*now) && !c.isWelcome(ctx, read):
 		return false, errStranger
 	}
 	s.current.Store(&read)
@@ -86,7 +108,7 @@ func (s *secret) renew(ctx context.Context) (changed bool, err error) {
 	s.node.port.SetSecret(read.Value, read.Other())
 	c.meet(ctx)
 	s.node.port.DropOutdated()
-	return true, s.share(c)
+	return true, nil
 }
 
 // share gives gossip the keys that are made of the secret, once it runs.
@@ -127,15 +149,59 @@ func (s *secret) tell(changed bool, err error) {
 // meet has every other member learn which secrets this node has.
 func (c *core) meet(ctx context.Context) {
 	var met sync.WaitGroup
-	for _, member := range c.replica.Configuration().Servers {
-		if member.ID == c.node.id {
-			continue
-		}
+	for _, id := range c.otherMembers() {
 		met.Go(func() {
-			if line, err := c.node.port.DialLine(ctx, member.ID); err == nil { // else they meet when it is back
+			if line, err := c.node.port.DialLine(ctx, id); err == nil { // else they meet when it is back
 				line.Close()
 			}
 		})
 	}
 	met.Wait()
+}
+
+// isWelcome reports whether the node may change to secrets that are all new to it: another member
+// has one of them, so the file is no mistake, or there is no other member to lose.
+func (c *core) isWelcome(ctx context.Context, read peer.Secret) bool {
+	others := c.otherMembers()
+	var accepted atomic.Bool
+	var asked sync.WaitGroup
+	for _, id := range others {
+		asked.Go(func() {
+			if port := c.node.port; port.TrySecret(ctx, id, read.Value) || read.Other() != nil && port.TrySecret(ctx, id, read.Other()) {
+				accepted.Store(true)
+			}
+		})
+	}
+	asked.Wait()
+	return len(others) == 0 || accepted.Load()
+}
+
+// otherMembers returns the ids of all members except this node.
+func (c *core) otherMembers() (ids []string) {
+	for _, member := range c.replica.Configuration().Servers {
+		if member.ID != c.node.id {
+			ids = append(ids, member.ID)
+		}
+	}
+	return ids
+}
+
+// strangers returns the members that refuse the secret of this node.
+func (c *core) strangers() []string {
+	return slices.DeleteFunc(c.otherMembers(), func(id string) bool { return !c.node.port.RefusesSecret(id) })
+}
+
+func secretsDiffer(s *sight) []condition.Finding {
+	if len(s.strangers) == 0 {
+		return nil
+	}
+	return s.own("its cluster secret differs from that of %s, so they refuse each other: give every node the same --cluster-secret-file. "+
+		"Nodes read it within 10 s, without a restart", strings.Join(s.strangers, ", "))
+}
+
+func secretFileIgnored(s *sight) []condition.Finding {
+	if s.secretIgnored == "" {
+		return nil
+	}
+	return s.own("it does not use its cluster secret file, and would at its next start: %s", s.secretIgnored)
 }

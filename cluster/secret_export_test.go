@@ -10,3 +10,9 @@ func Secrets(n *Node) int {
 	}
 	return 2
 }
+
+// Strangers returns the members that refuse the secret of n.
+func Strangers(n *Node) []string { return n.core.Load().strangers() }
+
+// SecretIgnored says why n does not use its secret file.
+func SecretIgnored(n *Node) string { return n.secret.whyIgnored() }

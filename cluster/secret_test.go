@@ -79,6 +79,52 @@ func changeSecret(t *testing.T, place int) {
 	}
 }
 
+// Claim: a node takes a secret that is all new to it once another member has that secret, and not
+// before. Method: two files get the next secret in one step, and a restart brings it into the cluster.
+// The third node is cut off until its file has that secret, too.
+func TestNode_TakesASecretThatAMemberHas(t *testing.T) {
+	long.Medium(t)
+	first, next := peer.NewSecret(), peer.NewSecret()
+	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
+		cfg.SecretFile = cfg.DataDir + ".secret"
+		writeSecret(t, cfg.SecretFile, first)
+	}))
+	await := func(i int, isIgnored bool) {
+		t.Helper()
+		c.Eventually(fmt.Sprintf("node %d has read its file", i), func() error {
+			if why := cluster.SecretIgnored(c.Node(i)); (why != "") != isIgnored {
+				c.Node(i).Reload()
+				return fmt.Errorf("it ignores the file for the reason %q", why)
+			}
+			return nil
+		})
+	}
+	refusedBy := func(i, members int) {
+		t.Helper()
+		c.Eventually(fmt.Sprintf("%d members refuse node %d", members, i), func() error {
+			if got := cluster.Strangers(c.Node(i)); len(got) != members {
+				return fmt.Errorf("%v do", got)
+			}
+			return nil
+		})
+	}
+	for i := range 2 {
+		writeSecret(t, c.Config(i).SecretFile, next)
+		await(i, true)
+	}
+	c.Stop(0)
+	c.StartNode(0)
+	await(1, false)
+	refusedBy(2, 2)
+	writeSecret(t, c.Config(2).SecretFile, next)
+	c.Node(2).Reload()
+	for i := range 3 {
+		c.AwaitReady(i)
+		refusedBy(i, 0)
+		c.Eventually(fmt.Sprintf("node %d hears all by gossip", i), func() error { return allAlive(t, c.Endpoint(i)) })
+	}
+}
+
 func writeSecret(t *testing.T, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text+"\n"), 0o600); err != nil {

@@ -33,6 +33,12 @@ type sight struct {
 	voters, wanted int
 	plans          []string
 	members        []member
+	// upgrade is nil unless the node leads.
+	upgrade *upgrade
+	// strangers are the members that refuse the secret of this node.
+	strangers []string
+	// secretIgnored says why the node does not use what its secret file holds.
+	secretIgnored string
 
 	disk     consensus.Disk
 	logBytes int64
@@ -86,6 +92,7 @@ func (c *core) see() *sight {
 	if last, known := n.lastSpace.Load().(space); known {
 		s.space, s.mark = last, c.disks.mark(last.total)
 	}
+	s.strangers, s.secretIgnored = c.strangers(), n.secret.whyIgnored()
 	s.unencrypted, s.sealable = n.encryption.rest()
 	if n.certificate != nil {
 		s.certificate = n.certificate.lifetime()
@@ -94,7 +101,7 @@ func (c *core) see() *sight {
 		s.missed, s.join = c.missedVoters()
 	}
 	if s.leads {
-		s.plans, s.members = c.controller.Notes(), c.others()
+		s.plans, s.members, s.upgrade = c.controller.Notes(), c.others(), c.upgrade()
 		s.tokens, s.now = n.guard.Ending(), c.now()
 	}
 	return s

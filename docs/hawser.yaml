@@ -63,7 +63,11 @@ http-addr: 127.0.0.1:7480
 # How many nodes vote. Further ones are standbys.
 #voters: 3
 
-# Refuse to grow below this many free bytes. Without it: 5 % of the disk, at least 2 GiB.
+# After an upgrade keep new features off, so that nodes can go back, until this node has run for
+# this time. "manual" waits for "hawser cluster finish-upgrade".
+#hold-upgrade: 2d
+
+# This node counts as full below this many free bytes. Without it: 5 % of the disk, at least 2 GiB.
 #min-free-disk: 10737418240
 
 # debug, info, warn, error, or a file that holds one of them; text or json.

@@ -265,6 +265,7 @@ var Table = []Row{
 	whole(hawserv1.Cluster_Promote_FullMethodName, words.Admin, ofCluster),
 	whole(hawserv1.Cluster_Remove_FullMethodName, words.Admin, ofCluster),
 	whole(hawserv1.Cluster_TransferLeadership_FullMethodName, words.Admin, ofCluster),
+	whole(hawserv1.Cluster_FinishUpgrade_FullMethodName, words.Admin, ofCluster),
 	whole(hawserv1.Cluster_Compact_FullMethodName, words.Operate, ofCluster),
 	whole(hawserv1.Cluster_Audit_FullMethodName, words.Admin, ofCluster),
 	on(hawserv1.Cluster_History_FullMethodName, words.Read, "the agent that it names, else any agent; shows the agents that the caller may read", func(q *question, r *hawserv1.HistoryRequest) {

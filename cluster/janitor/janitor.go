@@ -45,8 +45,8 @@ type view interface {
 type Janitor struct {
 	// Garbage lists deleted agents with versions left to reclaim.
 	Garbage func(limit int) ([]hawser.AgentID, error)
-	// Level returns the highest feature level that every member knows, 0 when
-	// some member has not told.
+	// Level returns the feature level that the cluster may have now: every member
+	// knows it, and none holds the upgrade.
 	Level func() uint32
 	// Full reports that the disks need the space of deleted agents; nil for never.
 	Full func() bool
@@ -144,7 +144,7 @@ func (j *Janitor) view(use func(view) error) error {
 	return err
 }
 
-// raise raises the cluster's feature level to what every member knows.
+// raise raises the cluster's feature level as far as it may go.
 func (j *Janitor) raise(ctx context.Context) {
 	level, have := j.Level(), uint32(0)
 	if err := j.view(func(v view) error { have = v.Info().Level; return nil }); err != nil || level <= have {

@@ -75,7 +75,11 @@ type Follower struct {
 	// Wall is its wall clock in unix nanoseconds.
 	Wall                  int64
 	FreeBytes, TotalBytes uint64
-	FeatureLevel          uint32
+	// MinFreeBytes is the mark of its disk, nil if its version does not tell that.
+	MinFreeBytes *uint64
+	FeatureLevel uint32
+	// Hold is for how much longer it wanted the feature level to stay as it is.
+	Hold time.Duration
 	// Append is how long its log takes to write an entry, of late.
 	Append time.Duration
 }

@@ -130,6 +130,7 @@ func (t *Tracker) question(ctx context.Context, id string) {
 		Contact: time.Now(), Lag: max(behind(last, resp.GetLastIndex()), behind(commit, resp.GetAppliedIndex())),
 		AppliedIndex: resp.GetAppliedIndex(), LastIndex: resp.GetLastIndex(), Wall: resp.GetWall(),
 		FreeBytes: resp.GetFreeBytes(), TotalBytes: resp.GetTotalBytes(), FeatureLevel: resp.GetFeatureLevel(),
+		MinFreeBytes: resp.MinFreeBytes, Hold: time.Duration(resp.GetHoldNanos()),
 		Append: time.Duration(min(resp.GetAppendMicros(), maxAppendMicros)) * time.Microsecond,
 	}
 }

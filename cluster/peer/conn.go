@@ -30,7 +30,7 @@ func (s *secured) Close() error {
 
 // keep registers an authenticated connection over raw and takes its
 // handshake deadline away. It returns nil, with raw closed, when the port is
-// closed or full, or does not know the secret any longer.
+// closed or full, or does not know the secret any longer. A trial has no secret here.
 func (p *Port) keep(raw *gathered, c *tls.Conn, remote Identity, k kind, secret []byte) *secured {
 	e := &entry{nodeID: remote.NodeID, kind: k, secret: secret}
 	e.abort = func() {
@@ -41,7 +41,7 @@ func (p *Port) keep(raw *gathered, c *tls.Conn, remote Identity, k kind, secret 
 		_ = raw.Close()
 		return nil
 	}
-	if !p.secrets.knows(secret) { // after it was added: DropOutdated finds it, or the secret has changed
+	if secret != nil && !p.secrets.knows(secret) { // after it was added: DropOutdated finds it, or the secret has changed
 		e.abort()
 		return nil
 	}

@@ -38,6 +38,7 @@ func (p *Port) dialNode(ctx context.Context, nodeID string, k kind) (*secured, e
 	defer watching.Wait()
 	defer cancel(nil)
 	c, err := p.dial(ctx, dialing{addr: addr, want: nodeID, ours: ours, kind: k})
+	p.secrets.noteRefusal(nodeID, errors.Is(err, errBadProof))
 	if err != nil && errors.Is(context.Cause(ctx), errMoved) {
 		return nil, dialError(hawser.CodeUnavailable, addr, "", errMoved) // not that the dial was canceled
 	}
@@ -73,6 +74,8 @@ type dialing struct {
 	kind kind
 	// refused is nil, or the secret that the node has refused just now.
 	refused []byte
+	// trial is nil, or a secret to show instead of those of the port.
+	trial []byte
 }
 
 // dial opens and authenticates a connection within ctx and the port's
@@ -125,7 +128,7 @@ func (p *Port) connect(ctx context.Context, d dialing) (*secured, error) {
 // secure runs the handshake over raw and checks who answered.
 func (p *Port) secure(ctx context.Context, raw net.Conn, d dialing) (*secured, error) {
 	below := &gathered{Conn: raw}
-	c, theirs, secret, err := p.greet(ctx, below, d.addr, hello{kind: d.kind, identity: d.ours}, d.refused)
+	c, theirs, secret, err := p.greet(ctx, below, d)
 	if err != nil {
 		return nil, err
 	}
@@ -135,6 +138,9 @@ func (p *Port) secure(ctx context.Context, raw net.Conn, d dialing) (*secured, e
 	// The acceptor has applied the rule of cluster ids; it is ours as well.
 	if d.ours.HasCluster() && theirs.ClusterID != d.ours.ClusterID {
 		return nil, verdictWrongCluster.err(d.addr, d.ours, theirs)
+	}
+	if d.trial != nil {
+		secret = nil
 	}
 	conn := p.keep(below, c, theirs, d.kind, secret)
 	if conn == nil {

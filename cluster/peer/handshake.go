@@ -16,11 +16,10 @@ import (
 
 // greet is the dialing side of a handshake over raw, which is bounded by ctx
 // and by raw's deadline. It returns the secured connection, who answered and the secret
-// that both have. It does not show the refused secret, which a greeting
-// that failed with a refusedSecretError names.
-func (p *Port) greet(ctx context.Context, raw net.Conn, addr string, ours hello, refused []byte) (*tls.Conn, Identity, []byte, error) {
-	c := tls.Client(raw, p.client)
-	t, theirs, v, err := p.converse(ctx, c, ours, refused)
+// that both have.
+func (p *Port) greet(ctx context.Context, raw net.Conn, d dialing) (*tls.Conn, Identity, []byte, error) {
+	c, addr, ours := tls.Client(raw, p.client), d.addr, hello{kind: d.kind, identity: d.ours}
+	t, theirs, v, err := p.converse(ctx, c, ours, d)
 	if err != nil {
 		return nil, Identity{}, nil, greetError(addr, err)
 	}
@@ -35,7 +34,7 @@ func (p *Port) greet(ctx context.Context, raw net.Conn, addr string, ours hello,
 	return c, theirs.identity, t.secret, nil
 }
 
-func (p *Port) converse(ctx context.Context, c *tls.Conn, ours hello, refused []byte) (t transcript, theirs hello, v verdict, err error) {
+func (p *Port) converse(ctx context.Context, c *tls.Conn, ours hello, d dialing) (t transcript, theirs hello, v verdict, err error) {
 	fail := func(err error) (transcript, hello, verdict, error) { return transcript{}, hello{}, 0, err }
 	if err := c.HandshakeContext(ctx); err != nil {
 		return fail(fmt.Errorf("tls: %w", err))
@@ -58,7 +57,9 @@ func (p *Port) converse(ctx context.Context, c *tls.Conn, ours hello, refused []
 		return fail(fmt.Errorf("asked for a %s stream, got a %s stream", ours.kind, theirs.kind))
 	}
 	var more bool
-	t.secret, more = p.secrets.toShow(theirs.identity.NodeID, t.acceptor, refused)
+	if t.secret = d.trial; d.trial == nil {
+		t.secret, more = p.secrets.toShow(theirs.identity.NodeID, t.acceptor, d.refused)
+	}
 	proof := t.prove(t.secret, roleDialer)
 	if _, err := c.Write(proof[:]); err != nil {
 		return fail(fmt.Errorf("send proof: %w", err))
@@ -76,7 +77,9 @@ func (p *Port) converse(ctx context.Context, c *tls.Conn, ours hello, refused []
 	if err := t.verify(t.secret, roleAcceptor, answer[:proofSize]); err != nil {
 		return fail(err)
 	}
-	p.secrets.note(theirs.identity.NodeID, t.secret)
+	if d.trial == nil {
+		p.secrets.note(theirs.identity.NodeID, t.secret)
+	}
 	return t, theirs, verdict(answer[proofSize]), nil
 }
 

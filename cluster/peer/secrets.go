@@ -5,6 +5,7 @@ package peer
 
 import (
 	"bytes"
+	"context"
 	"sync"
 )
 
@@ -16,6 +17,8 @@ type secrets struct {
 	value, other []byte     // other may be nil
 	// last holds the secret by which the last handshake with a node succeeded.
 	last map[string][]byte
+	// refusing holds the nodes that refused every secret at the last dial.
+	refusing map[string]bool
 }
 
 // set replaces the secrets. It forgets which of them other nodes had.
@@ -23,6 +26,7 @@ func (s *secrets) set(value, other []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.value, s.other, s.last = bytes.Clone(value), bytes.Clone(other), map[string][]byte{}
+	s.refusing = map[string]bool{}
 }
 
 // knows reports whether a secret is one of the two.
@@ -84,6 +88,18 @@ func (s *secrets) note(nodeID string, secret []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last[nodeID] = secret
+	delete(s.refusing, nodeID)
+}
+
+// noteRefusal notes whether a dial of a node has failed because of the secret.
+func (s *secrets) noteRefusal(nodeID string, refused bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if refused {
+		s.refusing[nodeID] = true
+	} else {
+		delete(s.refusing, nodeID)
+	}
 }
 
 // forget drops what is known of a node.
@@ -91,6 +107,7 @@ func (s *secrets) forget(nodeID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.last, nodeID)
+	delete(s.refusing, nodeID)
 }
 
 // SetSecret replaces Secret and OtherSecret of the configuration for new connections.
@@ -114,4 +131,25 @@ func (p *Port) OtherSecretNeeded() bool {
 		}
 	}
 	return false
+}
+
+// RefusesSecret reports whether a node refused the secrets of the port when it was dialed last.
+func (p *Port) RefusesSecret(nodeID string) bool {
+	p.secrets.mu.Lock()
+	defer p.secrets.mu.Unlock()
+	return p.secrets.refusing[nodeID]
+}
+
+// TrySecret reports whether a node of this cluster proves that it has a secret which the port does
+// not use. It keeps no connection.
+func (p *Port) TrySecret(ctx context.Context, nodeID string, secret []byte) bool {
+	addr, known := p.resolve(nodeID)
+	if !known {
+		return false
+	}
+	c, err := p.dial(ctx, dialing{addr: addr, want: nodeID, ours: p.identity(), kind: kindLine, trial: secret})
+	if err == nil {
+		c.abandon()
+	}
+	return err == nil
 }

@@ -20,8 +20,6 @@ type Answer struct {
 	Wall time.Time
 	// AppliedIndex and LastIndex tell how far its machine and its log are.
 	AppliedIndex, LastIndex uint64
-	// FreeBytes and TotalBytes are of the disk with its data.
-	FreeBytes, TotalBytes uint64
 	// FeatureLevel is the highest that its binary knows.
 	FeatureLevel uint32
 }

@@ -73,6 +73,8 @@ type Backend struct {
 	Compact func(context.Context) (Disk, error)
 	// Access decides who may do what.
 	Access *access.Guard
+	// CheckUpgraded returns an error unless every member knows [fsm.MaxLevel]. It runs at the leader.
+	CheckUpgraded func() error
 	// LastCopy returns all that the node has.
 	LastCopy func(context.Context) (LastCopy, error)
 	// Describe returns the node's own view of itself and the cluster. The

@@ -23,6 +23,8 @@ func OfMembers(ctx context.Context, request any, err error) *trail.Note {
 		n.Action, n.Detail = "remove node", r.GetNode()+forced(r.GetForce())
 	case *hawserv1.TransferLeadershipRequest:
 		n.Action, n.Detail = "transfer leadership", r.GetNode()
+	case *hawserv1.FinishUpgradeRequest:
+		n.Action = "finish upgrade"
 	case *hawserv1.EndSessionsRequest:
 		n.Action, n.Detail = "end sessions", cmp.Or(r.GetIdentity(), "anonymous")+" in "+cmp.Or(r.GetNamespace(), hawser.DefaultNamespace)
 	default:

@@ -39,7 +39,7 @@ func (p *program) app() *cli.App {
 			parent(p.lock()), p.watchEvents(), p.txn(), p.message(), p.effect(), p.cut(),
 			group("retention", "say which versions are kept", p.retentionShow(), p.retentionSet()),
 			group("cluster", "show and change the set of nodes", offline(p.clusterPrepare()), p.clusterStatus(), p.clusterMembers(), p.clusterHistory(),
-				p.clusterTransfer(), p.clusterPromote(), p.clusterRemove(), offline(p.clusterRecover()), p.clusterAudit()),
+				p.clusterTransfer(), p.clusterPromote(), p.clusterRemove(), p.clusterFinishUpgrade(), offline(p.clusterRecover()), p.clusterAudit()),
 			group("token", "make and revoke the tokens by which programs prove who they are", p.tokenCreate(), p.tokenList(), p.tokenShow(), p.tokenRevoke()),
 			group("access", "say who may do what", p.accessGrant(), p.accessRevoke(), p.accessList(), p.accessExplain(), p.accessEnable(), p.accessDisable()),
 			p.audit(),

@@ -68,6 +68,9 @@ func (p *program) runServer(c *cli.Context) error {
 	}
 	cfg := serverConfig(c)
 	cfg.Logger = logger
+	if cfg.HoldUpgrade, err = holdOf(c); err != nil {
+		return err
+	}
 	backup, faults := backupConfig(c)
 	if len(faults) > 0 {
 		return faults[0]

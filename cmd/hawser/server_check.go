@@ -32,7 +32,8 @@ func (p *program) checkServer(c *cli.Context, faults []error) error {
 	if _, err := newLogger(io.Discard, level, c.String(flagLogFormat)); err != nil {
 		faults = append(faults, err)
 	}
-	for _, err := range []error{checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))} {
+	_, badHold := holdOf(c)
+	for _, err := range []error{badHold, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))} {
 		if err != nil {
 			faults = append(faults, err)
 		}

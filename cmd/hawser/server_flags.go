@@ -33,6 +33,7 @@ const (
 	flagLogLevel        = "log-level"
 	flagLogFormat       = "log-format"
 	flagMinFreeDisk     = "min-free-disk"
+	flagHoldUpgrade     = "hold-upgrade"
 	flagTLSCert         = "tls-cert"
 	flagTLSKey          = "tls-key"
 	flagTLSClientCA     = "tls-client-ca"
@@ -67,7 +68,8 @@ func serverFlags() []cli.Flag {
 		&cli.StringSliceFlag{Name: flagJoin, Usage: "peer `ADDRESSES` of nodes, separated by commas or given repeatedly"},
 		&cli.IntFlag{Name: flagVoters, Usage: "`N` nodes that vote; further ones are standbys", DefaultText: "3, or as many as --bootstrap-expect"},
 		&cli.StringFlag{Name: flagLogStore, Value: "wal", Usage: "`STORE` of the log, wal or boltdb"},
-		&cli.Int64Flag{Name: flagMinFreeDisk, Usage: "refuse to grow below this many free `BYTES`; negative never refuses", DefaultText: "5 % of the disk, at least 2 GiB"},
+		&cli.Int64Flag{Name: flagMinFreeDisk, Usage: "this node counts as full below this many free `BYTES`; negative: never", DefaultText: "5 % of the disk, at least 2 GiB"},
+		&cli.StringFlag{Name: flagHoldUpgrade, Usage: "after an upgrade keep new features off, so that nodes can go back, until this node has run for `TIME`; \"manual\" waits for \"hawser cluster finish-upgrade\""},
 		&cli.StringFlag{Name: flagTLSCert, Usage: "`FILE` with the certificate for clients"},
 		&cli.StringFlag{Name: flagTLSKey, Usage: "`FILE` with the key of the certificate"},
 		&cli.StringFlag{Name: flagTLSClientCA, Usage: "`FILE` with the authorities whose certificates prove who a client is"},
@@ -127,13 +129,17 @@ func logConfig(logger *slog.Logger, cfg cluster.Config) {
 	if cfg.Backup.To != nil {
 		backupTo = cfg.Backup.To.String()
 	}
+	hold := cfg.HoldUpgrade.String()
+	if cfg.HoldUpgrade == cluster.HoldUntilFinished {
+		hold = holdManual
+	}
 	logger.Info("effective configuration",
 		"data_dir", cfg.DataDir, "name", cfg.Name,
 		"client_addr", cfg.ClientAddr, "peer_addr", cfg.PeerAddr, "gossip_addr", cfg.GossipAddr, "http_addr", cfg.HTTPAddr,
 		"advertise_host", cfg.AdvertiseHost, "cluster_secret_file", cfg.SecretFile,
 		"bootstrap_expect", cfg.BootstrapExpect, "await_archive", cfg.AwaitArchive, "join", cfg.Join,
 		"voters", cmp.Or(cfg.Voters, max(cluster.DefaultVoters, cfg.BootstrapExpect)),
-		"log_store", cfg.LogStore, "min_free_disk", cfg.MinFreeDisk,
+		"log_store", cfg.LogStore, "min_free_disk", cfg.MinFreeDisk, "hold_upgrade", hold,
 		"tls_cert", cfg.TLSCert, "tls_key", cfg.TLSKey,
 		"tls_client_ca", cfg.TLSClientCA, "tls_client_required", cfg.TLSClientRequired, "insecure", cfg.Insecure,
 		"backup_to", backupTo, "backup_every", cfg.Backup.Every, "backup_keep", cfg.Backup.Keep,

@@ -444,7 +444,11 @@ type TermResponse struct {
 	// How long its log takes to write an entry, of late.
 	AppendMicros uint64 `protobuf:"varint,11,opt,name=append_micros,json=appendMicros,proto3" json:"append_micros,omitempty"`
 	// Where other nodes reach it.
-	PeerAddress   string `protobuf:"bytes,12,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
+	PeerAddress string `protobuf:"bytes,12,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
+	// The node counts as full below this many free bytes. Earlier versions do not tell it.
+	MinFreeBytes *uint64 `protobuf:"varint,13,opt,name=min_free_bytes,json=minFreeBytes,proto3,oneof" json:"min_free_bytes,omitempty"`
+	// For how much longer the node wants the feature level to stay as it is.
+	HoldNanos     int64 `protobuf:"varint,14,opt,name=hold_nanos,json=holdNanos,proto3" json:"hold_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -561,6 +565,20 @@ func (x *TermResponse) GetPeerAddress() string {
 		return x.PeerAddress
 	}
 	return ""
+}
+
+func (x *TermResponse) GetMinFreeBytes() uint64 {
+	if x != nil && x.MinFreeBytes != nil {
+		return *x.MinFreeBytes
+	}
+	return 0
+}
+
+func (x *TermResponse) GetHoldNanos() int64 {
+	if x != nil {
+		return x.HoldNanos
+	}
+	return 0
 }
 
 type ReadIndexRequest struct {
@@ -2416,7 +2434,7 @@ const file_peer_proto_rawDesc = "" +
 	"\x0eleader_address\x18\x04 \x01(\tR\rleaderAddress\"9\n" +
 	"\vTermRequest\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"\x89\x03\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"\xe6\x03\n" +
 	"\fTermResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
@@ -2433,7 +2451,11 @@ const file_peer_proto_rawDesc = "" +
 	"\x0eclient_address\x18\n" +
 	" \x01(\tR\rclientAddress\x12#\n" +
 	"\rappend_micros\x18\v \x01(\x04R\fappendMicros\x12!\n" +
-	"\fpeer_address\x18\f \x01(\tR\vpeerAddress\"\x12\n" +
+	"\fpeer_address\x18\f \x01(\tR\vpeerAddress\x12)\n" +
+	"\x0emin_free_bytes\x18\r \x01(\x04H\x00R\fminFreeBytes\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"hold_nanos\x18\x0e \x01(\x03R\tholdNanosB\x11\n" +
+	"\x0f_min_free_bytes\"\x12\n" +
 	"\x10ReadIndexRequest\"=\n" +
 	"\x11ReadIndexResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
@@ -2682,6 +2704,7 @@ func file_peer_proto_init() {
 	if File_peer_proto != nil {
 		return
 	}
+	file_peer_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -1007,6 +1007,94 @@ func (x *TransferLeadershipResponse) GetHeader() *Header {
 	return nil
 }
 
+type FinishUpgradeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishUpgradeRequest) Reset() {
+	*x = FinishUpgradeRequest{}
+	mi := &file_hawser_v1_cluster_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishUpgradeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishUpgradeRequest) ProtoMessage() {}
+
+func (x *FinishUpgradeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_cluster_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishUpgradeRequest.ProtoReflect.Descriptor instead.
+func (*FinishUpgradeRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{12}
+}
+
+type FinishUpgradeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	FeatureLevel  uint32                 `protobuf:"varint,2,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FinishUpgradeResponse) Reset() {
+	*x = FinishUpgradeResponse{}
+	mi := &file_hawser_v1_cluster_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FinishUpgradeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FinishUpgradeResponse) ProtoMessage() {}
+
+func (x *FinishUpgradeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_cluster_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FinishUpgradeResponse.ProtoReflect.Descriptor instead.
+func (*FinishUpgradeResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *FinishUpgradeResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *FinishUpgradeResponse) GetFeatureLevel() uint32 {
+	if x != nil {
+		return x.FeatureLevel
+	}
+	return 0
+}
+
 type CompactRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1015,7 +1103,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[12]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1027,7 +1115,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[12]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1040,7 +1128,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 type CompactResponse struct {
@@ -1058,7 +1146,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[13]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1070,7 +1158,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[13]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,7 +1171,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CompactResponse) GetHeader() *Header {
@@ -1137,7 +1225,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[14]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1149,7 +1237,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[14]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1162,7 +1250,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AuditRequest) GetRead() *ReadOptions {
@@ -1250,7 +1338,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[15]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1262,7 +1350,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[15]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1275,7 +1363,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AuditResponse) GetHeader() *Header {
@@ -1346,7 +1434,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[16]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1446,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[16]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1459,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AuditEntry) GetSequence() uint64 {
@@ -1496,7 +1584,7 @@ type VersionRange struct {
 
 func (x *VersionRange) Reset() {
 	*x = VersionRange{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1508,7 +1596,7 @@ func (x *VersionRange) String() string {
 func (*VersionRange) ProtoMessage() {}
 
 func (x *VersionRange) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1521,7 +1609,7 @@ func (x *VersionRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRange.ProtoReflect.Descriptor instead.
 func (*VersionRange) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *VersionRange) GetFirst() uint64 {
@@ -1550,7 +1638,7 @@ type AuditSettings struct {
 
 func (x *AuditSettings) Reset() {
 	*x = AuditSettings{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +1650,7 @@ func (x *AuditSettings) String() string {
 func (*AuditSettings) ProtoMessage() {}
 
 func (x *AuditSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +1663,7 @@ func (x *AuditSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSettings.ProtoReflect.Descriptor instead.
 func (*AuditSettings) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AuditSettings) GetMaxAge() *durationpb.Duration {
@@ -1608,7 +1696,7 @@ type SetAuditRequest struct {
 
 func (x *SetAuditRequest) Reset() {
 	*x = SetAuditRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1708,7 @@ func (x *SetAuditRequest) String() string {
 func (*SetAuditRequest) ProtoMessage() {}
 
 func (x *SetAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1721,7 @@ func (x *SetAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRequest.ProtoReflect.Descriptor instead.
 func (*SetAuditRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetAuditRequest) GetSettings() *AuditSettings {
@@ -1652,7 +1740,7 @@ type SetAuditResponse struct {
 
 func (x *SetAuditResponse) Reset() {
 	*x = SetAuditResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1664,7 +1752,7 @@ func (x *SetAuditResponse) String() string {
 func (*SetAuditResponse) ProtoMessage() {}
 
 func (x *SetAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1677,7 +1765,7 @@ func (x *SetAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditResponse.ProtoReflect.Descriptor instead.
 func (*SetAuditResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SetAuditResponse) GetHeader() *Header {
@@ -1705,7 +1793,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1805,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1818,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *HistoryRequest) GetRead() *ReadOptions {
@@ -1796,7 +1884,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +1896,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,7 +1909,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *HistoryResponse) GetHeader() *Header {
@@ -1887,7 +1975,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1899,7 +1987,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1912,7 +2000,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Moment) GetSequence() uint64 {
@@ -2037,7 +2125,7 @@ type LimitValues struct {
 
 func (x *LimitValues) Reset() {
 	*x = LimitValues{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2049,7 +2137,7 @@ func (x *LimitValues) String() string {
 func (*LimitValues) ProtoMessage() {}
 
 func (x *LimitValues) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2062,7 +2150,7 @@ func (x *LimitValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitValues.ProtoReflect.Descriptor instead.
 func (*LimitValues) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LimitValues) GetBytes() uint64 {
@@ -2123,7 +2211,7 @@ type Limited struct {
 
 func (x *Limited) Reset() {
 	*x = Limited{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2223,7 @@ func (x *Limited) String() string {
 func (*Limited) ProtoMessage() {}
 
 func (x *Limited) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2236,7 @@ func (x *Limited) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limited.ProtoReflect.Descriptor instead.
 func (*Limited) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Limited) GetIdentity() string {
@@ -2195,7 +2283,7 @@ type LimitsRequest struct {
 
 func (x *LimitsRequest) Reset() {
 	*x = LimitsRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2295,7 @@ func (x *LimitsRequest) String() string {
 func (*LimitsRequest) ProtoMessage() {}
 
 func (x *LimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,7 +2308,7 @@ func (x *LimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitsRequest.ProtoReflect.Descriptor instead.
 func (*LimitsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LimitsRequest) GetRead() *ReadOptions {
@@ -2240,7 +2328,7 @@ type LimitsResponse struct {
 
 func (x *LimitsResponse) Reset() {
 	*x = LimitsResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2252,7 +2340,7 @@ func (x *LimitsResponse) String() string {
 func (*LimitsResponse) ProtoMessage() {}
 
 func (x *LimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2265,7 +2353,7 @@ func (x *LimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitsResponse.ProtoReflect.Descriptor instead.
 func (*LimitsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LimitsResponse) GetHeader() *Header {
@@ -2295,7 +2383,7 @@ type SetLimitsRequest struct {
 
 func (x *SetLimitsRequest) Reset() {
 	*x = SetLimitsRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2307,7 +2395,7 @@ func (x *SetLimitsRequest) String() string {
 func (*SetLimitsRequest) ProtoMessage() {}
 
 func (x *SetLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2320,7 +2408,7 @@ func (x *SetLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitsRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SetLimitsRequest) GetIdentity() string {
@@ -2353,7 +2441,7 @@ type SetLimitsResponse struct {
 
 func (x *SetLimitsResponse) Reset() {
 	*x = SetLimitsResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2365,7 +2453,7 @@ func (x *SetLimitsResponse) String() string {
 func (*SetLimitsResponse) ProtoMessage() {}
 
 func (x *SetLimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2378,7 +2466,7 @@ func (x *SetLimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitsResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SetLimitsResponse) GetHeader() *Header {
@@ -2468,7 +2556,11 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12.\n" +
 	"\arequest\x18\x02 \x01(\v2\x14.hawser.v1.RequestIDR\arequest\"G\n" +
 	"\x1aTransferLeadershipResponse\x12)\n" +
-	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x10\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\"\x16\n" +
+	"\x14FinishUpgradeRequest\"g\n" +
+	"\x15FinishUpgradeResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12#\n" +
+	"\rfeature_level\x18\x02 \x01(\rR\ffeatureLevel\"\x10\n" +
 	"\x0eCompactRequest\"\xaa\x01\n" +
 	"\x0fCompactResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12!\n" +
@@ -2587,13 +2679,14 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\x0eLIVENESS_ALIVE\x10\x01\x12\x14\n" +
 	"\x10LIVENESS_SUSPECT\x10\x02\x12\x11\n" +
 	"\rLIVENESS_DEAD\x10\x03\x12\x11\n" +
-	"\rLIVENESS_LEFT\x10\x042\xfa\x05\n" +
+	"\rLIVENESS_LEFT\x10\x042\xce\x06\n" +
 	"\aCluster\x12=\n" +
 	"\x06Status\x12\x18.hawser.v1.StatusRequest\x1a\x19.hawser.v1.StatusResponse\x12@\n" +
 	"\aMembers\x12\x19.hawser.v1.MembersRequest\x1a\x1a.hawser.v1.MembersResponse\x12@\n" +
 	"\aPromote\x12\x19.hawser.v1.PromoteRequest\x1a\x1a.hawser.v1.PromoteResponse\x12=\n" +
 	"\x06Remove\x12\x18.hawser.v1.RemoveRequest\x1a\x19.hawser.v1.RemoveResponse\x12a\n" +
-	"\x12TransferLeadership\x12$.hawser.v1.TransferLeadershipRequest\x1a%.hawser.v1.TransferLeadershipResponse\x12@\n" +
+	"\x12TransferLeadership\x12$.hawser.v1.TransferLeadershipRequest\x1a%.hawser.v1.TransferLeadershipResponse\x12R\n" +
+	"\rFinishUpgrade\x12\x1f.hawser.v1.FinishUpgradeRequest\x1a .hawser.v1.FinishUpgradeResponse\x12@\n" +
 	"\aCompact\x12\x19.hawser.v1.CompactRequest\x1a\x1a.hawser.v1.CompactResponse\x12:\n" +
 	"\x05Audit\x12\x17.hawser.v1.AuditRequest\x1a\x18.hawser.v1.AuditResponse\x12C\n" +
 	"\bSetAudit\x12\x1a.hawser.v1.SetAuditRequest\x1a\x1b.hawser.v1.SetAuditResponse\x12@\n" +
@@ -2614,7 +2707,7 @@ func file_hawser_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_hawser_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_hawser_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_hawser_v1_cluster_proto_goTypes = []any{
 	(Role)(0),                          // 0: hawser.v1.Role
 	(Liveness)(0),                      // 1: hawser.v1.Liveness
@@ -2630,106 +2723,111 @@ var file_hawser_v1_cluster_proto_goTypes = []any{
 	(*RemoveResponse)(nil),             // 11: hawser.v1.RemoveResponse
 	(*TransferLeadershipRequest)(nil),  // 12: hawser.v1.TransferLeadershipRequest
 	(*TransferLeadershipResponse)(nil), // 13: hawser.v1.TransferLeadershipResponse
-	(*CompactRequest)(nil),             // 14: hawser.v1.CompactRequest
-	(*CompactResponse)(nil),            // 15: hawser.v1.CompactResponse
-	(*AuditRequest)(nil),               // 16: hawser.v1.AuditRequest
-	(*AuditResponse)(nil),              // 17: hawser.v1.AuditResponse
-	(*AuditEntry)(nil),                 // 18: hawser.v1.AuditEntry
-	(*VersionRange)(nil),               // 19: hawser.v1.VersionRange
-	(*AuditSettings)(nil),              // 20: hawser.v1.AuditSettings
-	(*SetAuditRequest)(nil),            // 21: hawser.v1.SetAuditRequest
-	(*SetAuditResponse)(nil),           // 22: hawser.v1.SetAuditResponse
-	(*HistoryRequest)(nil),             // 23: hawser.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 24: hawser.v1.HistoryResponse
-	(*Moment)(nil),                     // 25: hawser.v1.Moment
-	(*LimitValues)(nil),                // 26: hawser.v1.LimitValues
-	(*Limited)(nil),                    // 27: hawser.v1.Limited
-	(*LimitsRequest)(nil),              // 28: hawser.v1.LimitsRequest
-	(*LimitsResponse)(nil),             // 29: hawser.v1.LimitsResponse
-	(*SetLimitsRequest)(nil),           // 30: hawser.v1.SetLimitsRequest
-	(*SetLimitsResponse)(nil),          // 31: hawser.v1.SetLimitsResponse
-	(*Header)(nil),                     // 32: hawser.v1.Header
-	(*timestamppb.Timestamp)(nil),      // 33: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 34: google.protobuf.Duration
-	(*RequestID)(nil),                  // 35: hawser.v1.RequestID
-	(*ReadOptions)(nil),                // 36: hawser.v1.ReadOptions
-	(*Agent)(nil),                      // 37: hawser.v1.Agent
+	(*FinishUpgradeRequest)(nil),       // 14: hawser.v1.FinishUpgradeRequest
+	(*FinishUpgradeResponse)(nil),      // 15: hawser.v1.FinishUpgradeResponse
+	(*CompactRequest)(nil),             // 16: hawser.v1.CompactRequest
+	(*CompactResponse)(nil),            // 17: hawser.v1.CompactResponse
+	(*AuditRequest)(nil),               // 18: hawser.v1.AuditRequest
+	(*AuditResponse)(nil),              // 19: hawser.v1.AuditResponse
+	(*AuditEntry)(nil),                 // 20: hawser.v1.AuditEntry
+	(*VersionRange)(nil),               // 21: hawser.v1.VersionRange
+	(*AuditSettings)(nil),              // 22: hawser.v1.AuditSettings
+	(*SetAuditRequest)(nil),            // 23: hawser.v1.SetAuditRequest
+	(*SetAuditResponse)(nil),           // 24: hawser.v1.SetAuditResponse
+	(*HistoryRequest)(nil),             // 25: hawser.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 26: hawser.v1.HistoryResponse
+	(*Moment)(nil),                     // 27: hawser.v1.Moment
+	(*LimitValues)(nil),                // 28: hawser.v1.LimitValues
+	(*Limited)(nil),                    // 29: hawser.v1.Limited
+	(*LimitsRequest)(nil),              // 30: hawser.v1.LimitsRequest
+	(*LimitsResponse)(nil),             // 31: hawser.v1.LimitsResponse
+	(*SetLimitsRequest)(nil),           // 32: hawser.v1.SetLimitsRequest
+	(*SetLimitsResponse)(nil),          // 33: hawser.v1.SetLimitsResponse
+	(*Header)(nil),                     // 34: hawser.v1.Header
+	(*timestamppb.Timestamp)(nil),      // 35: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 36: google.protobuf.Duration
+	(*RequestID)(nil),                  // 37: hawser.v1.RequestID
+	(*ReadOptions)(nil),                // 38: hawser.v1.ReadOptions
+	(*Agent)(nil),                      // 39: hawser.v1.Agent
 }
 var file_hawser_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: hawser.v1.Member.role:type_name -> hawser.v1.Role
 	1,  // 1: hawser.v1.Member.liveness:type_name -> hawser.v1.Liveness
-	32, // 2: hawser.v1.StatusResponse.header:type_name -> hawser.v1.Header
+	34, // 2: hawser.v1.StatusResponse.header:type_name -> hawser.v1.Header
 	2,  // 3: hawser.v1.StatusResponse.self:type_name -> hawser.v1.Member
 	2,  // 4: hawser.v1.StatusResponse.members:type_name -> hawser.v1.Member
-	33, // 5: hawser.v1.StatusResponse.started_at:type_name -> google.protobuf.Timestamp
+	35, // 5: hawser.v1.StatusResponse.started_at:type_name -> google.protobuf.Timestamp
 	5,  // 6: hawser.v1.StatusResponse.conditions:type_name -> hawser.v1.Condition
-	34, // 7: hawser.v1.StatusResponse.leaderless:type_name -> google.protobuf.Duration
-	34, // 8: hawser.v1.StatusResponse.backup_every:type_name -> google.protobuf.Duration
-	34, // 9: hawser.v1.StatusResponse.backup_keep:type_name -> google.protobuf.Duration
-	33, // 10: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
-	32, // 11: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
+	36, // 7: hawser.v1.StatusResponse.leaderless:type_name -> google.protobuf.Duration
+	36, // 8: hawser.v1.StatusResponse.backup_every:type_name -> google.protobuf.Duration
+	36, // 9: hawser.v1.StatusResponse.backup_keep:type_name -> google.protobuf.Duration
+	35, // 10: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
+	34, // 11: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
 	2,  // 12: hawser.v1.MembersResponse.members:type_name -> hawser.v1.Member
-	35, // 13: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
-	32, // 14: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
-	35, // 15: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
-	32, // 16: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
-	35, // 17: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
-	32, // 18: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
-	32, // 19: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
-	36, // 20: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
-	33, // 21: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
-	33, // 22: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
-	32, // 23: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
-	18, // 24: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
-	20, // 25: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
-	33, // 26: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	19, // 27: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
-	34, // 28: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
-	20, // 29: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
-	32, // 30: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
-	36, // 31: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
-	33, // 32: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
-	33, // 33: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
-	32, // 34: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
-	25, // 35: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
-	33, // 36: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
-	37, // 37: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
-	33, // 38: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
-	33, // 39: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
-	26, // 40: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
-	26, // 41: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
-	36, // 42: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
-	32, // 43: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
-	27, // 44: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
-	26, // 45: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
-	32, // 46: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
-	3,  // 47: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
-	6,  // 48: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
-	8,  // 49: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
-	10, // 50: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
-	12, // 51: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
-	14, // 52: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
-	16, // 53: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
-	21, // 54: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
-	23, // 55: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
-	28, // 56: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
-	30, // 57: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
-	4,  // 58: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
-	7,  // 59: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
-	9,  // 60: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
-	11, // 61: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
-	13, // 62: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
-	15, // 63: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
-	17, // 64: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
-	22, // 65: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
-	24, // 66: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
-	29, // 67: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
-	31, // 68: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
-	58, // [58:69] is the sub-list for method output_type
-	47, // [47:58] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	37, // 13: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
+	34, // 14: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
+	37, // 15: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
+	34, // 16: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
+	37, // 17: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
+	34, // 18: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
+	34, // 19: hawser.v1.FinishUpgradeResponse.header:type_name -> hawser.v1.Header
+	34, // 20: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
+	38, // 21: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
+	35, // 22: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
+	35, // 23: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
+	34, // 24: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
+	20, // 25: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
+	22, // 26: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
+	35, // 27: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	21, // 28: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
+	36, // 29: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
+	22, // 30: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
+	34, // 31: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
+	38, // 32: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
+	35, // 33: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
+	35, // 34: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
+	34, // 35: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
+	27, // 36: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
+	35, // 37: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
+	39, // 38: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
+	35, // 39: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
+	35, // 40: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
+	28, // 41: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
+	28, // 42: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
+	38, // 43: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
+	34, // 44: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
+	29, // 45: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
+	28, // 46: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
+	34, // 47: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
+	3,  // 48: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
+	6,  // 49: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
+	8,  // 50: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
+	10, // 51: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
+	12, // 52: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
+	14, // 53: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
+	16, // 54: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
+	18, // 55: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
+	23, // 56: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
+	25, // 57: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
+	30, // 58: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
+	32, // 59: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
+	4,  // 60: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
+	7,  // 61: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
+	9,  // 62: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
+	11, // 63: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
+	13, // 64: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
+	15, // 65: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
+	17, // 66: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
+	19, // 67: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
+	24, // 68: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
+	26, // 69: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
+	31, // 70: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
+	33, // 71: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
+	60, // [60:72] is the sub-list for method output_type
+	48, // [48:60] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_cluster_proto_init() }
@@ -2745,7 +2843,7 @@ func file_hawser_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_cluster_proto_rawDesc), len(file_hawser_v1_cluster_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

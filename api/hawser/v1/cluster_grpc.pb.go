@@ -27,6 +27,7 @@ const (
 	Cluster_Promote_FullMethodName            = "/hawser.v1.Cluster/Promote"
 	Cluster_Remove_FullMethodName             = "/hawser.v1.Cluster/Remove"
 	Cluster_TransferLeadership_FullMethodName = "/hawser.v1.Cluster/TransferLeadership"
+	Cluster_FinishUpgrade_FullMethodName      = "/hawser.v1.Cluster/FinishUpgrade"
 	Cluster_Compact_FullMethodName            = "/hawser.v1.Cluster/Compact"
 	Cluster_Audit_FullMethodName              = "/hawser.v1.Cluster/Audit"
 	Cluster_SetAudit_FullMethodName           = "/hawser.v1.Cluster/SetAudit"
@@ -52,6 +53,10 @@ type ClusterClient interface {
 	Remove(ctx context.Context, in *RemoveRequest, opts ...grpc.CallOption) (*RemoveResponse, error)
 	// TransferLeadership hands the leadership to another voter.
 	TransferLeadership(ctx context.Context, in *TransferLeadershipRequest, opts ...grpc.CallOption) (*TransferLeadershipResponse, error)
+	// FinishUpgrade raises the feature level that nodes hold down with
+	// --hold-upgrade. It is refused while a member runs an earlier version.
+	// Finishing an upgrade that is final changes nothing.
+	FinishUpgrade(ctx context.Context, in *FinishUpgradeRequest, opts ...grpc.CallOption) (*FinishUpgradeResponse, error)
 	// Compact rewrites the answering node's store so that what was removed frees
 	// its space now, and says what the node has on disk. Nodes do that by
 	// themselves, in the background; the call is for measurements.
@@ -121,6 +126,16 @@ func (c *clusterClient) TransferLeadership(ctx context.Context, in *TransferLead
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(TransferLeadershipResponse)
 	err := c.cc.Invoke(ctx, Cluster_TransferLeadership_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterClient) FinishUpgrade(ctx context.Context, in *FinishUpgradeRequest, opts ...grpc.CallOption) (*FinishUpgradeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FinishUpgradeResponse)
+	err := c.cc.Invoke(ctx, Cluster_FinishUpgrade_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -204,6 +219,10 @@ type ClusterServer interface {
 	Remove(context.Context, *RemoveRequest) (*RemoveResponse, error)
 	// TransferLeadership hands the leadership to another voter.
 	TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error)
+	// FinishUpgrade raises the feature level that nodes hold down with
+	// --hold-upgrade. It is refused while a member runs an earlier version.
+	// Finishing an upgrade that is final changes nothing.
+	FinishUpgrade(context.Context, *FinishUpgradeRequest) (*FinishUpgradeResponse, error)
 	// Compact rewrites the answering node's store so that what was removed frees
 	// its space now, and says what the node has on disk. Nodes do that by
 	// themselves, in the background; the call is for measurements.
@@ -243,6 +262,9 @@ func (UnimplementedClusterServer) Remove(context.Context, *RemoveRequest) (*Remo
 }
 func (UnimplementedClusterServer) TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method TransferLeadership not implemented")
+}
+func (UnimplementedClusterServer) FinishUpgrade(context.Context, *FinishUpgradeRequest) (*FinishUpgradeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FinishUpgrade not implemented")
 }
 func (UnimplementedClusterServer) Compact(context.Context, *CompactRequest) (*CompactResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Compact not implemented")
@@ -369,6 +391,24 @@ func _Cluster_TransferLeadership_Handler(srv interface{}, ctx context.Context, d
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ClusterServer).TransferLeadership(ctx, req.(*TransferLeadershipRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Cluster_FinishUpgrade_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FinishUpgradeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServer).FinishUpgrade(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Cluster_FinishUpgrade_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServer).FinishUpgrade(ctx, req.(*FinishUpgradeRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -507,6 +547,10 @@ var Cluster_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "TransferLeadership",
 			Handler:    _Cluster_TransferLeadership_Handler,
+		},
+		{
+			MethodName: "FinishUpgrade",
+			Handler:    _Cluster_FinishUpgrade_Handler,
 		},
 		{
 			MethodName: "Compact",

@@ -1,0 +1,64 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/released"
+)
+
+// Claim: the data of a release keeps its feature level under a hold, until the command or the time
+// ends the hold. A new cluster is never held.
+func TestNode_HoldsAnUpgrade(t *testing.T) {
+	long.Medium(t)
+	start := func(t *testing.T, commit string, hold time.Duration) *hawsertest.Cluster {
+		t.Helper()
+		return hawsertest.StartCluster(t, 1, func(cfg *cluster.Config) {
+			if cfg.HoldUpgrade = hold; commit != "" {
+				cfg.DataDir = released.Data(t, commit)
+			}
+		})
+	}
+	await := func(t *testing.T, c *hawsertest.Cluster, isHeld bool) {
+		t.Helper()
+		c.Eventually(fmt.Sprint("the upgrade is held: ", isHeld), func() error {
+			status, err := c.Client().Cluster().Status(t.Context())
+			isTold := slices.ContainsFunc(status.Conditions, func(held client.Condition) bool { return held.Name == "upgrade-held" })
+			if err != nil || isHeld && !isTold || (status.FeatureLevel < fsm.MaxLevel) != isHeld {
+				return fmt.Errorf("level %d, %v: %w", status.FeatureLevel, status.Conditions, err)
+			}
+			return nil
+		})
+	}
+	t.Run("by command", func(t *testing.T) {
+		t.Parallel()
+		c := start(t, "bc06c10a", cluster.HoldUntilFinished)
+		await(t, c, true)
+		time.Sleep(1500 * time.Millisecond) // without the hold the level rises within a second
+		await(t, c, true)
+		for range 2 {
+			if level, err := c.Client().Cluster().FinishUpgrade(t.Context()); err != nil || level != fsm.MaxLevel {
+				t.Fatalf("level %d: %v", level, err)
+			}
+		}
+		await(t, c, false)
+	})
+	t.Run("by time", func(t *testing.T) {
+		t.Parallel()
+		await(t, start(t, "bc06c10a", time.Second), false)
+	})
+	t.Run("new cluster", func(t *testing.T) {
+		t.Parallel()
+		await(t, start(t, "", cluster.HoldUntilFinished), false)
+	})
+}

@@ -1,0 +1,326 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/released"
+)
+
+// featureLevel asks a node for the feature level of its cluster.
+func (f *fleet) featureLevel(t *testing.T) uint32 {
+	t.Helper()
+	return decode[statusView](t, f.want(t, codeOK, "", "cluster", "status", "-o", "json", "--wait", "2m").stdout).FeatureLevel
+}
+
+// tells reports whether the status has a text.
+func (f *fleet) tells(t *testing.T, text string) bool {
+	t.Helper()
+	return strings.Contains(f.hawser(t, "", "cluster", "status", "-o", "json").stdout, text)
+}
+
+func (f *fleet) wantState(t *testing.T, agent, state string) {
+	t.Helper()
+	if got := f.want(t, codeOK, "", "state", "restore", agent).stdout; got != state {
+		t.Errorf("%s has the state %q, want %q", agent, got, state)
+	}
+}
+
+// Claim: an agent that was deleted while it ran comes back whole, although its program has made it anew,
+// and the commands that undelete prints continue from the deleted state.
+func TestOperator_UndeleteARunningAgent(t *testing.T) {
+	long.Test(t)
+	f := startFleet(t, 1)
+	eventually(t, func() bool { return f.featureLevel(t) == fsm.MaxLevel })
+	conn := f.dial(t, "crew")
+	run := func(state string) {
+		claim, err := conn.Agent("crew/a").Claim(t.Context(), client.TTL(commandLimit), client.NoWait())
+		for i := 0; i < 117 && err == nil; i++ {
+			_, err = claim.Save(t.Context(), fmt.Append(nil, state, i+1))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if state == "old " {
+			f.want(t, codeOK, "", "agent", "delete", "crew/a")
+			_ = claim.Release(t.Context()) // the delete has ended it
+		}
+	}
+	run("old ")
+	run("new ")
+	printed := f.want(t, codeOK, "", "agent", "undelete", "crew/a").stdout
+	f.wantState(t, "crew/a", "new 117")
+	for line := range strings.Lines(printed) {
+		if words := strings.Fields(line); words[0] == "hawser" {
+			f.want(t, codeOK, "", words[1:]...)
+		}
+	}
+	f.wantState(t, "crew/a", "old 117")
+	f.wantState(t, "crew/a-117", "old 117")
+	if agent, err := conn.Agent("crew/a").Show(t.Context()); err != nil || agent.Versions != 2*117+1 {
+		t.Errorf("%d versions: %v", agent.Versions, err)
+	}
+}
+
+// Claim: each disk is judged by the --min-free-disk of its own node, whoever leads.
+func TestOperator_OwnMarksOfDisks(t *testing.T) {
+	long.Test(t)
+	for _, strict := range []int{1, 2} { // so many nodes want more free than any disk has
+		t.Run(fmt.Sprint(strict, " of 3 are full"), func(t *testing.T) {
+			dir := t.TempDir()
+			plan, err := procs.PlanFree(dir, 3)
+			if err != nil {
+				t.Fatal(err)
+			}
+			f := startFleetOf(t, dir, plan, func(i int) []string {
+				if i < strict {
+					return []string{"env", "HAWSER_MIN_FREE_DISK=" + strconv.Itoa(1<<60)}
+				}
+				return []string{"env", "HAWSER_MIN_FREE_DISK=1"}
+			})
+			leader := plan[2*(strict-1)].Name // its mark is that of the minority
+			eventually(t, func() bool { return f.hawser(t, "", "cluster", "transfer", leader).code == codeOK })
+			if strict == 2 {
+				eventually(t, func() bool { return strings.Contains(f.hawser(t, "x", "state", "save", "a").stderr, "full") })
+				return
+			}
+			for range 4 { // the leader looks at the disks once a second
+				f.want(t, codeOK, "x", "state", "save", "a", "--timeout", "2m")
+				time.Sleep(time.Second)
+			}
+		})
+	}
+}
+
+// Claim: a node that has missed both steps of a rotation takes the new secret without a restart.
+func TestOperator_MissedRotation(t *testing.T) {
+	long.Test(t)
+	f := startFleet(t, 3)
+	old, err := os.ReadFile(f.secret)
+	if err = errors.Join(err, f.Process(2).Signal(syscall.SIGSTOP)); err != nil {
+		t.Fatal(err)
+	}
+	next := peer.NewSecret() + "\n"
+	for _, step := range []struct{ file, logged string }{{string(old) + next, "takes both"}, {next, "the cluster secret has changed"}} {
+		if err := errors.Join(os.WriteFile(f.secret, []byte(step.file), 0o600), f.Process(0).Signal(syscall.SIGHUP), f.Process(1).Signal(syscall.SIGHUP)); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 2 {
+			eventually(t, func() bool {
+				time.Sleep(100 * time.Millisecond)
+				return strings.Contains(f.Process(i).Tail(1<<20), step.logged)
+			})
+		}
+	}
+	if err := errors.Join(f.Process(2).Signal(syscall.SIGCONT), f.Process(0).Kill()); err != nil { // n2 needs n3 for a majority
+		t.Fatal(err)
+	}
+	f.want(t, codeOK, "x", "state", "save", "a", "--timeout", "2m")
+}
+
+// Claim: agents that were owned are restored. If a restore is refused, its dry run is refused alike, and
+// no agent has changed.
+func TestOperator_RestoreOwnedAgents(t *testing.T) {
+	long.Test(t)
+	f := startFleet(t, 1)
+	eventually(t, func() bool { return f.featureLevel(t) == fsm.MaxLevel })
+	conn, names := f.dial(t, "worker"), []string{"crew/a", "crew/b", "crew/c"}
+	own := func(name, state string) *client.Claim {
+		claim, err := conn.Agent(name).Claim(t.Context(), client.TTL(commandLimit))
+		if err == nil {
+			_, err = claim.Save(t.Context(), []byte(state))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return claim
+	}
+	run := func(state string) {
+		for _, name := range names {
+			if err := own(name, state).Release(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	archive := filepath.Join(f.dir, "a.hawser")
+	restore := func(code int, state string, more ...string) {
+		t.Helper()
+		args := append([]string{"snapshot", "restore", archive, "--prefix", "crew"}, more...)
+		f.want(t, code, "", append(args, "--dry-run")...)
+		f.want(t, code, "", args...)
+		for _, name := range names {
+			f.wantState(t, name, state)
+		}
+	}
+	run("good")
+	f.want(t, codeOK, "", "snapshot", "save", archive, "--prefix", "crew")
+	run("broken")
+	f.want(t, codeOK, "", "agent", "delete", "crew/b")
+	restore(codeOK, "good")
+
+	run("broken")
+	own("crew/c", "broken")
+	restore(exitCode(&hawser.FencedError{}), "broken")
+	if err := conn.Cluster().LimitNamespace(t.Context(), hawser.DefaultNamespace, hawser.Limits{Versions: 13}); err != nil { // there are 11
+		t.Fatal(err)
+	}
+	eventually(t, func() bool {
+		limits, err := conn.Cluster().Limits(t.Context())
+		return err == nil && !limits[0].Counting
+	})
+	restore(exitCode(&hawser.Error{Code: hawser.CodeStorageFull}), "broken", "--force")
+	f.want(t, codeOK, "", "limits", "remove", "--namespace", hawser.DefaultNamespace)
+	restore(codeOK, "good", "--force")
+}
+
+// Claim: while an upgrade is held, the nodes work with the new version and can go back to the released
+// one. After the command they cannot. Method: `make operator` names the released program. Without
+// it, one node starts on the recorded data of that release, and the way back is not tried.
+func TestOperator_HeldUpgrade(t *testing.T) {
+	long.Test(t)
+	dir, previous, nodes := t.TempDir(), *operatorPrevious, 3
+	if previous == "" {
+		nodes = 1
+	}
+	plan, err := procs.PlanFree(dir, nodes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if previous == "" {
+		plan[0].Dir = released.Data(t, "bc06c10a")
+	}
+	s := &shift{fleet: startFleetOf(t, dir, plan, func(i int) []string {
+		if i == nodes-1 { // one node is enough
+			return []string{"env", "HAWSER_HOLD_UPGRADE=manual"}
+		}
+		return nil
+	})}
+	if previous != "" {
+		s.upgradeAndGoBack(t, previous)
+	}
+	eventually(t, func() bool { return s.tells(t, "upgrade-held") })
+	s.work(t, "held")
+	if level := s.featureLevel(t); level >= fsm.MaxLevel {
+		t.Fatalf("the level has risen to %d", level)
+	}
+	s.want(t, codeOK, "", "cluster", "finish-upgrade", "--timeout", "2m")
+	eventually(t, func() bool { return s.featureLevel(t) == fsm.MaxLevel })
+	if previous == "" {
+		return
+	}
+	s.Use(0, previous)
+	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
+	defer cancel()
+	if err := errors.Join(s.Process(0).Stop(ctx), s.Start(0)); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case <-s.Process(0).Done():
+	case <-ctx.Done():
+	}
+	if code := s.Process(0).ExitCode(); code != 16 {
+		t.Errorf("the released program ended with %d after the upgrade was final", code)
+	}
+}
+
+// upgradeAndGoBack founds the cluster anew with the released program, upgrades it, takes every node back,
+// and upgrades it again.
+func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
+	t.Helper()
+	current := s.bin
+	use := func(program string) {
+		for i := range s.Nodes() {
+			s.Use(i, program)
+		}
+		s.bin = program
+	}
+	use(previous)
+	err := s.KillAll()
+	for _, n := range s.Nodes() {
+		err = errors.Join(err, os.RemoveAll(n.Dir))
+	}
+	if err = errors.Join(err, s.StartAll()); err != nil {
+		t.Fatal(err)
+	}
+	s.waitReady(t)
+	eventually(t, func() bool { return s.featureLevel(t) == fsm.MaxLevel-1 })
+	s.work(t, "before")
+
+	use(current)
+	s.restartAll(t)
+	eventually(t, func() bool { return s.tells(t, "upgrade-held") })
+	s.work(t, "new")
+	old := decode[statusView](t, s.want(t, codeOK, "", "cluster", "status", "-o", "json", "--endpoints", s.Nodes()[0].Client).stdout).Node
+	if err := errors.Join(s.Process(0).Kill(), os.RemoveAll(s.Nodes()[0].Dir), s.Start(0)); err != nil { // the new version makes all files of n1
+		t.Fatal(err)
+	}
+	eventually(t, func() bool {
+		time.Sleep(200 * time.Millisecond)
+		return len(s.status(t).Members) == 4 || !slices.ContainsFunc(s.status(t).Members, func(m memberView) bool { return m.ID == old })
+	})
+	s.hawser(t, "", "cluster", "remove", old, "--force") // or the leader does, later
+	s.awaitVoters(t, old)
+	eventually(t, func() bool {
+		return strings.Contains(s.hawser(t, "", "cluster", "history").stdout, "the old n1 ("+old+") was removed")
+	})
+	s.work(t, "replaced")
+
+	s.Use(1, previous)
+	if err := errors.Join(s.Process(1).Kill(), s.Start(1)); err != nil {
+		t.Fatal(err)
+	}
+	s.waitReady(t)
+	eventually(t, func() bool { return !s.tells(t, "upgrade-held") })
+	if got := s.hawser(t, "", "cluster", "finish-upgrade"); got.code == codeOK || !strings.Contains(got.stderr, "earlier version") {
+		t.Fatalf("finished with a node that has gone back: %+v", got)
+	}
+	use(previous)
+	s.restartAll(t)
+	s.work(t, "back")
+	for _, name := range []string{"before", "new", "replaced"} {
+		s.wantState(t, name+"/a", name)
+		s.want(t, codeOK, "", "agent", "undelete", name+"/deleted")
+		s.want(t, codeOK, "", "snapshot", "verify", filepath.Join(s.dir, name+".hawser"))
+	}
+	s.want(t, codeOK, "", "state", "verify")
+
+	use(current)
+	s.restartAll(t)
+}
+
+// work writes something of many kinds below a prefix, and an archive of that name.
+func (f *fleet) work(t *testing.T, name string) {
+	t.Helper()
+	a := name + "/a"
+	for _, args := range [][]string{
+		{"state", "save", a},
+		{"effect", "run", a, "pay", "--", "echo", "paid"},
+		{"message", "send", a},
+		{"cut", "create", name + "/cut", "--prefix", name},
+		{"agent", "fork", a, name + "/deleted"},
+		{"agent", "delete", name + "/deleted"},
+		{"agent", "run", a, "--", "true"},
+		{"retention", "set", name, "--keep-last", "10"},
+		{"snapshot", "save", filepath.Join(f.dir, name+".hawser")},
+	} {
+		f.want(t, codeOK, name, slices.Concat(args[:2], []string{"--timeout", "2m"}, args[2:])...)
+	}
+}
