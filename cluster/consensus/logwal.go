@@ -30,6 +30,9 @@ func openWAL(dir string, c Config) (backend, int64, error) {
 	}
 	size := int(c.Retention.SegmentBytes)
 	meta := &walMeta{files: c.FS, path: filepath.Join(dir, walMetaFile)}
+	if err := settleWAL(dir, meta); err != nil {
+		return nil, 0, fmt.Errorf("directory %s: %w", dir, err)
+	}
 	if err := finishRotation(dir, segment.NewFiler(dir, under), meta, size, c.Keys != nil); err != nil {
 		return nil, 0, fmt.Errorf("directory %s: %w", dir, err)
 	}
@@ -49,6 +52,21 @@ func openWAL(dir string, c Config) (backend, int64, error) {
 		return nil, 0, errors.Join(err, w.Close())
 	}
 	return &walLog{WAL: w, next: next}, bytes, nil
+}
+
+// settleWAL makes durable what the process before left unsynced: its last append, the name of a new
+// segment, a new list. A follower that finds an entry in its log acknowledges it without a write.
+func settleWAL(dir string, meta *walMeta) error {
+	state, err := meta.Load(dir)
+	if err != nil {
+		return err
+	}
+	if n := len(state.Segments); n > 0 {
+		if err := disk.Settle(meta.files, filepath.Join(dir, segment.FileName(state.Segments[n-1]))); err != nil {
+			return err
+		}
+	}
+	return disk.SyncDir(meta.files, dir)
 }
 
 // walBytes returns the bytes in all segments but one: the newest is allocated

@@ -53,9 +53,6 @@ func (v walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 		return nil, err
 	}
 	info, err := f.Stat()
-	if err == nil {
-		err = disk.SyncDir(v.files, dir) // whoever made the file may have died before its first sync
-	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}

@@ -21,5 +21,8 @@ func (f osFile) Allocate(size int64) error {
 	return f.Truncate(size)
 }
 
+// Uncache implements File.
+func (osFile) Uncache() {}
+
 // Datasync implements File.
 func (f osFile) Datasync() error { return f.Sync() }

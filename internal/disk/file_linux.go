@@ -13,6 +13,9 @@ import (
 // Allocate implements File.
 func (f osFile) Allocate(size int64) error { return unix.Fallocate(int(f.Fd()), 0, 0, size) }
 
+// Uncache implements File.
+func (f osFile) Uncache() { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) }
+
 // Datasync implements File.
 func (f osFile) Datasync() error {
 	conn, err := f.SyscallConn()

@@ -10,5 +10,8 @@ import "errors"
 // Allocate implements File.
 func (osFile) Allocate(int64) error { return errors.ErrUnsupported }
 
+// Uncache implements File.
+func (osFile) Uncache() {}
+
 // Datasync implements File.
 func (f osFile) Datasync() error { return f.Sync() }

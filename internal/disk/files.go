@@ -35,6 +35,19 @@ func WriteFile(files FS, path string, data []byte) error {
 // SyncDir makes the names in dir durable, as [durable.SyncDir] does.
 func SyncDir(files FS, dir string) error { return durable.SyncDirOn(files, dir) }
 
+// Settle makes sure that a file, which an earlier process wrote, shows only bytes that a power cut keeps.
+// If that process was killed before its sync, the bytes become durable. If its sync failed, Linux
+// still shows bytes that it will never write: they go. A missing file is no error.
+func Settle(files FS, path string) error {
+	f, err := files.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return unlessMissing(err)
+	}
+	err = f.Sync()
+	f.Uncache()
+	return errors.Join(err, f.Close())
+}
+
 // MakeTempDir makes a private directory in parent, which must exist. Its name begins with prefix.
 func MakeTempDir(files FS, parent, prefix string) (string, error) {
 	if _, err := files.Stat(parent); err != nil {

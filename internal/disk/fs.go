@@ -42,6 +42,8 @@ type File interface {
 	Sync() error
 	// Datasync is Sync without the metadata that a read does not need.
 	Datasync() error
+	// Uncache has the system forget the synced bytes that it holds in memory, where it can.
+	Uncache()
 	// Allocate makes an empty file size bytes long and sets their space aside, without writing
 	// them. Its error matches errors.ErrUnsupported where the system cannot do that.
 	Allocate(size int64) error

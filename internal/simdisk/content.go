@@ -112,6 +112,10 @@ func (c *content) failSync() {
 	}
 }
 
+func (c *content) uncache() {
+	maps.DeleteFunc(c.cached, func(_ int64, p *cachedPage) bool { return !p.isDirty })
+}
+
 // cut is a power cut. keeps decides about each sector that was not synced, and about the size.
 func (c *content) cut(keeps func() bool) {
 	size := c.storedSize

@@ -15,7 +15,7 @@
 //     without its new bytes.
 //   - Of the other changes of names any may stay, except that a change needs the earlier changes
 //     of the same name. A rename stays whole or not at all.
-//   - The bytes of a sync that failed can still be read, and no later sync writes them.
+//   - The bytes of a sync that failed can be read until Uncache, and no later sync writes them.
 //
 // Modes are noted and not enforced, and there are no symbolic links.
 //

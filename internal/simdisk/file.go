@@ -124,6 +124,14 @@ func (f *file) Sync() error {
 // Datasync implements disk.File.
 func (f *file) Datasync() error { return f.Sync() }
 
+// Uncache implements disk.File.
+func (f *file) Uncache() {
+	_ = f.boot.look("uncache", f.path, func() error {
+		f.inode.uncache()
+		return nil
+	})
+}
+
 // Stat implements disk.File.
 func (f *file) Stat() (found fs.FileInfo, err error) {
 	err = f.boot.look("stat", f.path, f.open(func() error {

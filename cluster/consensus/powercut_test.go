@@ -1,0 +1,118 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package consensus
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/simdisk"
+	"github.com/hawserdb/hawser/internal/testseed"
+)
+
+// failures calls check for each way in which write can end early: killed before any of its changes,
+// or stopped by a failure of any of its syncs. prepare opens a store on a new disk, and returns write.
+func failures(t *testing.T, prepare func(*simdisk.Disk) (write func() error), check func(how string, d *simdisk.Disk)) {
+	t.Helper()
+	seed := testseed.Of(t)
+	for _, failure := range []string{"kill", "failed sync"} {
+		for at, isReached := 0, true; isReached; at++ {
+			d, changes := simdisk.New(seed), 0
+			write, how := prepare(d), ""
+			var killed *simdisk.Disk
+			d.Watch(func(change string) {
+				if changes++; changes != at+1 {
+					return
+				}
+				if how = failure + " at " + change; failure == "kill" {
+					killed = d.Clone()
+				} else {
+					d.FailSyncs(1)
+				}
+			})
+			if err := write(); err != nil && failure == "kill" {
+				t.Fatal(err)
+			}
+			if killed == nil {
+				killed = d.Clone()
+			}
+			if isReached = how != ""; isReached {
+				check(how, killed)
+			}
+		}
+	}
+}
+
+// Claim: a start counts only entries that a power cut keeps, and so do the entries that follow them. A
+// follower tells the leader that it has them without writing them again.
+func TestLogStore_StartCountsWhatIsDurable(t *testing.T) {
+	open := func(t *testing.T, d *simdisk.Disk) *testLog {
+		t.Helper()
+		c := logConfig(t, "/", LogWAL)
+		c.FS, c.Retention.SegmentBytes = d.FS(), 16<<10
+		l := &testLog{halts: &halts{}, at: &fakeProgress{}}
+		var err error
+		if l.logStore, err = openLog(c, newLatch(c.FS, c.Dir, time.Hour, c.Logger, l.halts.halt), l.at); err != nil {
+			t.Fatal(err)
+		}
+		return l
+	}
+	test := func(t *testing.T) {
+		failures(t, func(d *simdisk.Disk) func() error {
+			l := open(t, d)
+			l.store(t, entries(1, 1, 1, 5000))
+			return func() (err error) {
+				defer func() { _ = l.Close() }()
+				for _, e := range entries(2, 5, 1, 5000) { // they fill a file
+					if err := l.StoreLog(e); err != nil {
+						return err
+					}
+				}
+				return nil
+			}
+		}, func(how string, d *simdisk.Disk) {
+			for _, more := range []uint64{0, 1} {
+				d := d.Clone()
+				l := open(t, d)
+				_, want := l.bounds()
+				if want += more; more > 0 {
+					l.store(t, entries(want, want, 2, 10))
+				}
+				d.Restart(simdisk.PowerCut)
+				_ = l.Close()
+				l = open(t, d)
+				if _, got := l.bounds(); got != want {
+					t.Errorf("%s: the log ended at %d, and after a power cut at %d", how, want, got)
+				}
+				_ = l.Close()
+			}
+		})
+	}
+	t.Run("plain", test)
+	withKeys(t)
+	t.Run("encrypted", test)
+}
+
+// Claim: the term that a start finds is still there after a power cut.
+func TestStableStore_StartCountsWhatIsDurable(t *testing.T) {
+	open := func(d *simdisk.Disk) *stableStore {
+		s, err := openStable(filepath.Join("/", stableFile), true, newLatch(d.FS(), "/", time.Hour, testLogger(t), func(error) {}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = s.Close() })
+		return s
+	}
+	failures(t, func(d *simdisk.Disk) func() error {
+		s := open(d)
+		return func() error { return s.SetUint64([]byte(keyTerm), 7) }
+	}, func(how string, d *simdisk.Disk) {
+		want := open(d).current()
+		d.Restart(simdisk.PowerCut)
+		if got := open(d).current(); got != want {
+			t.Errorf("%s: a start found %+v, and the next after a power cut %+v", how, want, got)
+		}
+	})
+}
