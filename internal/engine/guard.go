@@ -4,6 +4,7 @@
 package engine
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -36,11 +37,37 @@ func (g *guardedFS) OpenDir(name string) (vfs.File, error) {
 
 // Create makes a file.
 func (g *guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if err := g.syncBeforeMarker(name); err != nil {
+		return nil, err
+	}
 	f, err := g.watched(g.FS.Create(name, category))
 	if err == nil && strings.HasSuffix(name, ".sst") {
 		f = &tableFile{File: f}
 	}
 	return f, err
+}
+
+// Remove removes a file.
+func (g *guardedFS) Remove(name string) error {
+	if err := g.syncBeforeMarker(name); err != nil {
+		return err
+	}
+	return g.FS.Remove(name)
+}
+
+// syncBeforeMarker syncs the directory if name is a marker, an empty file whose name says which
+// manifest counts. The store makes a manifest, makes its marker, removes the old marker, and syncs
+// the directory only then. A file system that stores these changes in another order could be left
+// without a marker, or with a marker of no manifest.
+func (g *guardedFS) syncBeforeMarker(name string) error {
+	if !strings.HasPrefix(g.PathBase(name), "marker.") {
+		return nil
+	}
+	dir, err := g.OpenDir(g.PathDir(name))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // OpenReadWrite opens a file to change it.

@@ -64,6 +64,9 @@ func (h *Home) open() (*DB, error) {
 	if err := h.makeDir(h.dir); err != nil {
 		return nil, err
 	}
+	if err := h.syncDir(h.dir); err != nil { // the process before may have died between renaming the pointer and its sync
+		return nil, err
+	}
 	stores, err := h.stores()
 	if err != nil {
 		return nil, err
