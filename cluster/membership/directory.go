@@ -60,6 +60,10 @@ func OpenDirectory(path, name string, opts DirectoryOptions) (*Directory, error)
 	if err != nil {
 		return nil, err
 	}
+	// The process before may have died between renaming a file and its sync, and this one acts on what it finds.
+	if err := disk.SyncDir(files, path); err != nil {
+		return nil, errors.Join(&halt.Error{Reason: halt.Directory, Where: path, Err: err}, lock.Close())
+	}
 	node, err := openNodeFile(files, path, name, opts.Halt)
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
@@ -216,10 +220,10 @@ func (f *NodeFile) create(dir, name string) error {
 	f.state = State{Format: format, Node: newNodeID(name)}
 	data, err := encodeState(f.state)
 	if err == nil {
-		err = disk.WriteFile(f.files, f.path, data)
+		err = syncParents(f.files, dir)
 	}
 	if err == nil {
-		err = syncParent(f.files, dir)
+		err = disk.WriteFile(f.files, f.path, data)
 	}
 	if err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: f.path, Err: err}
@@ -227,12 +231,15 @@ func (f *NodeFile) create(dir, name string) error {
 	return nil
 }
 
-// syncParent makes the name of a directory that may be new durable, where its
-// parent may be opened.
-func syncParent(files disk.FS, dir string) error {
-	err := disk.SyncDir(files, filepath.Dir(dir))
-	if errors.Is(err, fs.ErrPermission) {
-		return nil
+// syncParents makes the path to a directory durable, of which any part may be new. Call it before
+// node.json is written: a start that finds that file does not come here again.
+func syncParents(files disk.FS, dir string) error {
+	parent := filepath.Dir(dir)
+	if err := disk.SyncDir(files, parent); err != nil && !errors.Is(err, fs.ErrPermission) {
+		return err
 	}
-	return err
+	for at := parent; at != filepath.Dir(at); at = filepath.Dir(at) {
+		_ = disk.SyncDir(files, filepath.Dir(at)) // it may be another user's, or of a file system that takes no syncs
+	}
+	return nil
 }

@@ -69,10 +69,10 @@ func CreateSuccessor(files disk.FS, path, name string, before State, generation 
 func (s *Successor) Finish() error {
 	data, err := encodeState(s.State)
 	if err == nil {
-		err = disk.WriteFile(s.files, filepath.Join(s.Path, nodeFileName), data)
+		err = syncParents(s.files, s.Path)
 	}
 	if err == nil {
-		err = syncParent(s.files, s.Path)
+		err = disk.WriteFile(s.files, filepath.Join(s.Path, nodeFileName), data)
 	}
 	if err != nil {
 		return errors.Join(&halt.Error{Reason: halt.Directory, Where: s.Path, Err: err}, s.Discard())
