@@ -86,7 +86,7 @@ func (n *Node) recoverAccess(ctx context.Context) {
 		err := n.admitRecovered(ctx, r)
 		if err == nil || hawser.CodeOf(err).Retry() == hawser.RetryNever {
 			n.log.Warn("a recovered administrator was brought into the cluster", "identity", r.Identity, "error", err)
-			if err := n.dir.FS().Remove(path); err != nil {
+			if err := errors.Join(n.dir.FS().Remove(path), disk.SyncDir(n.dir.FS(), n.dir.Path())); err != nil {
 				n.log.Error("remove the file, or the next start brings it again", "file", path, "error", err)
 			}
 			return

@@ -1,0 +1,400 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster_test
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cluster/salvage"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simdisk"
+	"github.com/hawserdb/hawser/internal/testseed"
+)
+
+var crashPoints = flag.Int("crash.points", 0, "crash a node at so many points of its life, in place of a few")
+
+// crash is a way to crash a node, and perhaps its next start too.
+type crash struct {
+	losses []simdisk.Loss
+	// isInStart says that the second crash comes in the middle of the start, not after it.
+	isInStart bool
+}
+
+var crashes = []crash{
+	{losses: []simdisk.Loss{simdisk.PowerCut}},
+	{losses: []simdisk.Loss{simdisk.Torn}},
+	{losses: []simdisk.Loss{simdisk.Kill, simdisk.PowerCut}},
+	{losses: []simdisk.Loss{simdisk.Kill, simdisk.Torn}, isInStart: true},
+	{losses: []simdisk.Loss{simdisk.Torn, simdisk.Torn}, isInStart: true},
+}
+
+// point is the disk just before one change.
+type point struct {
+	disk   *simdisk.Disk
+	change string
+	// saved is the newest version that was acknowledged by then.
+	saved uint64
+}
+
+// life is a cluster whose nodes share one simulated disk, so that a crash takes all of them at one
+// moment. It lives once, and notes the points at which it could have crashed.
+type life struct {
+	*hawsertest.Cluster
+	t     *testing.T
+	disk  *simdisk.Disk
+	saved atomic.Uint64
+
+	mu     sync.Mutex // guards each list of points
+	points []point
+}
+
+func newLife(t *testing.T, seed uint64) *life {
+	t.Helper()
+	l := &life{t: t, disk: simdisk.New(seed)}
+	l.Cluster = hawsertest.PrepareCluster(t, 1, func(cfg *cluster.Config) {
+		cfg.Tuning = cluster.Tuning{
+			FS: l.disk.FS(), BallastBytes: 1 << 20, CacheBytes: 1 << 20, MemTableBytes: 256 << 10, Stabilise: time.Hour,
+			Raft: consensus.Timeouts{Heartbeat: 20 * time.Millisecond, Lease: 20 * time.Millisecond, Hang: time.Hour},
+			Retention: consensus.Retention{
+				SegmentBytes: 64 << 10, SnapshotBytes: 64 << 10, KeepBytes: 1, CheckEvery: 20 * time.Millisecond, SnapshotEvery: time.Second,
+			},
+		}
+	})
+	t.Cleanup(func() {
+		for i := range l.Size() {
+			if _, err := os.Stat(l.Config(i).DataDir); !errors.Is(err, fs.ErrNotExist) {
+				t.Errorf("node %d has passed by its file system: the machine has its directory (%v)", i+1, err)
+			}
+		}
+	})
+	return l
+}
+
+// watch notes a point at each change from now on.
+func (l *life) watch() { l.watchDisk(l.disk, &l.points) }
+
+func (l *life) watchDisk(d *simdisk.Disk, points *[]point) {
+	root := filepath.Dir(l.Config(0).DataDir) + string(filepath.Separator)
+	d.Watch(func(change string) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		saved := l.saved.Load() // before the copy
+		*points = append(*points, point{d.Clone(), filepath.ToSlash(strings.Replace(change, root, "", 1)), saved})
+	})
+}
+
+// stateOf returns 16 KiB that do not compress.
+func stateOf(version uint64) []byte {
+	state := make([]byte, 16<<10)
+	_, _ = rand.NewChaCha8([32]byte{byte(version)}).Read(state)
+	return state
+}
+
+// saveUntilLogIsCut saves until the node has taken a snapshot and removed its first entries.
+func (l *life) saveUntilLogIsCut() {
+	l.t.Helper()
+	a := l.Client().Agent("a")
+	if _, err := a.Restore(l.t.Context()); err != nil && !errors.Is(err, hawser.ErrNotFound) {
+		l.t.Fatal(err)
+	}
+	for range 16 {
+		v, err := a.Save(l.t.Context(), stateOf(l.saved.Load()+1))
+		if err != nil {
+			l.t.Fatal(err)
+		}
+		l.saved.Store(v.Number)
+	}
+	l.Eventually("the log is cut", func() error {
+		if size := metric(l.t, l.Node(0), "hawser_log_bytes"); size > 128<<10 {
+			return fmt.Errorf("it has %v bytes", size)
+		}
+		return nil
+	})
+}
+
+func (l *life) killAll() {
+	for i := range l.Size() {
+		if l.Node(i) != nil {
+			l.Kill(i)
+		}
+	}
+}
+
+// end stops the life, and returns its points by their kind of change, such as "sync n/wal/-.wal".
+func (l *life) end() map[string][]point {
+	l.disk.Watch(nil)
+	l.killAll()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	kinds, numbers := map[string][]point{}, regexp.MustCompile(`[0-9][0-9a-f]*`)
+	for _, p := range l.points {
+		kind := numbers.ReplaceAllString(p.change, "")
+		kinds[kind] = append(kinds[kind], p)
+	}
+	return kinds
+}
+
+// crashAtSome crashes the life at n points, or at as many as the flag says. The kinds of changes
+// take turns, since most changes are writes to the log.
+func (l *life) crashAtSome(seed uint64, n int, needed ...string) {
+	l.t.Helper()
+	kinds, random := l.end(), rand.New(rand.NewPCG(seed, 0))
+	for _, kind := range needed {
+		if kinds[kind] == nil {
+			l.t.Fatalf("the life has no change %q, only %q", kind, slices.Sorted(maps.Keys(kinds)))
+		}
+	}
+	names := slices.Sorted(maps.Keys(kinds))
+	random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	l.t.Logf("%d points of %d kinds", len(l.points), len(kinds))
+	for i := range max(n, *crashPoints) {
+		points := kinds[names[i%len(names)]]
+		l.crashAt(points[random.IntN(len(points))], crashes[random.IntN(len(crashes))], random)
+	}
+}
+
+// reached is how far a node says that it has come.
+type reached struct {
+	id         string
+	term, last uint64
+}
+
+// crashAt crashes the nodes at p and starts them. They must have every acknowledged version, and no
+// start may have less than a whole start before it had.
+func (l *life) crashAt(p point, c crash, random *rand.Rand) {
+	l.t.Helper()
+	story := fmt.Sprintf("%d versions, %v before %q", p.saved, c.losses[0], p.change)
+	defer func() {
+		if l.t.Failed() {
+			l.t.Log("the crash:", story)
+		}
+	}()
+	d, had := p.disk.Clone(), make([]reached, l.Size())
+	d.Restart(c.losses[0])
+	for _, loss := range c.losses[1:] {
+		var points []point
+		l.watchDisk(d, &points)
+		l.peek(d, had)
+		d.Watch(nil)
+		story += fmt.Sprintf(", a start, %v", loss)
+		if c.isInStart {
+			l.mu.Lock()
+			next := points[random.IntN(len(points))]
+			l.mu.Unlock()
+			d, story = next.disk, fmt.Sprintf("%s before %q", story, next.change)
+			clear(had)
+		}
+		d.Restart(loss)
+		l.peek(d, had)
+	}
+	l.serve(d, p.saved)
+}
+
+// peek starts each node alone and without elections, which would sync what the start has not.
+// It leaves d as it is just after the starts.
+func (l *life) peek(d *simdisk.Disk, had []reached) {
+	l.t.Helper()
+	for i, before := range had {
+		cfg := l.Config(i)
+		cfg.Tuning.FS, cfg.Tuning.Raft.Heartbeat = d.FS(), time.Hour
+		n, err := cluster.Open(l.t.Context(), cfg)
+		if err != nil {
+			l.t.Fatalf("start node %d: %v", i+1, err)
+		}
+		now := reached{id: n.ID()}
+		now.term, now.last = cluster.Reach(n)
+		d.Restart(simdisk.Kill)
+		n.Crash()
+		// Term 1 without an entry is half a bootstrap, which a start takes back.
+		if before.id != "" && (now.id != before.id || now.last < before.last || now.term < before.term && before.last > 0) {
+			l.t.Fatalf("node %d started with %+v, and after the next crash with %+v", i+1, before, now)
+		}
+		had[i] = now
+	}
+}
+
+// serve starts all nodes on d, and demands the versions up to saved, a new save, and one state on all nodes.
+func (l *life) serve(d *simdisk.Disk, saved uint64) {
+	l.t.Helper()
+	for i := range l.Size() {
+		l.Configure(i, func(cfg *cluster.Config) { cfg.Tuning.FS = d.FS() })
+		l.StartNode(i)
+	}
+	defer l.killAll()
+	for i := range l.Size() {
+		l.AwaitReady(i)
+	}
+	l.checkSaved(saved)
+	l.Eventually("all nodes have one state", func() error {
+		digests := map[hawser.Hash]bool{}
+		for i := range l.Size() {
+			digest, err := cluster.Digest(l.t.Context(), l.Node(i))
+			if err != nil {
+				return err
+			}
+			digests[digest] = true
+		}
+		if len(digests) > 1 {
+			return errors.New("they differ")
+		}
+		return nil
+	})
+}
+
+func (l *life) checkSaved(saved uint64) {
+	l.t.Helper()
+	c, err := client.Dial(client.Config{Endpoints: []string{l.Endpoint(0)}, RequestTimeout: time.Minute})
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	for version := uint64(1); version <= saved; version++ {
+		if cp, err := c.Agent("a").Restore(l.t.Context(), client.AtVersion(version)); err != nil || !slices.Equal(cp.State, stateOf(version)) {
+			l.t.Fatalf("version %d is not what was saved: %v", version, err)
+		}
+	}
+	if _, err := c.Agent("b").Save(l.t.Context(), []byte("after the crash")); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// encrypt gives the first node a key, from its next start on.
+func (l *life) encrypt() {
+	l.t.Helper()
+	path := filepath.Join(l.t.TempDir(), "key")
+	if err := os.WriteFile(path, []byte(peer.NewSecret()+"\n"), 0o600); err != nil {
+		l.t.Fatal(err)
+	}
+	l.Configure(0, func(cfg *cluster.Config) { cfg.EncryptionKeyFile = path })
+}
+
+// liveAlone is the first start of a node, saves, a snapshot, a stop and a start.
+func (l *life) liveAlone() {
+	l.t.Helper()
+	l.watch()
+	l.Restart(0)
+	l.saveUntilLogIsCut()
+	l.Stop(0)
+	l.Restart(0)
+}
+
+// Claim: wherever a node crashes, in its first start, a save, a snapshot, a stop or a later start, it
+// starts again with every version that it has acknowledged.
+func TestCrash_Alone(t *testing.T) {
+	long.Medium(t)
+	t.Parallel()
+	seed := testseed.Of(t)
+	l := newLife(t, seed)
+	l.liveAlone()
+	l.crashAtSome(seed, 12, "rename n/node.json.tmp", "sync n/stable.db", "sync n/state//.sst", "remove n/wal/-.wal")
+}
+
+// Claim: so it is while a node encrypts the files that it has, and with encrypted files.
+func TestCrash_Encrypting(t *testing.T) {
+	long.Medium(t)
+	t.Parallel()
+	seed := testseed.Of(t)
+	l := newLife(t, seed)
+	l.Restart(0)
+	l.saveUntilLogIsCut()
+	l.Stop(0)
+	l.encrypt()
+	l.watch()
+	l.Restart(0)
+	l.Eventually("the files are encrypted", func() error {
+		if !cluster.IsEncrypted(l.Node(0)) {
+			return errors.New("some are not")
+		}
+		return nil
+	})
+	l.saveUntilLogIsCut()
+	l.crashAtSome(seed, 8, "rename n/keys.tmp", "rename n/renew/")
+}
+
+// liveTogether is a second node that joins and fetches the state of the first.
+func (l *life) liveTogether() {
+	l.t.Helper()
+	l.Restart(0)
+	l.saveUntilLogIsCut()
+	l.watch()
+	l.Join()
+}
+
+// Claim: wherever the power fails while a new node catches up, both nodes start again, and the new
+// one gets the state.
+func TestCrash_CatchingUp(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	seed := testseed.Of(t)
+	l := newLife(t, seed)
+	l.liveTogether()
+	l.crashAtSome(seed, 12, "rename n/fetch/files", "remove n/swap-intent")
+}
+
+// Claim: a cluster that was recovered from a node's directory survives a power cut just after the recovery.
+func TestCrash_AfterRecovery(t *testing.T) {
+	t.Parallel()
+	l := newLife(t, 1)
+	l.Restart(0)
+	l.saveUntilLogIsCut()
+	l.killAll()
+	found, err := salvage.Compare(t.Context(), l.disk.FS(), []string{l.Config(0).DataDir}, "", nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Configure(0, func(cfg *cluster.Config) { cfg.DataDir = filepath.Join(cfg.DataDir+"-next", "data") })
+	_, err = found.Found(l.Config(0).DataDir, "n1")
+	l.disk.Restart(simdisk.PowerCut)
+	if err := errors.Join(err, found.Close()); err != nil {
+		t.Fatal(err)
+	}
+	l.serve(l.disk, l.saved.Load())
+}
+
+// Claim: a power cut does not bring back the request for a new administrator, whose token may be revoked by then.
+func TestCrash_AdministratorIsRecoveredOnce(t *testing.T) {
+	t.Parallel()
+	l := newLife(t, 1)
+	l.Restart(0)
+	l.Stop(0)
+	path := filepath.Join(l.Config(0).DataDir, "administrator")
+	request := fmt.Sprintf(`{"id":"AAAAAAAAAAA=","sha256":"%s=","identity":"ann"}`, strings.Repeat("A", 43))
+	if err := disk.WriteFile(l.disk.FS(), path, []byte(request)); err != nil {
+		t.Fatal(err)
+	}
+	isGone := func() error {
+		if _, err := l.disk.FS().Stat(path); err == nil {
+			return errors.New("the request is there")
+		}
+		return nil
+	}
+	l.Restart(0)
+	l.Eventually("the node takes the request", isGone)
+	l.Stop(0)
+	l.disk.Restart(simdisk.PowerCut)
+	if err := isGone(); err != nil {
+		t.Errorf("after a power cut %v", err)
+	}
+}
