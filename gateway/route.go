@@ -64,7 +64,7 @@ func on[In, Out any](
 					}
 					if !waits {
 						var end func()
-						r, end = s.track(r) //nolint:contextcheck // its context is the request's
+						r, end = s.track(r)
 						defer end()
 					}
 				}

@@ -113,7 +113,8 @@ export class Transport {
     const timeout = call.timeout ?? this.#timeout;
     let end = performance.now() + timeout + extra;
     const least = Math.min(timeout / 4, leastAttempt);
-    const carries = (call.body?.length ?? 0) > piece || path === "states" || (method === "GET" && path.startsWith("state/"));
+    const restores = path === "states" || (method === "GET" && /^(state|diff)\//.test(path));
+    const carries = restores || (call.body?.length ?? 0) > piece;
     let sent = 0;
     let pause = firstPause;
     for (let attempt = 1; ; attempt++) {

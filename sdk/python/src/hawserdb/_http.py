@@ -138,7 +138,8 @@ class Transport:
         all_headers = {**self._proof.headers(), **(headers or {})}
         size = len(body or b"") / BYTES_PER_SECOND
         end = time.monotonic() + (self._timeout if timeout is None else timeout) + wait + 2 * size
-        carries = not stream and (len(body or b"") > PIECE or path == "states" or (method == "GET" and path.startswith("state/")))
+        restores = path == "states" or (method == "GET" and path.startswith(("state/", "diff/")))
+        carries = not stream and (restores or len(body or b"") > PIECE)
         attempts, sent, pause = 0, 0, FIRST_PAUSE
         expected, may_extend = time.monotonic(), timeout is None
         while True:
