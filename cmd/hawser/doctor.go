@@ -142,7 +142,7 @@ func (p *program) printExamination(e *examination) error {
 		}
 	}
 	verb := "answer"
-	if answer == 1 {
+	if answer == 1 || len(e.Nodes) == 1 {
 		verb = "answers"
 	}
 	fmt.Fprintf(&text, "%d of %s %s", answer, plural(len(e.Nodes), "node"), verb)

@@ -47,7 +47,8 @@ var agentChecks = []struct {
 }{
 	{"agents in quarantine", 1, (*survey).lookAtRecords},
 	{"the health of agents", 1, (*survey).lookAtHealth},
-	{"agents and runs that hang", 1, (*survey).lookAtOwners},
+	{"runs that hang", 1, (*survey).lookAtWorkers},
+	{"agents that hang", 1, (*survey).lookAtOwners},
 	{"runs without a worker", 1, (*survey).lookAtRuns},
 	{"what waits for a person", 1, (*survey).lookAtWaiting},
 	{"odd agents", 1, (*survey).lookAtAnomalies},
@@ -149,11 +150,31 @@ func (s *survey) lookAtHealth(ctx context.Context, conn *client.Client) error {
 	return nil
 }
 
-// lookAtOwners judges the owners that report nothing, by their saves: workers of runs, and commands of "agent run".
+// lookAtWorkers judges the owners of runs.
+func (s *survey) lookAtWorkers(ctx context.Context, conn *client.Client) error {
+	if err := s.lookAtClaims(ctx, conn, true); !errors.Is(err, hawser.ErrPermissionDenied) { // else rights-missing says so
+		return err
+	}
+	return nil
+}
+
+// lookAtOwners judges the other owners, such as commands of "agent run".
 func (s *survey) lookAtOwners(ctx context.Context, conn *client.Client) error {
-	for h, err := range conn.Holdings(ctx, hawser.ResourceClaim, "") {
+	return s.lookAtClaims(ctx, conn, false)
+}
+
+// lookAtClaims judges owners that report nothing, by their saves.
+func (s *survey) lookAtClaims(ctx context.Context, conn *client.Client, ofRuns bool) error {
+	prefix := ""
+	if ofRuns {
+		prefix = strings.TrimSuffix(runPrefix, "/")
+	}
+	for h, err := range conn.Holdings(ctx, hawser.ResourceClaim, prefix) {
 		if err != nil {
 			return err
+		}
+		if strings.HasPrefix(h.Resource.Name.Name, runPrefix) != ofRuns {
+			continue
 		}
 		if len(h.Holders) == 0 || h.Holders[0].Health != hawser.HealthUnknown || s.now.Sub(h.Holders[0].Since) < runSilence {
 			continue

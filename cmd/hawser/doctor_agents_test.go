@@ -83,6 +83,11 @@ func TestDoctor_QuarantineAndTokens(t *testing.T) {
 	as("agent", "unquarantine", "crew/it's", "--reason", "mended", "--token-file", admin)
 	as("token", "create", "worker", "--expires", "90d", "--token-file", admin)
 	awaitDoctor(t, c, []string{"agent-quarantined default/other"}, "--token-file", admin)
+
+	as("token", "revoke", "worker", "--token-file", admin)
+	if e = awaitDoctor(t, c, []string{"rights-missing"}, "--token-file", worker); !strings.Contains(e.Findings[0].Problem, "revoked") {
+		t.Errorf("with a token that was revoked: %+v", e.Findings[0])
+	}
 }
 
 // Claim: runs and agents that stand still are named when enough time has passed, and those that are done
@@ -115,6 +120,7 @@ func TestSurvey_Standstill(t *testing.T) {
 	look := func(now time.Time) (found []string) {
 		s := &survey{now: now, counts: map[[2]string]int{}}
 		noError(t, s.lookAtOwners(ctx, conn))
+		noError(t, s.lookAtWorkers(ctx, conn))
 		noError(t, s.lookAtRuns(ctx, conn))
 		for _, d := range s.findings() {
 			_, steps, _ := strings.Cut(d.Problem, ";")

@@ -86,7 +86,13 @@ func (s *survey) begin(ctx context.Context) (namespaces []string, err error) {
 	}
 	defer func() { _ = conn.Close() }()
 	if lack := lacksWhole(ctx, conn); lack != "" {
-		s.tell(diagnose("rights-missing", "", "what the nodes notice about themselves is hidden: "+lack))
+		d := diagnose("rights-missing", "", "what the nodes notice about themselves is hidden: "+lack)
+		defer func() {
+			if errors.Is(err, hawser.ErrUnauthenticated) && (s.cfg.Token != "" || s.cfg.Files.Token != "") { // no grant helps
+				d.Problem, d.Do = "the nodes refuse the doctor's token: "+err.Error(), []string{"hawser token create NAME --save-token FILE   # as an administrator"}
+			}
+			s.tell(d)
+		}()
 		s.miss("agents that this identity may not read", nil)
 	}
 	for namespace, err := range conn.Namespaces(ctx) {

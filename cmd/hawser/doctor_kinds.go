@@ -37,7 +37,7 @@ var ailments = []condition.Kind{
 	{
 		Name: "tls-refused", Help: "A node and the doctor do not agree on TLS.",
 		Follows: "Clients with the same settings cannot use this node. The node itself may be well.",
-		Do:      "openssl s_client -connect ADDRESS -brief", More: "access.md#2-tls",
+		Do:      "openssl s_client -brief -connect ADDRESS", More: "access.md#2-tls",
 	},
 	{
 		Name: "archive-awaited", Critical: true, Help: "A new cluster waits for its archive.",

@@ -170,8 +170,11 @@ func (e *examination) lookAtOutage(members []client.Member) {
 		follows = "No node answers. Agents cannot save, unless the fault is at this machine or in --endpoints."
 	}
 	for i := range e.Findings {
-		if d := &e.Findings[i]; d.Name == "not-ready" || d.Name == "no-answer" {
+		switch d := &e.Findings[i]; {
+		case d.Name == "not-ready", d.Name == "no-answer":
 			d.Severity, d.Follows = isCritical, follows
+		case e.exitCode() == codeUnavailable: // because of TLS
+			d.Severity = isCritical
 		}
 	}
 	voters, silent := 0, []string{}
