@@ -92,6 +92,9 @@ func leaderMissing(s *sight) []condition.Finding {
 	if s.leader != "" {
 		return nil
 	}
+	if len(s.strangers) > 0 { // they run, so neither a start nor a recovery helps
+		return s.own("it knows no leader: it takes no writes, and only stale reads. Its cluster secret is refused by %s", strings.Join(s.strangers, ", "))
+	}
 	return s.own("%s", withoutLeader(s.voters, s.missed, s.join))
 }
 

@@ -80,7 +80,7 @@ var hurting = map[string]struct {
 	"upgrade-held": {func(s *sight) {
 		s.upgrade = &upgrade{level: 2, known: 3, holders: []string{"n2"}, left: time.Hour}
 	}, "", "held by --hold-upgrade of n2, for another 1h0m0s"},
-	"secrets-differ":      {func(s *sight) { s.strangers = []string{"n2", "n3"} }, "n1", "differs from that of n2, n3"},
+	"secrets-differ":      {func(s *sight) { s.strangers = []string{"n3"} }, "n3", "differs from that of n1"},
 	"secret-file-ignored": {func(s *sight) { s.secretIgnored = "it is empty" }, "n1", "it is empty"},
 }
 

@@ -61,6 +61,7 @@ func TestConditions_AtTheirBounds(t *testing.T) {
 
 // Claim: when clocks or secrets differ, the members that differ from the majority are named, whoever leads or looks.
 func TestConditions_BlameTheMinority(t *testing.T) {
+	cutOff := func(s *sight) { s.leads, s.leader, s.strangers = false, "", []string{"n2", "n3"} }
 	clocks := func(n2, n3 time.Duration) func(*sight) {
 		return func(s *sight) {
 			s.members[0].last.Wall += int64(n2)
@@ -72,9 +73,12 @@ func TestConditions_BlameTheMinority(t *testing.T) {
 		hurt func(*sight)
 		want []string
 	}{
-		"the leader's clock":     {clocksApart, clocks(-time.Hour, -time.Hour), []string{"n1: its clock is 1h0m0s ahead of the clocks of n2 and n3"}},
-		"a follower's clock":     {clocksApart, clocks(time.Hour, 0), []string{"n2: its clock is 1h0m0s ahead of the clocks of n1 and n3"}},
-		"three different clocks": {clocksApart, clocks(time.Hour, -time.Hour), []string{"n2: has a clock that differs", "n3: has a clock that differs"}},
+		"the leader's clock":       {clocksApart, clocks(-time.Hour, -time.Hour), []string{"n1: its clock is 1h0m0s ahead of the clocks of n2 and n3"}},
+		"the own secret":           {secretsDiffer, cutOff, []string{"n1: its cluster secret differs from that of n2, n3"}},
+		"another's secret":         {secretsDiffer, func(s *sight) { s.strangers = []string{"n3"} }, []string{"n3: its cluster secret differs from that of n1"}},
+		"no recovery for a secret": {leaderMissing, cutOff, []string{"n1: it knows no leader: it takes no writes, and only stale reads. Its cluster secret"}},
+		"a follower's clock":       {clocksApart, clocks(time.Hour, 0), []string{"n2: its clock is 1h0m0s ahead of the clocks of n1 and n3"}},
+		"three different clocks":   {clocksApart, clocks(time.Hour, -time.Hour), []string{"n2: has a clock that differs", "n3: has a clock that differs"}},
 		"one clock against one": {clocksApart, func(s *sight) {
 			clocks(time.Hour, time.Hour)(s)
 			s.members[1].answers = false

@@ -191,12 +191,17 @@ func (c *core) strangers() []string {
 	return slices.DeleteFunc(c.otherMembers(), func(id string) bool { return !c.node.port.RefusesSecret(id) })
 }
 
-func secretsDiffer(s *sight) []condition.Finding {
-	if len(s.strangers) == 0 {
-		return nil
+// secretsDiffer names the nodes that are cut off. A node that has a leader belongs to the majority.
+func secretsDiffer(s *sight) (found []condition.Finding) {
+	const text = "its cluster secret differs from that of %s, so they refuse each other: give every node the same --cluster-secret-file. " +
+		"Nodes read it within 10 s, without a restart"
+	if s.leader == "" && len(s.strangers) > 0 {
+		return s.own(text, strings.Join(s.strangers, ", "))
 	}
-	return s.own("its cluster secret differs from that of %s, so they refuse each other: give every node the same --cluster-secret-file. "+
-		"Nodes read it within 10 s, without a restart", strings.Join(s.strangers, ", "))
+	for _, id := range s.strangers {
+		found = append(found, condition.Finding{Node: id, Text: fmt.Sprintf(text, s.node)})
+	}
+	return found
 }
 
 func secretFileIgnored(s *sight) []condition.Finding {

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/archives"
 	"github.com/hawserdb/hawser/internal/long"
@@ -201,4 +202,22 @@ func TestDoctor_ScheduledArchives(t *testing.T) {
 			t.Errorf("%v: %+v", args, e)
 		}
 	}
+}
+
+// Claim: a node with another secret is named with the cause, the others are not, and all is well once it has the secret.
+func TestDoctor_SecretDiffers(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 3)
+	id, right, wrong := c.Node(2).ID(), c.Config(2).SecretFile, filepath.Join(t.TempDir(), "secret")
+	noError(t, os.WriteFile(wrong, []byte(peer.NewSecret()), 0o600))
+	c.Stop(2)
+	c.Configure(2, func(cfg *cluster.Config) { cfg.SecretFile = wrong })
+	c.StartNode(2)
+	all := []string{"--endpoints", strings.Join([]string{c.Endpoint(0), c.Endpoint(1), c.Endpoint(2)}, ",")}
+	awaitDoctor(t, c, []string{"no-voter-to-spare", "secrets-differ " + id}, all...)
+	c.Stop(2)
+	c.Configure(2, func(cfg *cluster.Config) { cfg.SecretFile = right })
+	c.Restart(2)
+	awaitDoctor(t, c, nil, all...)
 }

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -61,7 +62,8 @@ func examine(c *cli.Context, secrets seal.Secrets, every time.Duration) *examina
 	}
 	e.lookAtBackups(c.Context, c.String(flagBackups), secrets, e.now())
 	slices.SortStableFunc(e.Findings, func(a, b diagnosis) int {
-		return slices.Index(severities, a.Severity) - slices.Index(severities, b.Severity)
+		const consequence = "no-voter-to-spare" // its cause comes first
+		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity), cmp.Compare(oneIf(a.Name == consequence), oneIf(b.Name == consequence)))
 	})
 	return e
 }

@@ -30,7 +30,7 @@ func (e examinationView) names() []string {
 // Claim: a node that is dead and one that hangs are named, by an endpoint that knows them, and
 // hold up nothing: the third tells of itself. Without any there is another exit code.
 func TestDoctor_DeadAndHungNodes(t *testing.T) {
-	long.Medium(t)
+	long.Test(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	ids := []string{c.Node(0).ID(), c.Node(1).ID(), c.Node(2).ID()}
