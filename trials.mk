@@ -61,10 +61,10 @@ alerts-live: build ## cause alerts on a cluster that Prometheus watches: a minut
 	$(GO) build -o bin/badsave ./packaging/prometheus/badsave
 	$(PYTHON) packaging/prometheus/try_alerts.py '$(CURDIR)/bin/hawser' '$(CURDIR)/bin/badsave' '$(PROMETHEUS)'
 
-operator: ## upgrade, restart, replace, back up, restore, rotate and recover under load, for DURATION (1h)
+operator: ## an operator's chores under load for DURATION (1h), and the faults of a bad week
 	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
 	git archive $(RELEASED) | tar -x -C "$$old"; $(GO) build -C "$$old" -o hawser ./cmd/hawser; \
-	$(GO) test -count=1 -v -timeout 3h -run '^TestOperator$$' ./cmd/hawser -args -operator.duration=$(or $(DURATION),1h) -operator.previous="$$old/hawser"
+	$(GO) test -count=1 -v -timeout 3h -run '^TestOperator' ./cmd/hawser -args -operator.duration=$(or $(DURATION),1h) -operator.previous="$$old/hawser"
 
 bench: ## run the benchmarks (BENCH=regexp)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 30m ./...

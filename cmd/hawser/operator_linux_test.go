@@ -13,13 +13,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/internal/long"
@@ -35,21 +32,8 @@ var (
 // shift is an operator's turn of duty.
 type shift struct {
 	*fleet
-	writers []*counter
-	calls   atomic.Int64
-	failed  atomic.Int64
-	round   int
-}
-
-// counter counts in the state of an agent: each save has the number after the last one.
-type counter struct {
-	agent *client.Agent
-
-	mu sync.Mutex
-	// acknowledged is the newest number that a save returned for.
-	acknowledged int
-	// lost is how many of them were missing when the agent was restored.
-	lost int
+	*savers
+	round int
 }
 
 // chores are what an operator does, in this order, as docs/operations.md and docs/backup.md say.
@@ -87,15 +71,7 @@ func TestOperator(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	ctx, end := context.WithCancel(t.Context())
-	var group sync.WaitGroup
-	defer group.Wait()
-	defer end()
-	for i := range *operatorWriters {
-		w := &counter{agent: conn.Agent(fmt.Sprintf("load/%d", i))}
-		s.writers = append(s.writers, w)
-		group.Go(func() { s.write(ctx, t, w) })
-	}
+	s.savers = startSavers(t, conn)
 	if *operatorPrevious != "" {
 		for i := range plan {
 			s.Use(i, current)
@@ -107,8 +83,7 @@ func TestOperator(t *testing.T) {
 			s.chore(t, c.name, c.do)
 		}
 	}
-	end()
-	group.Wait()
+	s.stop()
 	calls, failed := s.calls.Load(), s.failed.Load()
 	t.Logf("%d calls, %d failed: %.3f %% succeeded", calls, failed, 100-100*float64(failed)/float64(calls))
 	if failed*1000 > calls {
@@ -116,85 +91,11 @@ func TestOperator(t *testing.T) {
 	}
 }
 
-// chore does one, and checks that every agent is saved after it.
+// chore does one. Only the last one, the recovery, may lose saves.
 func (s *shift) chore(t *testing.T, name string, do func(*shift, *testing.T)) {
 	t.Helper()
-	begin, calls, failed, lost := time.Now(), s.calls.Load(), s.failed.Load(), s.lost()
-	do(s, t)
-	for _, w := range s.writers {
-		w.await(t, w.number()+1)
-	}
-	t.Logf("%-36s %8v %8d calls %4d failed %4d lost", name, time.Since(begin).Round(100*time.Millisecond),
-		s.calls.Load()-calls, s.failed.Load()-failed, s.lost()-lost)
-	if s.lost() > lost && name != chores[len(chores)-1].name {
-		t.Errorf("%s: %d acknowledged saves were lost", name, s.lost()-lost)
-	}
-}
-
-func (s *shift) lost() (sum int) {
-	for _, w := range s.writers {
-		w.mu.Lock()
-		sum += w.lost
-		w.mu.Unlock()
-	}
-	return sum
-}
-
-// write saves an agent until ctx ends. Whatever a failed save did, it goes on from what is there.
-func (s *shift) write(ctx context.Context, t *testing.T, w *counter) {
-	t.Helper()
-	next := 1
-	for ctx.Err() == nil {
-		_, err := w.agent.Save(ctx, []byte(strconv.Itoa(next)))
-		if ctx.Err() != nil {
-			return
-		}
-		s.calls.Add(1)
-		if err == nil {
-			w.mu.Lock()
-			w.acknowledged = next
-			w.mu.Unlock()
-			next++
-			continue
-		}
-		s.failed.Add(1)
-		t.Logf("%s: %v", w.agent.ID(), err)
-		for next = 0; next == 0 && ctx.Err() == nil; {
-			next = w.resume(ctx)
-		}
-	}
-}
-
-// resume returns the number after the one that is stored, 0 if that is not known yet.
-func (w *counter) resume(ctx context.Context) int {
-	checkpoint, err := w.agent.Restore(ctx)
-	if err != nil && !errors.Is(err, hawser.ErrNotFound) {
-		return 0
-	}
-	number, _ := strconv.Atoi(string(checkpoint.State)) // 0 without a state
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if number < w.acknowledged {
-		w.lost += w.acknowledged - number
-		w.acknowledged = number
-	}
-	return number + 1
-}
-
-func (w *counter) number() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.acknowledged
-}
-
-// await waits until a number is acknowledged, or the agent has begun before it again.
-func (w *counter) await(t *testing.T, number int) {
-	t.Helper()
-	first := w.number()
-	for late := time.Now().Add(2 * time.Minute); w.number() < number && w.number() >= first; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(late) {
-			t.Fatalf("%s is not saved any more, after %d", w.agent.ID(), w.number())
-		}
+	if _, lost := s.through(t, name, func() { do(s, t) }); lost > 0 && name != chores[len(chores)-1].name {
+		t.Errorf("%s: %d acknowledged saves were lost", name, lost)
 	}
 }
 

@@ -1,0 +1,318 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testseed"
+	wallclock "github.com/hawserdb/hawser/jepsen/clock"
+	"github.com/hawserdb/hawser/jepsen/faultfs"
+	"github.com/hawserdb/hawser/jepsen/lan"
+	"github.com/hawserdb/hawser/jepsen/rig"
+)
+
+// badWeek is a cluster with TLS, access control and a schedule of archives, on disks and links that fail.
+type badWeek struct {
+	*rig.Rig
+	*savers
+	bin, dir string
+	// cluster is its id: the second cluster of the rig writes archives to the same folder.
+	cluster string
+	// archives matches the cluster's files in the folder of backups, and known are those seen so far.
+	archives string
+	known    []string
+}
+
+// mishaps are the faults of the week. Each mends what it has broken, as the manual says.
+var mishaps = []struct {
+	name string
+	// outage: the manual announces that calls fail meanwhile.
+	outage bool
+	happen func(*badWeek, *testing.T)
+}{
+	{"the leader freezes", false, (*badWeek).freezeLeader},
+	{"all links are slow", false, (*badWeek).slowLinks},
+	{"the leader's clock is 32 days ahead", false, func(w *badWeek, t *testing.T) { w.setClock(t, w.leader(t), 32*day) }},
+	{"another clock is 32 days ahead", false, func(w *badWeek, t *testing.T) { w.setClock(t, (w.leader(t)+1)%3, 32*day) }},
+	{"the leader's clock is 32 days behind", false, func(w *badWeek, t *testing.T) { w.setClock(t, w.leader(t), -32*day) }},
+	{"the leader's disk is full", false, func(w *badWeek, t *testing.T) { w.fillDisks(t, w.leader(t)) }},
+	{"all disks are full", true, func(w *badWeek, t *testing.T) { w.fillDisks(t, 0, 1, 2) }},
+	{"two nodes are away", true, (*badWeek).loseMajority},
+	{"the power fails everywhere", true, (*badWeek).cutPower},
+	{"the certificates end", true, (*badWeek).endCertificates},
+}
+
+// Claim: no fault of a bad week costs an acknowledged save, an archive, a version that retention
+// keeps, a deleted agent that can come back, or a token. Calls fail only where the manual says so.
+func TestOperator_BadWeek(t *testing.T) {
+	long.Test(t)
+	w := beginBadWeek(t)
+	for _, state := range []string{"first", "second"} {
+		w.must(t, state, "state", "save", "kept/a")
+		w.must(t, state, "state", "save", "deleted")
+	}
+	w.must(t, "", "retention", "set", "kept/", "--keep-within", "7d", "--expire-after", "7d")
+	w.must(t, "", "agent", "delete", "deleted")
+	token := filepath.Join(w.dir, "reader.token")
+	w.must(t, "", "token", "create", "reader", "--expires", "7d", "--save-token", token)
+	w.must(t, "", "access", "grant", "reader", "read", "kept")
+	w.awaitArchive(t)
+
+	for _, m := range mishaps {
+		failed, lost := w.through(t, m.name, func() {
+			m.happen(w, t)
+			w.awaitWhole(t)
+		})
+		if lost > 0 || failed > 0 && !m.outage {
+			t.Errorf("%s: %d acknowledged saves were lost, and %d calls failed", m.name, lost, failed)
+		}
+		w.awaitArchive(t)
+	}
+
+	w.stop()
+	if got := w.must(t, "", "state", "restore", "kept/a", "--version", "1", "--token-file", token); got != "first" {
+		t.Errorf("the version that retention keeps is %q", got)
+	}
+	w.must(t, "", "agent", "undelete", "deleted")
+	w.must(t, "", "snapshot", "verify", w.known[0])
+	w.must(t, "", "backup", "drill", "--cluster", w.cluster)
+}
+
+func beginBadWeek(t *testing.T) *badWeek {
+	t.Helper()
+	w, backups := &badWeek{bin: builtBinary(t), dir: t.TempDir()}, t.TempDir()
+	t.Setenv("HAWSER_BACKUP_TO", backups)
+	t.Setenv("HAWSER_BACKUP_EVERY", "5s")
+	t.Setenv("HAWSER_BACKUP_KEEP", "30d")
+	var err error
+	w.Rig, err = rig.Start(t.Context(), rig.Config{
+		Program: w.bin, Dir: w.dir, Nodes: 3, Seed: testseed.Of(t), Secure: true, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		for i := range w.Size() {
+			if t.Failed() {
+				t.Logf("end of the log of %s:\n%s", w.Nodes()[i].Name, w.Process(i).Tail(4000))
+			}
+		}
+		if err := w.Close(context.WithoutCancel(t.Context())); err != nil {
+			t.Error(err)
+		}
+	})
+	if w.Network == nil || w.Disks == nil || w.WithoutClocks != "" {
+		t.Skipf("SKIPPED: it needs links, disks and clocks that can fail: joined by %s; %s; %s", w.Joined, w.WithoutDisks, w.WithoutClocks)
+	}
+	w.cluster = decode[statusView](t, w.must(t, "", "cluster", "status", "-o", "json")).ClusterID
+	w.archives = filepath.Join(backups, "*-"+w.cluster[:8]+".hawser")
+	conn, err := w.Dial(client.Config{Instance: "load", RequestTimeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close() })
+	w.savers = startSavers(t, conn)
+	return w
+}
+
+// hawser runs a command line as the administrator.
+func (w *badWeek) hawser(t *testing.T, stdin string, args ...string) result {
+	t.Helper()
+	env := []string{"HAWSER_ENDPOINTS=" + strings.Join(w.Endpoints(), ","), "HAWSER_TLS_CA=" + w.Files.CA, "HAWSER_TOKEN_FILE=" + w.Files.Token}
+	return executeIn(t, w.dir, w.bin, stdin, env, args...)
+}
+
+// must runs a command line that has to succeed, and returns what it prints.
+func (w *badWeek) must(t *testing.T, stdin string, args ...string) string {
+	t.Helper()
+	got := w.hawser(t, stdin, args...)
+	if got.code != codeOK {
+		t.Fatalf("hawser %s: %+v", strings.Join(args, " "), got)
+	}
+	return got.stdout
+}
+
+func (*badWeek) until(t *testing.T, what string, is func() bool) {
+	t.Helper()
+	for late := time.Now().Add(commandLimit); !is(); wait(t, 200*time.Millisecond) {
+		if time.Now().After(late) {
+			t.Fatalf("not so within %v: %s", commandLimit, what)
+		}
+	}
+}
+
+func (w *badWeek) leader(t *testing.T) (i int) {
+	t.Helper()
+	w.until(t, "a node leads", func() bool { i = w.Leader(t.Context()); return i >= 0 })
+	return i
+}
+
+// awaitWhole starts the nodes that have ended, as systemd does, and waits until all are ready.
+func (w *badWeek) awaitWhole(t *testing.T) {
+	t.Helper()
+	w.until(t, "all nodes are ready", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if err := w.Revive(); err != nil {
+			t.Fatal(err)
+		}
+		return w.ReadyAll(ctx) == nil
+	})
+}
+
+// awaitArchive waits for one more archive, and checks that none is gone.
+func (w *badWeek) awaitArchive(t *testing.T) {
+	t.Helper()
+	count := func() int {
+		files, err := filepath.Glob(w.archives)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, file := range w.known {
+			if !slices.Contains(files, file) {
+				t.Fatalf("%s is gone; there are %q", file, files)
+			}
+		}
+		w.known = files
+		return len(files)
+	}
+	before := count()
+	w.until(t, "the schedule writes another archive", func() bool { return count() > before })
+}
+
+func (w *badWeek) freezeLeader(t *testing.T) {
+	t.Helper()
+	i := w.leader(t)
+	if err := w.Pause(i); err != nil {
+		t.Fatal(err)
+	}
+	w.awaitSaves(t)
+	w.awaitArchive(t)
+	if err := w.Resume(i); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// slowLinks gives all hosts, the clients' too, a line of 16 Mbit/s with a round trip of 100 to 200 ms.
+func (w *badWeek) slowLinks(t *testing.T) {
+	t.Helper()
+	var links [][2]int
+	for from := range w.Hosts() + 1 {
+		for to := range from {
+			links = append(links, [2]int{from, to}, [2]int{to, from})
+		}
+	}
+	defer w.Network.Spoil(links, lan.Quality{Delay: 50 * time.Millisecond, Jitter: 50 * time.Millisecond, Rate: 2_000_000})()
+	w.awaitSaves(t)
+	w.awaitArchive(t)
+	if w.Network.Delayed() == 0 {
+		t.Error("no link has held anything back")
+	}
+}
+
+// setClock has the wall clock of a node wrong for three turns of the schedule.
+func (w *badWeek) setClock(t *testing.T, i int, offset time.Duration) {
+	t.Helper()
+	c, err := wallclock.Take(w.Process(i).PID())
+	if err == nil {
+		err = c.Set(offset)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.awaitSaves(t)
+	for range 3 {
+		w.awaitArchive(t)
+	}
+	if err := c.Set(0); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fillDisks lets the disks of nodes refuse writes, until each has. A majority with room goes on.
+func (w *badWeek) fillDisks(t *testing.T, nodes ...int) {
+	t.Helper()
+	refused := func() (sum uint64) {
+		for _, i := range nodes {
+			sum += w.Disks[i].Counts().Refused
+		}
+		return sum
+	}
+	before := refused()
+	for _, i := range nodes {
+		w.Disks[i].Set(faultfs.Faults{Full: true})
+		defer w.Disks[i].Set(faultfs.Faults{})
+	}
+	w.until(t, "a full disk refuses a write", func() bool { return refused() > before })
+	if len(nodes) == 1 {
+		w.awaitSaves(t)
+	}
+}
+
+func (w *badWeek) loseMajority(t *testing.T) {
+	t.Helper()
+	i := w.leader(t)
+	if err := errors.Join(w.Kill(i), w.Kill((i+1)%3)); err != nil {
+		t.Fatal(err)
+	}
+	if got := w.hawser(t, "alone", "state", "save", "minority", "--timeout", "3s"); got.code == codeOK {
+		t.Errorf("one node of three has taken a save: %+v", got)
+	}
+}
+
+func (w *badWeek) cutPower(t *testing.T) {
+	t.Helper()
+	if err := errors.Join(w.Kill(0), w.Kill(1), w.Kill(2)); err != nil {
+		t.Fatal(err)
+	}
+	for i := range w.Size() {
+		if _, err := w.Disks[i].PowerFail(rand.New(rand.NewPCG(testseed.Of(t), uint64(i)))); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// endCertificates lets the nodes' certificate end. The doctor names the cause, and new files cure it without a restart.
+func (w *badWeek) endCertificates(t *testing.T) {
+	t.Helper()
+	var hosts []string
+	for _, n := range w.Nodes() {
+		host, _, _ := net.SplitHostPort(n.Client)
+		hosts = append(hosts, host)
+	}
+	renew := func(life string) {
+		dir := t.TempDir()
+		w.must(t, "", "cert", "create-node", "nodes", "--host", strings.Join(hosts, ","), "--dir", dir, "--valid-for", life)
+		for _, file := range []string{"nodes.pem", "nodes-key.pem"} {
+			if err := os.Rename(filepath.Join(dir, file), filepath.Join(w.dir, file)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	renew("10s")
+	w.until(t, "the doctor says that the certificate has ended", func() bool {
+		got := w.hawser(t, "", "doctor")
+		return got.code != codeOK && strings.Contains(got.stdout+got.stderr, "expired")
+	})
+	renew("1y")
+	for _, address := range w.Endpoints() {
+		w.until(t, fmt.Sprintf("%s has the new certificate", address), func() bool {
+			return w.hawser(t, "", "cluster", "status", "--endpoints", address, "--wait", "2s").code == codeOK
+		})
+	}
+}
