@@ -164,7 +164,7 @@ func TestBackup_Unchanged(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if s := a.Summary(); s.Agents != 1 || s.Tokens != tokens || current.Sub(complete[0].At) < 2*time.Second {
+			if s := a.Summary(); !a.Header().Work || s.Agents != 1 || s.Tokens != tokens || current.Sub(complete[0].At) < 2*time.Second {
 				err = fmt.Errorf("%s has %+v, and was current at %v", complete[0].Name, s, current)
 			}
 			return errors.Join(err, done())

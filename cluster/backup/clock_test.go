@@ -77,7 +77,7 @@ func TestSchedule_AllClocksJump(t *testing.T) {
 			t.Errorf("after one archive %d are left: %+v", left, n.Status())
 		}
 		s.set(func() { s.idle = true })
-		time.Sleep(100 * day)
+		time.Sleep(10 * day)
 		if s.left(names[:3]) != 3 || s.count(t) != 4 {
 			t.Errorf("%d archives are left, %d of the newest old ones", s.count(t), s.left(names[:3]))
 		}
@@ -89,9 +89,9 @@ func TestSchedule_ArchivesFromTheFuture(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &shelf{files: map[string]*item{}}
 		var old, future []string
-		for i := range time.Duration(3) {
-			old = append(old, s.put(time.Now().Add(-(10+i)*day)))
-			future = append(future, s.put(time.Now().Add(30*time.Minute+i*400*day)))
+		for i := range 3 {
+			old = append(old, s.put(time.Now().AddDate(0, 0, -10-i)))
+			future = append(future, s.put(time.Now().AddDate(i, 0, 0).Add(30*time.Minute)))
 		}
 		n := start(s, 0, 0)
 		defer n.Close()

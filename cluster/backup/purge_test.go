@@ -122,6 +122,7 @@ func TestSchedule_PurgesNoDamaged(t *testing.T) {
 
 // A purge needs no new archive in a cluster that is otherwise unchanged, and reaches archives from the future.
 func TestSchedule_PurgesWhileIdle(t *testing.T) {
+	long.Medium(t)
 	s := &shelf{files: map[string]*item{}, every: time.Second, idle: true}
 	s.putHeld(2)
 	s.files[archives.Name(cluster, time.Now().Add(1000*time.Hour))] = &item{Buffer: *bytes.NewBuffer(bytes.Clone(held)), shelf: s, complete: true}
