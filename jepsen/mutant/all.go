@@ -87,7 +87,7 @@ func All() []Mutant {
 			Name: "fence-does-not-rise", Defect: "one grant of a lock in five has the fence of the one before",
 			By:     []string{"locks", "semaphores", "watches of holds"},
 			File:   "fsm/claim/acquire.go",
-			Change: []string{"c.State.Grants++", "if c.State.Revision%5 != 0 || c.State.Grants == 0 {\n\t\t\tc.state.grants++\n\t\t}"},
+			Change: []string{"c.State.Grants++", "if c.State.Revision%5 != 0 || c.State.Grants == 0 {\n\t\t\tc.State.Grants++\n\t\t}"},
 		},
 		{
 			Name: "handover-forgotten", Defect: "a claim that is handed over goes to whoever waits first",
@@ -212,7 +212,7 @@ func All() []Mutant {
 		{
 			Name: "fork-forgets-effects", Defect: "a fork does not know what its source has begun",
 			By:   []string{"effects"},
-			File: "fsm/effect/lineage.go", Change: []string{"if err != nil || parent == 0 {\n\t\treturn err\n\t}\n\tp, err :=", "if err != nil || parent >= 0 {\n\t\treturn err\n\t}\n\tp, err :="},
+			File: "fsm/effect/lineage.go", Change: []string{"if err != nil || parent == 0 {\n\t\treturn err\n\t}\n\tj := &", "if err != nil || parent >= 0 {\n\t\treturn err\n\t}\n\tj := &"},
 		},
 		{
 			Name: "rollback-not-told", Defect: "a restore after a rollback does not tell of the effects after what it went back to",
@@ -267,7 +267,7 @@ func All() []Mutant {
 			Name: "archive-stale", Defect: "a node archives what it has, without asking the others whether that is up to date",
 			By:   []string{"revisions follow real time"},
 			File: "cluster/service/archive.go", Change: []string{"s.exportView(ctx, r.GetRead())", "s.exportView(ctx, &hawserv1.ReadOptions{Consistency: hawserv1.Consistency_CONSISTENCY_STALE})"},
-			Faults: []string{"pause-one", "cut-one", "slow-links"},
+			Faults: []string{"pause-one", "cut-one", "slow-links"}, Workloads: []string{"archives", "register"},
 		},
 		{
 			Name: "repeat-forgotten-by-successor", Defect: "a request that comes again after a new leader has begun is executed again",

@@ -42,7 +42,7 @@ const Ended = "the end of a node"
 // Build builds the program with the defect into dir, from the module's root. It
 // changes no file: the compiler is told to read another one.
 func (m Mutant) Build(ctx context.Context, root, dir string) (program string, err error) {
-	overlay, err := m.Overlay(root, dir)
+	overlay, err := m.overlay(root, dir)
 	if err != nil {
 		return "", err
 	}
@@ -58,7 +58,7 @@ func (m Mutant) Build(ctx context.Context, root, dir string) (program string, er
 // Fails runs the mutant's test, and reports whether it fails with the defect. That it
 // does without, or cannot be built, is an error.
 func (m Mutant) Fails(ctx context.Context, root, dir string) (bool, error) {
-	overlay, err := m.Overlay(root, dir)
+	overlay, err := m.overlay(root, dir)
 	if err != nil {
 		return false, err
 	}
@@ -83,32 +83,46 @@ func (m Mutant) Fails(ctx context.Context, root, dir string) (bool, error) {
 	return err != nil, nil
 }
 
-// Overlay writes what tells the compiler to read the file with the defect, and returns
-// where. A text that is not there exactly once is an error, so that no mutant is without
-// its defect.
-func (m Mutant) Overlay(root, dir string) (string, error) {
-	file := filepath.Join(root, m.File)
-	source, err := os.ReadFile(file)
-	if err != nil {
-		return "", fmt.Errorf("mutant %s: %w", m.Name, err)
-	}
-	text := string(source)
-	for i := 0; i+1 < len(m.Change); i += 2 {
-		if n := strings.Count(text, m.Change[i]); n != 1 {
-			return "", fmt.Errorf("mutant %s: %s has %d times, and not once: %s", m.Name, m.File, n, m.Change[i])
-		}
-		text = strings.Replace(text, m.Change[i], m.Change[i+1], 1)
-	}
-	changed := filepath.Join(dir, m.Name+".go")
-	overlay := filepath.Join(dir, m.Name+".json")
-	list, err := json.Marshal(map[string]map[string]string{"Replace": {file: changed}})
+// overlay writes what tells the compiler to read the file with the defect, and returns where.
+func (m Mutant) overlay(root, dir string) (string, error) {
+	_, changed, err := m.texts(root)
 	if err != nil {
 		return "", err
 	}
-	for name, content := range map[string][]byte{changed: []byte(text), overlay: list} {
-		if err := os.WriteFile(name, content, 0o600); err != nil {
+	return writeOverlay(root, filepath.Join(dir, m.Name), map[string]string{m.File: changed})
+}
+
+// texts returns the mutant's file without and with the defect. A text that is not there exactly once
+// is an error, so that no mutant is without its defect.
+func (m Mutant) texts(root string) (sound, changed string, err error) {
+	source, err := os.ReadFile(filepath.Join(root, m.File))
+	if err != nil {
+		return "", "", fmt.Errorf("mutant %s: %w", m.Name, err)
+	}
+	changed = string(source)
+	for i := 0; i+1 < len(m.Change); i += 2 {
+		if n := strings.Count(changed, m.Change[i]); n != 1 {
+			return "", "", fmt.Errorf("mutant %s: %s has %d times, and not once: %s", m.Name, m.File, n, m.Change[i])
+		}
+		changed = strings.Replace(changed, m.Change[i], m.Change[i+1], 1)
+	}
+	return string(source), changed, nil
+}
+
+// writeOverlay writes texts that take the place of files of the module, under names that begin with
+// prefix. It returns the argument of the go command's -overlay.
+func writeOverlay(root, prefix string, texts map[string]string) (string, error) {
+	replace := map[string]string{}
+	for file, text := range texts {
+		changed := prefix + "-" + strings.ReplaceAll(file, "/", "-")
+		if err := os.WriteFile(changed, []byte(text), 0o600); err != nil {
 			return "", err
 		}
+		replace[filepath.Join(root, file)] = changed
 	}
-	return overlay, nil
+	list, err := json.Marshal(map[string]map[string]string{"Replace": replace})
+	if err != nil {
+		return "", err
+	}
+	return prefix + ".json", os.WriteFile(prefix+".json", list, 0o600)
 }

@@ -68,3 +68,21 @@ func sources(t *testing.T, pattern string) string {
 	}
 	return all.String()
 }
+
+// Claim: a changed function gets a twin and a switch, and new imports and declarations come along.
+func TestGraft(t *testing.T) {
+	const sound = "package p\nimport \"os\"\nfunc (r *T) f(a int, _ bool, b ...int) int { return a }\nfunc g() {}\n"
+	const changed = "package p\nimport (\"os\"; \"time\")\nvar v int\nfunc (r *T) f(a int, _ bool, b ...int) int { return v }\nfunc g() {}\n"
+	got, err := graft(sound, sound, changed, "m", "Twin")
+	for _, part := range []string{
+		`import "time"`, "var v int", "func (r *T) fTwin(a int, _ bool, b ...int) int { return v }", "func g() {}",
+		`== "m" { return r.fTwin(a, *new(bool), b...) }` + "\n return a }",
+	} {
+		if err != nil || strings.Count(got, part) != 1 {
+			t.Errorf("%v\n%s\nwant once: %s", err, got, part)
+		}
+	}
+	if _, err := graft(sound, sound, sound+"var v int\n", "m", "Twin"); err == nil {
+		t.Error("a mutant without a switch is no error")
+	}
+}

@@ -1,0 +1,95 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package mutant
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"strings"
+)
+
+// Switch is the environment variable that names the one defect that is on in a program of [Switched].
+const Switch = "HAWSER_MUTANT"
+
+// Switched writes an overlay for one program that has all of some mutants, and returns the argument
+// of the go command's -overlay. A build takes much longer than a simulation does to find a mutant.
+//
+// Each function that a mutant changes gets a twin with the defect, and calls the twin if [Switch] says so.
+func Switched(root, dir string, mutants []Mutant) (string, error) {
+	texts := map[string]string{}
+	for i, m := range mutants {
+		sound, changed, err := m.texts(root)
+		if err != nil {
+			return "", err
+		}
+		if texts[m.File] == "" {
+			texts[m.File] = strings.Replace(sound, "\nimport ", "\nimport mutantos \"os\"\nimport ", 1)
+		}
+		if texts[m.File], err = graft(texts[m.File], sound, changed, m.Name, fmt.Sprint("Mutant", i)); err != nil {
+			return "", fmt.Errorf("mutant %s: %w", m.Name, err)
+		}
+	}
+	return writeOverlay(root, filepath.Join(dir, "switched"), texts)
+}
+
+// graft adds to a text what changed has and sound has not. Twins of functions get a suffix.
+func graft(text, sound, changed, name, suffix string) (string, error) {
+	files := token.NewFileSet()
+	file, err := parser.ParseFile(files, "", changed, parser.SkipObjectResolution)
+	if err != nil {
+		return "", err
+	}
+	cut := func(from, to token.Pos) string { return changed[files.Position(from).Offset:files.Position(to).Offset] }
+	for _, spec := range file.Imports {
+		if line := cut(spec.Pos(), spec.End()); !strings.Contains(text, line) {
+			text = strings.Replace(text, "\nimport ", "\nimport "+line+"\nimport ", 1)
+		}
+	}
+	isSwitched := false
+	for _, decl := range file.Decls {
+		whole := cut(decl.Pos(), decl.End())
+		if strings.Contains(sound, whole) || strings.HasPrefix(whole, "import") {
+			continue
+		}
+		if f, ok := decl.(*ast.FuncDecl); ok && strings.Contains(sound, cut(f.Pos(), f.Body.Lbrace+1)) {
+			head := cut(f.Pos(), f.Body.Lbrace+1)
+			text = strings.Replace(text, head, fmt.Sprintf("%s\nif mutantos.Getenv(%q) == %q { %s }\n", head, Switch, name, callTwin(f, suffix)), 1)
+			whole, isSwitched = cut(f.Pos(), f.Name.End())+suffix+cut(f.Name.End(), f.End()), true
+		}
+		text += "\n" + whole + "\n"
+	}
+	if !isSwitched {
+		return "", fmt.Errorf("%s changes no function's body", name)
+	}
+	return text, nil
+}
+
+// callTwin returns the statements with which a function leaves its work to its twin.
+func callTwin(f *ast.FuncDecl, suffix string) string {
+	var args []string
+	for _, field := range f.Type.Params.List {
+		for _, name := range field.Names {
+			if name.Name == "_" {
+				args = append(args, "*new("+types.ExprString(field.Type)+")")
+			} else {
+				args = append(args, name.Name)
+			}
+		}
+		if _, isVariadic := field.Type.(*ast.Ellipsis); isVariadic {
+			args[len(args)-1] += "..."
+		}
+	}
+	call := f.Name.Name + suffix + "(" + strings.Join(args, ", ") + ")"
+	if f.Recv != nil {
+		call = f.Recv.List[0].Names[0].Name + "." + call
+	}
+	if f.Type.Results == nil {
+		return call + "; return"
+	}
+	return "return " + call
+}
