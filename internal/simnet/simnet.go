@@ -77,12 +77,12 @@ func (n *Net) Spoil(f Fault) (mend func()) {
 	}
 }
 
-// Reset breaks every stream of an address, as a firewall does that forgets them. Bytes under way are lost.
-func (n *Net) Reset(ip netip.Addr) {
+// Reset breaks the streams on some links, as a firewall does that forgets them. Bytes under way are lost.
+func (n *Net) Reset(hits func(from, to netip.Addr) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for p := range n.pipes {
-		if p.from == ip || p.to == ip {
+		if hits(p.from, p.to) || hits(p.to, p.from) {
 			p.isReset = true
 			p.wakeLocked()
 		}

@@ -132,7 +132,7 @@ func TestHost_Kill(t *testing.T) {
 // Claim: a reset wakes a reader with an error.
 func TestNet_Reset(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
-		time.AfterFunc(time.Second, func() { p.Reset(ipA) })
+		time.AfterFunc(time.Second, func() { p.Reset(fromA) })
 		if _, err := readWithin(p.atB); !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("read: %v", err)
 		}
