@@ -163,7 +163,7 @@ linters:
       - linters: [contextcheck]
         text: background->background
       # Programs print, exit and read the environment.
-      - path: ^(cmd|examples|jepsen|packaging|tools|bench|sdk/eino/example)/
+      - path: ^(cmd|examples|jepsen|sim|packaging|tools|bench|sdk/eino/example)/
         linters: [forbidigo]
         text: in cmd only
       # These are read in the manual, where a remark for the linter says nothing.

@@ -225,13 +225,13 @@ type paceKey struct{}
 
 // Slowed returns a context in which clients pause factor times as long between their operations.
 func Slowed(ctx context.Context, factor int) context.Context {
-	return context.WithValue(ctx, paceKey{}, time.Duration(factor))
+	return context.WithValue(ctx, paceKey{}, factor)
 }
 
 // pause waits for up to so long.
 func pause(ctx context.Context, rng *rand.Rand, most time.Duration) {
-	if factor, ok := ctx.Value(paceKey{}).(time.Duration); ok {
-		most *= factor
+	if factor, ok := ctx.Value(paceKey{}).(int); ok {
+		most *= time.Duration(factor)
 	}
 	timer := time.NewTimer(time.Duration(rng.Int64N(int64(most))))
 	defer timer.Stop()

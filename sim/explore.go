@@ -1,0 +1,99 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// tally sums up runs.
+type tally struct {
+	runs, faults, ops int
+	virtual, cpu      time.Duration
+	// checked counts what each checker has looked at.
+	checked map[string]int
+}
+
+func (t *tally) add(o outcome) {
+	t.runs, t.faults, t.ops = t.runs+1, t.faults+len(o.plan.Faults), t.ops+o.Ops
+	t.virtual, t.cpu = t.virtual+o.Virtual, t.cpu+o.cpu
+	if t.checked == nil {
+		t.checked = map[string]int{}
+	}
+	for _, v := range o.Verdicts {
+		t.checked[v.Name] += v.Checked
+	}
+}
+
+// String says how much was run, and how fast.
+func (t *tally) String() string {
+	return fmt.Sprintf("%d faults, %d operations, %s of virtual time in %s of processor time (%.1f to 1)",
+		t.faults, t.ops, t.virtual.Round(time.Second), t.cpu.Round(100*time.Millisecond), t.virtual.Seconds()/t.cpu.Seconds())
+}
+
+// search runs the seeds, some at a time, until stops is true of one. It calls stops for one run at a time.
+func search(ctx context.Context, o *orders, run runFunc, stops func(outcome) bool) (t tally, found *outcome, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var mu sync.Mutex // guards the results
+	var workers sync.WaitGroup
+	for first := range min(o.parallel, o.seeds) {
+		workers.Go(func() {
+			for i := first; i < o.seeds; i += o.parallel {
+				got, failure := run(ctx, o.plan(i))
+				mu.Lock()
+				switch {
+				case found != nil || err != nil:
+				case failure != nil:
+					err = failure
+				default:
+					if t.add(got); stops(got) {
+						found = &got
+					}
+				}
+				isOver := found != nil || err != nil
+				mu.Unlock()
+				if isOver {
+					cancel()
+					return
+				}
+			}
+		})
+	}
+	workers.Wait()
+	return t, found, err
+}
+
+// explore runs the seeds, and explains the first that fails.
+func explore(ctx context.Context, o *orders, run runFunc, out io.Writer) error {
+	t, failed, err := search(ctx, o, run, func(got outcome) bool {
+		var single tally
+		single.add(got)
+		say(out, "seed %d %v: %s", got.plan.Seed, got.plan.Workloads, &single)
+		return len(got.findings()) > 0
+	})
+	switch {
+	case err != nil:
+		return err
+	case failed != nil:
+		return explain(ctx, *failed, o.shrinkRuns, run, out)
+	}
+	for _, name := range slices.Sorted(maps.Keys(t.checked)) {
+		if t.checked[name] == 0 {
+			say(out, "nothing to check: %s", name)
+		} else {
+			say(out, "ok: %s (%d checked)", name, t.checked[name])
+		}
+	}
+	say(out, "%d seeds: %s", t.runs, &t)
+	return nil
+}
+
+func say(out io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(out, format+"\n", args...) }

@@ -1,0 +1,241 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/internal/simnet"
+	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/history"
+	"github.com/hawserdb/hawser/jepsen/judge"
+	"github.com/hawserdb/hawser/jepsen/trial"
+	"github.com/hawserdb/hawser/jepsen/workload"
+)
+
+const (
+	size = 3
+	// clients of each workload: the fewest with which the bank has all its roles.
+	clients = 3
+
+	secretFile = "secret"
+	judgeAddr  = "127.77.0.100:80"
+)
+
+// world is a cluster with its clients. It is a trial.Cluster.
+type world struct {
+	Plan
+
+	net      *simnet.Net
+	nodes    []*node
+	trial    *trial.Trial
+	recorder *history.Recorder
+	log      *slog.Logger
+	// syncTime is how long a sync of a healthy disk takes at most.
+	syncTime time.Duration
+	// losing is held by a fault that takes data from a node, until the cluster is whole again.
+	losing sync.Mutex
+
+	mu      sync.Mutex // guards all below
+	shown   []check.Verdict
+	damaged []check.Span
+}
+
+// run runs a plan in the bubble of its caller. An error is one of the harness.
+func run(ctx context.Context, plan Plan) (Result, error) {
+	recorder, err := history.CreateWith("history.jsonl", strictClock())
+	if err := errors.Join(err, os.WriteFile(secretFile, []byte(peer.NewSecret()), 0o600)); err != nil {
+		return Result{}, err
+	}
+	w := &world{Plan: plan, net: simnet.New(plan.Seed), recorder: recorder}
+	w.log = w.logger(os.Stderr)
+	if err := w.start(ctx); err != nil {
+		return Result{}, err
+	}
+	if err := w.try(ctx); err != nil {
+		w.show("the run ends early", err)
+	}
+	ops, err := recorder.Close()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	verdicts := append(w.trial.Check(ops, w.damaged), w.shown...)
+	for _, v := range verdicts {
+		if v.Picture != nil {
+			err = errors.Join(err, os.WriteFile(v.Name+".html", v.Picture, 0o600))
+		}
+	}
+	return Result{Verdicts: verdicts, Ops: len(ops), Virtual: recorder.Now()}, err
+}
+
+// strictClock returns virtual time, but never the same twice: checkers need the order of what happens
+// at one instant.
+func strictClock() func() time.Duration {
+	var mu sync.Mutex
+	var last time.Duration
+	began := time.Now()
+	return func() time.Duration {
+		mu.Lock()
+		defer mu.Unlock()
+		last = max(last+1, time.Since(began))
+		return last
+	}
+}
+
+// start starts the nodes and the judge, and makes the trial.
+func (w *world) start(ctx context.Context) error {
+	rng := rand.New(rand.NewPCG(w.Seed, 0))
+	tuning := drawTuning(rng)
+	latency := pick(rng, 0, 2*time.Millisecond, 10*time.Millisecond)
+	w.syncTime = pick(rng, 0, time.Millisecond, 5*time.Millisecond)
+	w.log.Info("tuning", "latency", latency, "sync", w.syncTime, "commit", tuning.Raft.Commit, "short_log", tuning.Retention.KeepBytes != 0)
+	w.net.Spoil(simnet.Fault{Delay: latency, Hits: func(netip.Addr, netip.Addr) bool { return true }})
+	for i := range size {
+		w.nodes = append(w.nodes, newNode(w, i, tuning, rng))
+	}
+	for _, n := range w.nodes {
+		go n.supervise(ctx)
+	}
+	listener, err := w.net.Host(netip.MustParseAddrPort(judgeAddr).Addr()).Listen(ctx, "tcp", judgeAddr)
+	if err != nil {
+		return err
+	}
+	fences := map[string]uint64{}
+	load := func(lock string) (uint64, error) { return fences[lock], nil }
+	store := func(lock string, fence uint64) error { fences[lock] = fence; return nil }
+	go judge.Server(w.recorder, load, store).Serve(listener) //nolint:errcheck // until the process ends
+
+	site := workload.Site{Judge: judgeAddr, Connect: w.connect}
+	w.trial = &trial.Trial{
+		Seed: w.Seed, Cluster: w, Recorder: w.recorder, Log: w.log, Site: site, Clients: clients, Samples: 30,
+		Workloads: slices.DeleteFunc(workload.All(w.recorder, site), func(l workload.Workload) bool { return !slices.Contains(w.Workloads, l.Name()) }),
+	}
+	return nil
+}
+
+func (w *world) try(ctx context.Context) error {
+	founding, cancel := context.WithTimeout(ctx, trial.RecoverTime)
+	defer cancel()
+	if err := w.Ready(founding); err != nil {
+		return &trial.ShownError{What: "the cluster does not begin", Err: err}
+	}
+	stop, err := w.trial.Watch(ctx)
+	defer stop()
+	if err != nil {
+		return err
+	}
+	if err := w.trial.Work(workload.Slowed(ctx, w.Pace), w.Duration, w.inject); err != nil {
+		return err
+	}
+	return w.trial.Inspect(ctx)
+}
+
+// inject lets each fault happen at its time, and returns when ctx has ended and all are healed.
+func (w *world) inject(ctx context.Context) error {
+	var faults sync.WaitGroup
+	for _, f := range w.Faults {
+		faults.Go(func() {
+			if !sleep(ctx, f.At) {
+				return
+			}
+			ctx, cancel := context.WithTimeout(ctx, f.For)
+			defer cancel()
+			k := kinds[f.Kind]
+			hit := &hit{world: w, rng: rand.New(rand.NewPCG(w.Seed, uint64(f.At)))}
+			hit.victims = k.whom(hit)
+			w.log.Warn("fault begins", "fault", f, "nodes", hit.victims)
+			k.do(hit, ctx)
+			w.log.Warn("fault is over", "fault", f)
+		})
+	}
+	<-ctx.Done()
+	faults.Wait()
+	return nil
+}
+
+// show notes a failure that no checker finds. A *trial.ShownError has a name of its own.
+func (w *world) show(name string, err error) {
+	if shown, ok := errors.AsType[*trial.ShownError](err); ok {
+		name = shown.What
+	}
+	w.log.Error("finding", "name", name, "error", err)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.shown = append(w.shown, check.Verdict{Name: name, Violations: []string{fmt.Sprintf("at %.3fs: %v", w.recorder.Now().Seconds(), err)}})
+}
+
+// clientIP is the address of a client; each has its own.
+func clientIP(id int) netip.Addr { return netip.AddrFrom4([4]byte{127, 78, byte(id >> 8), byte(id)}) }
+
+func (w *world) connect(ctx context.Context, id int, address string) (net.Conn, error) {
+	return w.net.Host(clientIP(id)).DialContext(ctx, "tcp", address)
+}
+
+// Nodes implements trial.Cluster.
+func (w *world) Nodes() (nodes []trial.Node) {
+	for _, n := range w.nodes {
+		nodes = append(nodes, trial.Node{Name: n.cfg.Name, Client: n.cfg.ClientAddr})
+	}
+	return nodes
+}
+
+// Ready implements trial.Cluster.
+func (w *world) Ready(ctx context.Context) error {
+	for _, n := range w.nodes {
+		if err := retry(ctx, n.ready); err != nil {
+			return fmt.Errorf("%s is not ready: %w", n, err)
+		}
+	}
+	return nil
+}
+
+// Metric implements trial.Cluster.
+func (w *world) Metric(ctx context.Context, i int, name string) (string, error) {
+	transport := &http.Transport{DialContext: w.net.Host(clientIP(workload.Harness)).DialContext, DisableKeepAlives: true, DisableCompression: true}
+	return trial.Metric(ctx, &http.Client{Transport: transport}, w.nodes[i].cfg.HTTPAddr, name)
+}
+
+// logger returns a logger whose times are those of the history.
+func (w *world) logger(out io.Writer) *slog.Logger {
+	began := w.recorder.Began()
+	return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey && a.Value.Kind() == slog.KindTime {
+			a.Value = slog.StringValue(fmt.Sprintf("%.4f", a.Value.Time().Sub(began).Seconds()))
+		}
+		return a
+	}}))
+}
+
+// sleep reports whether the time has passed before ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// retry calls try, for two seconds at most each time, until it succeeds or ctx ends. It returns the last error.
+func retry(ctx context.Context, try func(context.Context) error) error {
+	for {
+		trying, cancel := context.WithTimeout(ctx, 2*time.Second)
+		err := try(trying)
+		cancel()
+		if err == nil || !sleep(ctx, 100*time.Millisecond) {
+			return err
+		}
+	}
+}
