@@ -229,6 +229,36 @@ func TestReplica_LeaderGoesOnAfterASkippedInstall(t *testing.T) {
 	}
 }
 
+// A leader that has its whole log may send it from the first entry on to a replica that has taken
+// over a checkpoint meanwhile. The replica stores only what follows the checkpoint: a log that ends
+// before it would take no later entry, and count as damaged at the next start.
+func TestReplica_StoresNoEntryThatItsCheckpointHas(t *testing.T) {
+	g := newGroup(t, 3, nil)
+	leader := g.leader()
+	away := g.follower(leader)
+	g.stop(away.id)
+	g.propose(leader, 50, 10)
+	dir := filepath.Join(g.base, "fetched")
+	meta, err := leader.machine.Checkpoint(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.propose(leader, 5, 10)
+	m, err := fsm.Open(filepath.Join(away.dir, "state"), fsm.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = Adopt(Config{ID: away.id, Dir: away.dir, Machine: m, Logger: testLogger(t), Retention: Retention{SegmentBytes: 1 << 20}}, dir, meta)
+	if err := errors.Join(err, m.Close()); err != nil {
+		t.Fatal(err)
+	}
+	away = g.start(away.id)
+	g.same(leader)
+	if first, _ := away.replica.logs.bounds(); first != meta.Index+1 {
+		t.Errorf("the log begins at %d, after a checkpoint at %d", first, meta.Index)
+	}
+}
+
 // A replica that does not lead keeps the log from an entry that is held, and
 // cuts it when the hold is gone.
 func TestReplica_HoldKeepsTheLog(t *testing.T) {

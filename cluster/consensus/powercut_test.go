@@ -60,6 +60,7 @@ func TestLogStore_StartCountsWhatIsDurable(t *testing.T) {
 		return l
 	}
 	test := func(t *testing.T) {
+		t.Helper()
 		failures(t, func(d *simdisk.Disk) func() error {
 			l := open(t, d)
 			l.store(t, entries(1, 1, 1, 5000))

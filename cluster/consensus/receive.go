@@ -18,6 +18,8 @@ type receiver interface {
 	Term() uint64
 	// Holds reports whether the log has the entry.
 	Holds(id entryID) bool
+	// Emptied returns the last entry of the snapshot if the log is empty, else zeros.
+	Emptied() entryID
 	// Applied returns the index that the machine applied.
 	Applied() uint64
 	// Decide says what to do with a snapshot that would help.
@@ -56,6 +58,7 @@ func (t *transport) receive(rpc raft.RPC) {
 			rpc.Respond(&raft.AppendEntriesResponse{}, fmt.Errorf("refused damaged entries: %w", err))
 			return
 		}
+		skipCovered(req, t.receiver.Emptied())
 		if len(req.Entries) > 0 && t.receiver.Behind() {
 			t.wg.Go(func() { t.holdBack(); t.forward(rpc) })
 			return
@@ -69,6 +72,23 @@ func (t *transport) receive(rpc raft.RPC) {
 		return
 	}
 	t.forward(rpc)
+}
+
+// skipCovered takes the entries out of req that a snapshot covers, which has emptied the log. A leader
+// that does not know of the snapshot goes back to entry 1, and raft would store the log from there: it
+// would end before the snapshot, take no entry after it, and count as damaged at the next start. The
+// covered entries are committed, so the leader may count them as stored.
+func skipCovered(req *raft.AppendEntriesRequest, snapshot entryID) {
+	if len(req.Entries) == 0 || req.PrevLogEntry >= snapshot.index {
+		return
+	}
+	covered := snapshot.index - req.PrevLogEntry
+	if covered > uint64(len(req.Entries)) {
+		req.PrevLogTerm, req.Entries, req.LeaderCommitIndex = snapshot.term, nil, 0
+	} else {
+		req.PrevLogTerm, req.Entries = req.Entries[covered-1].Term, req.Entries[covered:]
+	}
+	req.PrevLogEntry = snapshot.index
 }
 
 // Candidate implements receiver. Raft refuses its vote to whoever is no voter of

@@ -35,6 +35,7 @@ type fakeReceiver struct {
 
 func (f *fakeReceiver) Term() uint64           { return f.term }
 func (f *fakeReceiver) Holds(id entryID) bool  { return id == f.holds }
+func (f *fakeReceiver) Emptied() entryID       { return entryID{} }
 func (f *fakeReceiver) Applied() uint64        { return f.applied }
 func (f *fakeReceiver) Decide(entryID) Install { return f.decision }
 

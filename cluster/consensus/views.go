@@ -34,6 +34,16 @@ func (i *inbound) Term() uint64 { return (*Replica)(i).Term() }
 // Holds implements receiver.
 func (i *inbound) Holds(id entryID) bool { return i.logs.holds(id) }
 
+// Emptied implements receiver.
+func (i *inbound) Emptied() entryID {
+	i.logs.mu.Lock()
+	defer i.logs.mu.Unlock()
+	if i.logs.last != 0 {
+		return entryID{}
+	}
+	return i.logs.installed
+}
+
 // Applied implements receiver.
 func (i *inbound) Applied() uint64 { return (*Replica)(i).appliedIndex() }
 
