@@ -6,6 +6,8 @@ package client_test
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -221,5 +223,19 @@ func TestReadBase_RepeatsOverALongHistory(t *testing.T) {
 	v, err := dial(t, cluster).Agent("a").Save(t.Context(), []byte("new"), client.Overwrite(), client.ReadBase())
 	if err != nil || v.Number != hawser.IdempotencyWindow+11 {
 		t.Errorf("version %d: %v", v.Number, err)
+	}
+}
+
+// Claim: no kind of save sends a state that has another hash than the expected one.
+func TestSave_ExpectSHA256(t *testing.T) {
+	_, c := start(t, 1)
+	a, expect := c.Agent("a"), client.ExpectSHA256(sha256.Sum256([]byte("this")))
+	_, alone := a.Save(t.Context(), []byte("that"), expect)
+	_, together := c.SaveAll(t.Context(), client.SaveOf(a, []byte("that"), expect))
+	if !errors.Is(alone, hawser.ErrInvalid) || !errors.Is(together, hawser.ErrInvalid) {
+		t.Errorf("got %v and %v, want ErrInvalid", alone, together)
+	}
+	if v, err := a.Save(t.Context(), []byte("this"), expect); err != nil || v.Number != 1 {
+		t.Errorf("saved version %d: %v", v.Number, err)
 	}
 }

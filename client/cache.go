@@ -20,6 +20,7 @@ type versionAt struct {
 	sha        hawser.Hash
 	chain      record.Chain
 	marks      *marks // of its hash; nil for none
+	crc        uint32 // CRC-32C of the state when the client hashed it; 0 for none
 }
 
 // before reports whether v is an older version than w, or of an older life of
@@ -34,6 +35,11 @@ type held struct {
 	versionAt
 	state []byte
 	users int // guarded by the cache's mutex
+}
+
+// vouchesFor reports whether a copy of h's state has the SHA-256 sha, without hashing it again.
+func (h *held) vouchesFor(state []byte, sha hawser.Hash) bool {
+	return h.crc != 0 && h.sha == sha && h.crc == record.Checksum(state)
 }
 
 // cost returns the memory of a held content and what is around it.

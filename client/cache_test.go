@@ -121,3 +121,16 @@ func TestCache_ReusesMemory(t *testing.T) {
 		t.Errorf("the fork's content changed with its source: %.10q", b.state)
 	}
 }
+
+// Claim: a copy spares the hash only if it is as it was when the client hashed it.
+func TestHeld_VouchesOnlyForAnIntactCopy(t *testing.T) {
+	state, v := []byte("a state"), at("a", 1)
+	if (&held{versionAt: v}).vouchesFor(nil, v.sha) {
+		t.Error("a copy without a checksum was taken")
+	}
+	v.crc = record.Checksum(state)
+	h := &held{versionAt: v}
+	if !h.vouchesFor(state, v.sha) || h.vouchesFor([]byte("a stale"), v.sha) || h.vouchesFor(state, hawser.Hash{2}) {
+		t.Error("want the intact copy of this version, and no other")
+	}
+}

@@ -90,6 +90,7 @@ type saveOptions struct {
 	emit        []emission
 	effects     []*hawserv1.EffectEnd
 	readBase    bool
+	sha         hawser.Hash // zero for any
 }
 
 type forkOptions struct {
@@ -221,6 +222,12 @@ func ContentType(contentType string) SaveOption {
 // later reader knows how to read it.
 func Schema(schema string) SaveOption {
 	return saveOption(func(o *saveOptions) { o.schema = schema })
+}
+
+// ExpectSHA256 has a save refuse a state with another SHA-256, with hawser.ErrInvalid and before it
+// sends anything. It spares a caller who got the hash with the state a pass over it. The zero hash matches any state.
+func ExpectSHA256(sha hawser.Hash) SaveOption {
+	return saveOption(func(o *saveOptions) { o.sha = sha })
 }
 
 // DerivedFrom records what the state was computed from: versions of any agents,

@@ -21,6 +21,7 @@ type outgoing struct {
 	state []byte
 	hash  hawser.Hash
 	marks *marks
+	crc   uint32
 	// whole: a node asked for the whole state.
 	whole bool
 	// keyframe is the packed state, nil before it is needed, and for states
@@ -36,7 +37,7 @@ func (a *Agent) outgoing(state []byte) *outgoing {
 	base := a.client.cache.hold(a.id)
 	defer a.client.cache.release(base)
 	sum, found := digest(state, base)
-	return &outgoing{state: state, hash: sum, marks: found}
+	return &outgoing{state: state, hash: sum, marks: found, crc: record.Checksum(state)}
 }
 
 // choose decides in which form a request with this id sends the state: as the

@@ -194,6 +194,9 @@ func (a *Agent) verify(in *incoming, o readOptions, base *held) (state, differen
 	if err != nil {
 		return nil, nil, corrupt("the content that the node sent cannot be unpacked", err)
 	}
+	if in.based && len(in.chain) == 0 && base.vouchesFor(state, v.SHA256) {
+		return state, nil, nil
+	}
 	if got := hawser.Hash(sha256.Sum256(state)); got != v.SHA256 {
 		return nil, nil, corrupt(fmt.Sprintf("the content that the node sent has SHA-256 %s, expected %s", got, v.SHA256), nil)
 	}

@@ -44,6 +44,9 @@ func (a *Agent) Save(ctx context.Context, state []byte, opts ...SaveOption) (haw
 	ctx, cancel := a.client.budget(ctx, len(state))
 	defer cancel()
 	out, req := a.outgoing(state), a.saveRequest(&o)
+	if err := o.checkHash(a.id, out); err != nil {
+		return hawser.Version{}, err
+	}
 	if err := a.take(ctx, "save"); err != nil {
 		return hawser.Version{}, err
 	}
@@ -107,6 +110,16 @@ func (o *saveOptions) check(a *Agent, size int) error {
 		return err
 	}
 	return o.checkID(hawser.RequestSave, agent)
+}
+
+// checkHash refuses a state that is not the one that [ExpectSHA256] names.
+func (o *saveOptions) checkHash(agent hawser.AgentID, out *outgoing) error {
+	if o.sha == (hawser.Hash{}) || o.sha == out.hash {
+		return nil
+	}
+	return &hawser.Error{
+		Code: hawser.CodeInvalid, Op: "save", Key: agent.String(), Msg: fmt.Sprintf("the state has SHA-256 %s, expected %s", out.hash, o.sha),
+	}
 }
 
 // checkID refuses a request id that was made for something else.
@@ -193,7 +206,7 @@ func (a *Agent) sendSave(ctx context.Context, out *outgoing, req *hawserv1.SaveR
 	generation := hawser.Generation(resp.GetHeader().GetGeneration())
 	a.adopt(v, generation)
 	a.client.cache.keep(versionAt{
-		agent: a.id, number: v.Number, generation: generation, sha: v.SHA256, chain: wire.ChainFromProto(resp.GetChain()), marks: out.marks,
+		agent: a.id, number: v.Number, generation: generation, sha: v.SHA256, chain: wire.ChainFromProto(resp.GetChain()), marks: out.marks, crc: out.crc,
 	}, out.state)
 	return v, nil
 }

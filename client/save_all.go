@@ -139,6 +139,9 @@ func (c *Client) joint(saves []Saving) (*jointSave, error) {
 			named++
 		}
 		p.out, p.req = a.outgoing(s.state), a.saveRequest(&p.o)
+		if err := p.o.checkHash(a.id, p.out); err != nil {
+			return nil, err
+		}
 		agents[a.id], j.size = true, j.size+len(s.state)
 		j.parts = append(j.parts, p)
 	}

@@ -42,7 +42,11 @@ func (a *Agent) VoteYes(ctx context.Context, txn string, state []byte, quiet boo
 	a.copyBase(ctx, &o, len(state))
 	req := a.saveRequest(&o)
 	req.Vote = &hawserv1.StagedVote{Txn: txn, Quiet: quiet}
-	_, err = a.sendState(ctx, a.outgoing(state), req, id, repeat)
+	out := a.outgoing(state)
+	if err := o.checkHash(a.id, out); err != nil {
+		return err
+	}
+	_, err = a.sendState(ctx, out, req, id, repeat)
 	return err
 }
 

@@ -46,18 +46,25 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 	if err != nil {
 		return nil, err
 	}
-	if in.ContentType == deltaType {
+	isDelta := in.ContentType == deltaType
+	if isDelta {
 		if err := s.rebuild(ctx, a, in); err != nil {
 			return nil, err
 		}
-	} else if in.Digest != (digest{}) && sha256.Sum256(in.State) != in.Digest {
-		return nil, invalid("Repr-Digest", "the body has another SHA-256; nothing was saved")
 	}
 	var v hawser.Version
 	err = in.perform(ctx, s, hawser.RequestSave, a, func(writes []client.WriteOption) (err error) {
-		v, err = a.Save(ctx, in.State, withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase())...)
+		v, err = a.Save(ctx, in.State, withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema),
+			client.ReadBase(), client.ExpectSHA256(hawser.Hash(in.Digest)))...)
 		return err
 	})
+	// The client compares the digest, so that a sound state is hashed only once.
+	if hawser.CodeOf(err) == hawser.CodeInvalid && in.Digest != (digest{}) && sha256.Sum256(in.State) != in.Digest {
+		if isDelta {
+			return nil, needsWhole(a, "the delta does not give the state of the Repr-Digest")
+		}
+		return nil, invalid("Repr-Digest", "the body has another SHA-256; nothing was saved")
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -74,14 +81,11 @@ func contentType(said string) client.SaveOption {
 
 const deltaType = "application/vnd.hawser.delta"
 
-// rebuild replaces a body that is a delta by the state, and compares that with the Repr-Digest.
+// rebuild replaces a body that is a delta by the state.
 func (s *Server) rebuild(ctx context.Context, a *client.Agent, in *saveRequest) error {
 	number, isOne := in.Match.one()
 	if !isOne || in.Digest == (digest{}) {
 		return invalid("delta", "needs If-Match, with the one version that it differs from, and the Repr-Digest of the state")
-	}
-	whole := func(why string) error {
-		return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "save", Key: a.ID().String(), Msg: why + "; send the whole state"}
 	}
 	info, err := delta.Inspect(in.State)
 	if err != nil || info.Size > hawser.MaxStateSize || info.BaseSize > hawser.MaxStateSize {
@@ -92,14 +96,18 @@ func (s *Server) rebuild(ctx context.Context, a *client.Agent, in *saveRequest) 
 	}
 	base, err := restoreHere(ctx, a, number)
 	if err != nil {
-		return whole(fmt.Sprintf("version %d is not there", number))
+		return needsWhole(a, fmt.Sprintf("version %d is not there", number))
 	}
 	state, err := delta.Apply(base.State, in.State, hawser.MaxStateSize)
-	if err != nil || sha256.Sum256(state) != in.Digest {
-		return whole(fmt.Sprintf("with version %d the delta does not give the state of the Repr-Digest", number))
+	if err != nil {
+		return needsWhole(a, fmt.Sprintf("the delta does not fit version %d", number))
 	}
 	in.State, in.ContentType = state, in.DeltaOf
 	return nil
+}
+
+func needsWhole(a *client.Agent, why string) error {
+	return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "save", Key: a.ID().String(), Msg: why + "; send the whole state"}
 }
 
 // restoreHere restores a version from this node, or from another one if this one has not heard of it.
