@@ -25,6 +25,7 @@ type DB struct {
 
 	moments moments
 	closing atomic.Bool
+	opening opening
 	// deletes counts the deletes that were committed.
 	deletes atomic.Uint64
 	// slow is when the disk was called slow last, nil for never.
@@ -50,6 +51,7 @@ func open(dir string, opts Options, progress *disk.Progress) (*DB, error) {
 	go func() {
 		done <- guard(func() (err error) {
 			d.db, err = pebble.Open(dir, pebbleOptions(d, cache))
+			d.opening.isOver.Store(true)
 			return err
 		})
 	}()

@@ -10,14 +10,13 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
 // guardedFS fails the engine when a directory cannot be synced, and lets the
 // goroutine go no further: the store panics there, on a goroutine of its own,
 // where nobody could turn the panic into a reason to halt. It also notes each
-// write that returns, see [disk.Progress].
+// write that returns, see disk.Progress.
 type guardedFS struct {
 	vfs.FS
 	d *DB
@@ -40,7 +39,7 @@ func (g *guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fil
 	if err := g.syncBeforeMarker(name); err != nil {
 		return nil, err
 	}
-	f, err := g.watched(g.FS.Create(name, category))
+	f, err := g.watched(name)(g.FS.Create(name, category))
 	if err == nil && strings.HasSuffix(name, ".sst") {
 		f = &tableFile{File: f}
 	}
@@ -72,49 +71,57 @@ func (g *guardedFS) syncBeforeMarker(name string) error {
 
 // OpenReadWrite opens a file to change it.
 func (g *guardedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
-	return g.watched(g.FS.OpenReadWrite(name, category, opts...))
+	return g.watched(name)(g.FS.OpenReadWrite(name, category, opts...))
 }
 
 // ReuseForWrite renames a file to write it anew.
 func (g *guardedFS) ReuseForWrite(oldname, newname string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	return g.watched(g.FS.ReuseForWrite(oldname, newname, category))
+	return g.watched(newname)(g.FS.ReuseForWrite(oldname, newname, category))
 }
 
-func (g *guardedFS) watched(f vfs.File, err error) (vfs.File, error) {
-	if err != nil {
-		return nil, err
+// Rename renames a file.
+func (g *guardedFS) Rename(oldname, newname string) error {
+	return g.d.refused(oldname, g.FS.Rename(oldname, newname))
+}
+
+// watched returns a function that takes the results of opening the file name.
+func (g *guardedFS) watched(name string) func(vfs.File, error) (vfs.File, error) {
+	return func(f vfs.File, err error) (vfs.File, error) {
+		if err != nil {
+			return nil, g.d.refused(name, err)
+		}
+		return &watchedFile{File: f, d: g.d, name: name}, nil
 	}
-	return &watchedFile{File: f, disk: g.d.disk}, nil
 }
 
 // watchedFile notes each write and sync that returns.
 type watchedFile struct {
 	vfs.File
-	disk *disk.Progress
+	d    *DB
+	name string
+}
+
+func (f *watchedFile) returned(err error) error {
+	f.d.disk.Returned()
+	return f.d.refused(f.name, err)
 }
 
 func (f *watchedFile) Write(b []byte) (int, error) {
-	defer f.disk.Returned()
-	return f.File.Write(b)
+	n, err := f.File.Write(b)
+	return n, f.returned(err)
 }
 
 func (f *watchedFile) WriteAt(b []byte, at int64) (int, error) {
-	defer f.disk.Returned()
-	return f.File.WriteAt(b, at)
+	n, err := f.File.WriteAt(b, at)
+	return n, f.returned(err)
 }
 
-func (f *watchedFile) Sync() error {
-	defer f.disk.Returned()
-	return f.File.Sync()
-}
+func (f *watchedFile) Sync() error { return f.returned(f.File.Sync()) }
 
-func (f *watchedFile) SyncData() error {
-	defer f.disk.Returned()
-	return f.File.SyncData()
-}
+func (f *watchedFile) SyncData() error { return f.returned(f.File.SyncData()) }
 
 func (f *watchedFile) SyncTo(length int64) (fullSync bool, err error) {
-	defer f.disk.Returned()
+	defer f.d.disk.Returned()
 	return f.File.SyncTo(length)
 }
 

@@ -5,9 +5,11 @@ package engine
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/simdisk"
 )
@@ -64,6 +66,40 @@ func TestHome_PowerCutInTheStartAfterAKill(t *testing.T) {
 		for _, cut := range during(d, func() { start(d) }) {
 			cut.Restart(simdisk.Torn)
 			start(cut)
+		}
+	}
+}
+
+// Claim: a start with a compaction due fails without a panic if the disk is full when the store
+// writes its options. Method: the disk just before each table of some flushes and their compaction.
+func TestHome_FullDiskInAStartThatCompacts(t *testing.T) {
+	d := simdisk.New(1)
+	_, db, err := OpenHome("/home", small(d.FS()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = db.Discard() }()
+	killed := make(chan *simdisk.Disk, 20)
+	d.Watch(func(change string) {
+		if strings.HasPrefix(change, "create") && strings.HasSuffix(change, ".sst") && len(killed) < cap(killed)/2 {
+			killed <- d.Clone()
+		}
+	})
+	for len(killed) < cap(killed)/2 {
+		set(t, db, "a", "1", "z", "1")
+		if err := db.Flush(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range len(killed) {
+		d := <-killed
+		d.Watch(func(change string) {
+			if strings.HasSuffix(change, ".dbtmp") {
+				d.SetFree(0)
+			}
+		})
+		if _, _, err := OpenHome("/home", small(d.FS())); !halt.Full(err) {
+			t.Errorf("a start on a full disk: %v", err)
 		}
 	}
 }

@@ -100,6 +100,7 @@ func pebbleOptions(d *DB, cache *pebble.Cache) *pebble.Options {
 		ReadOnly:                    o.ReadOnly,
 		EventListener: &pebble.EventListener{
 			BackgroundError: d.backgroundError,
+			CompactionBegin: d.compactionBegin,
 			DataCorruption:  d.dataCorruption,
 			DiskSlow:        d.diskSlow,
 			WriteStallBegin: d.writeStall,
