@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -43,11 +44,11 @@ Example:
 						BeforeDeletes []uint64 `json:"before_deletes"`
 					}{viewVersion(v), before})
 				}
-				text := fmt.Sprintf("%s is there, the newest version is %d\n", escape(v.Agent.String()), v.Number)
+				lines := []string{fmt.Sprintf("%s is there, the newest version is %d\n", escape(v.Agent.String()), v.Number)}
 				for _, number := range before {
-					text += continueFrom(c, v.Agent.Name, number)
+					lines = append(lines, continueFrom(c, v.Agent.Name, number))
 				}
-				_, err = fmt.Fprint(p.stdout, text)
+				_, err = fmt.Fprint(p.stdout, strings.Join(lines, ""))
 				return err
 			})
 		},

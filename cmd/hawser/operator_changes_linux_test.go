@@ -52,7 +52,7 @@ func TestOperator_UndeleteARunningAgent(t *testing.T) {
 	eventually(t, func() bool { return f.featureLevel(t) == fsm.MaxLevel })
 	conn := f.dial(t, "crew")
 	run := func(state string) {
-		claim, err := conn.Agent("crew/a").Claim(t.Context(), client.TTL(commandLimit), client.NoWait())
+		claim, err := conn.Agent("crew/a").Claim(t.Context(), client.TTL(commandLimit))
 		for i := 0; i < 117 && err == nil; i++ {
 			_, err = claim.Save(t.Context(), fmt.Append(nil, state, i+1))
 		}
@@ -207,11 +207,19 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 	if previous == "" {
 		plan[0].Dir = released.Data(t, "bc06c10a")
 	}
+	if err := os.Mkdir(filepath.Join(dir, "backups"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	key := filepath.Join(dir, "key")
+	want(t, codeOK, "", "secret", "generate", "-f", key)
 	s := &shift{fleet: startFleetOf(t, dir, plan, func(i int) []string {
 		if i == nodes-1 { // one node is enough
 			return []string{"env", "HAWSER_HOLD_UPGRADE=manual"}
 		}
-		return nil
+		if i == 0 {
+			return []string{"env", "HAWSER_ENCRYPTION_KEY_FILE=" + key}
+		}
+		return []string{"env", "HAWSER_LOG_STORE=boltdb"}
 	})}
 	if previous != "" {
 		s.upgradeAndGoBack(t, previous)
@@ -289,7 +297,7 @@ func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
 	}
 	s.waitReady(t)
 	eventually(t, func() bool { return !s.tells(t, "upgrade-held") })
-	if got := s.hawser(t, "", "cluster", "finish-upgrade"); got.code == codeOK || !strings.Contains(got.stderr, "earlier version") {
+	if got := s.hawser(t, "", "cluster", "finish-upgrade", "--timeout", "2m"); got.code == codeOK || !strings.Contains(got.stderr, "earlier version") {
 		t.Fatalf("finished with a node that has gone back: %+v", got)
 	}
 	use(previous)
@@ -301,6 +309,7 @@ func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
 		s.want(t, codeOK, "", "snapshot", "verify", filepath.Join(s.dir, name+".hawser"))
 	}
 	s.want(t, codeOK, "", "state", "verify")
+	s.want(t, codeOK, "", "backup", "list", "--backup-to", filepath.Join(s.dir, "backups"))
 
 	use(current)
 	s.restartAll(t)
@@ -320,6 +329,7 @@ func (f *fleet) work(t *testing.T, name string) {
 		{"agent", "run", a, "--", "true"},
 		{"retention", "set", name, "--keep-last", "10"},
 		{"snapshot", "save", filepath.Join(f.dir, name+".hawser")},
+		{"backup", "now", "--backup-to", filepath.Join(f.dir, "backups")},
 	} {
 		f.want(t, codeOK, name, slices.Concat(args[:2], []string{"--timeout", "2m"}, args[2:])...)
 	}
