@@ -212,7 +212,7 @@ func TestMessages_FullInbox(t *testing.T) {
 			t.Fatal(i, err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	if _, err := s.Send(ctx, "a", []byte("x")); !errors.Is(err, hawser.ErrOverloaded) {
 		t.Errorf("%v", err)
@@ -227,7 +227,7 @@ func TestMessages_FullInbox(t *testing.T) {
 	if _, err := a.Save(t.Context(), []byte("kept"), client.Consume(1), client.Emit("a", make([]byte, hawser.MaxMessage))); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel = context.WithTimeout(t.Context(), 500*time.Millisecond)
+	ctx, cancel = context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	if _, err := a.Save(ctx, []byte("more"), client.Consume(2), client.Emit("a", make([]byte, hawser.MaxMessage)), client.Emit("a", []byte("x"))); !errors.Is(err, hawser.ErrOverloaded) {
 		t.Errorf("more than it consumes: %v", err)

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -294,13 +295,15 @@ func TestService_WhatSettlesAnOpenOutcome(t *testing.T) {
 // A call that finds no leader says, before its deadline, that nothing was
 // executed, instead of leaving the caller to guess.
 func TestService_AnswersBeforeTheDeadline(t *testing.T) {
-	s, l := start(t)
-	l.fail = func(int, fsm.Command) (bool, error) { return false, hawser.ErrUnavailable }
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if _, err := s.Save(ctx, saveOf("a", []byte("x"), 0)); !errors.Is(err, hawser.ErrUnavailable) || ctx.Err() != nil {
-		t.Fatalf("got %v; deadline over: %v", err, ctx.Err())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s, l := start(t)
+		l.fail = func(int, fsm.Command) (bool, error) { return false, hawser.ErrUnavailable }
+		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+		defer cancel()
+		if _, err := s.Save(ctx, saveOf("a", []byte("x"), 0)); !errors.Is(err, hawser.ErrUnavailable) || ctx.Err() != nil {
+			t.Fatalf("got %v; deadline over: %v", err, ctx.Err())
+		}
+	})
 }
 
 // A refusal that repeating cannot change comes back at once.

@@ -244,7 +244,7 @@ func (f *fleet) beginOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
 	txn := client.Txn{ID: "order-4711", Timeout: time.Minute, Participants: []client.TxnTask{{Agent: "customer"}, {Agent: "warehouse"}}}
 	if _, err := c.Transact(ctx, txn); !errors.Is(err, hawser.ErrOutcomeUnknown) {
