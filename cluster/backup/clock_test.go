@@ -138,6 +138,26 @@ func TestSchedule_Unchanged(t *testing.T) {
 	})
 }
 
+// A mistake after a long idle time can be undone for as long as any other: the last archive before the
+// mistake stays, although its date is too old.
+func TestSchedule_KeepsTheStateOfAnIdleTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, names := stocked(0)
+		s.idle = true
+		n := start(s, 0, 0)
+		defer n.Close()
+		time.Sleep(10*day + time.Minute)
+		s.set(func() { s.idle = false })
+		time.Sleep(2*day - time.Hour)
+		if !s.has(names[0]) || s.left(names) != 1 {
+			t.Errorf("is the last archive of the idle time there? %v; %d old ones are", s.has(names[0]), s.left(names))
+		}
+		if time.Sleep(14 * time.Hour); s.has(names[0]) {
+			t.Error("it stays for longer than the archive after it")
+		}
+	})
+}
+
 // An idle cluster writes archives until there are three.
 func TestSchedule_UnchangedFromTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -12,7 +12,8 @@
 // there are three.
 //
 // Archives are dated by the cluster's clock. An archive is too old only if the node's own clock
-// agrees, few go at a time, and the newest good ones always stay.
+// agrees, few go at a time, and the newest good ones always stay. The last archive before an idle
+// time stays as long as the first one after it.
 //
 // After each new archive, a node takes agents that were purged out of the older ones. It writes
 // each anew, and others go on where it stops.

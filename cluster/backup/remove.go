@@ -15,6 +15,8 @@ const (
 	// catchUp is how many intervals' worth of archives a node removes at a time. So a wrong clock of
 	// the whole cluster has to last for days to cost most of the archives.
 	catchUp = 4
+	// usualGap is how many intervals lie between two archives at most, unless the cluster was idle or down.
+	usualGap = 2
 	// maxApart is by how much the node's clock may differ from the cluster's without a warning.
 	maxApart = time.Minute
 	// abandoned is how long an unfinished archive has not grown if nobody writes it any more.
@@ -65,7 +67,7 @@ func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) er
 		return err
 	}
 	removed, left, err := archives.Prune{
-		Before: before, Span: catchUp * s.cfg.Every,
+		Before: before, Span: catchUp * s.cfg.Every, Gap: usualGap * s.cfg.Every,
 		Check: func(f archives.File, thorough bool) error { return s.check(ctx, f, secrets, thorough) },
 	}.In(ctx, s.cfg.To, l.past)
 	if removed > 0 {

@@ -149,7 +149,7 @@ func TestPrune(t *testing.T) {
 		if err != nil || len(unfinished) != 1 {
 			t.Fatal(unfinished, err)
 		}
-		_, _, err = archives.Prune{Before: noon.Add(before), Span: span, Check: func(f archives.File, thorough bool) error {
+		_, _, err = archives.Prune{Before: noon.Add(before), Span: span, Gap: time.Hour, Check: func(f archives.File, thorough bool) error {
 			if verified = thorough; slices.Contains(damaged, f.Name) {
 				return errors.New("damaged")
 			}

@@ -24,6 +24,9 @@ type Prune struct {
 	Before time.Time
 	// Span bounds one call: it removes only archives that were begun within Span of the oldest.
 	Span time.Duration
+	// Gap is the longest usual time from one archive to the next. An archive with a longer gap after it
+	// is the only one with the data of all that time, so it stays until the next one is too old.
+	Gap time.Duration
 	// Check returns why an archive is not good. It is to verify all bytes if thorough is set: few
 	// archives will be left then.
 	Check func(f File, thorough bool) error
@@ -34,7 +37,10 @@ type Prune struct {
 // counts those that stay only because of Span.
 func (p Prune) In(ctx context.Context, place Place, files []File) (removed, left int, err error) {
 	young := slices.IndexFunc(files, func(f File) bool { return f.At.Before(p.Before) })
-	if young < 0 || len(files) <= Spared {
+	if young > 0 && files[young-1].At.Sub(files[young].At) > p.Gap {
+		young++
+	}
+	if young < 0 || young == len(files) || len(files) <= Spared {
 		return 0, 0, nil
 	}
 	stay, err := p.spare(files, young < mostTried)
