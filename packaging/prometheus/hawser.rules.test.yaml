@@ -33,6 +33,16 @@ tests:
               description: 'Run "hawser doctor".'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#disk-slow'
 
+  - name: an upgrade that the operator holds is no fault
+    interval: 1m
+    input_series:
+      - series: 'hawser_condition{job="hawser",instance="a:7480",name="upgrade-held"}'
+        values: '1x10'
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: HawserWarning
+        exp_alerts: []
+
   - name: a node that is gone, and one that is not ready
     interval: 1m
     input_series:

@@ -11,7 +11,7 @@ groups:
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#{{ $labels.name }}"
 
       - alert: HawserWarning
-        expr: max by (job, cluster, name) (hawser_condition{name!~"storage-full|replicas-differ|leader-missing"}) > 0
+        expr: max by (job, cluster, name) (hawser_condition{name!~"storage-full|replicas-differ|leader-missing", name!="upgrade-held"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
