@@ -187,7 +187,13 @@ func TestOperator_AccessInArchives(t *testing.T) {
 	next.awaitLevel(t)
 	next.want(t, codeOK, "", "token", "create", "admin", "--save-token", file("admin"))
 	next.want(t, codeOK, "", "access", "grant", "admin", "admin")
+	if got := next.want(t, codeOK, "", "snapshot", "restore", saved.File, "--dry-run"); !strings.Contains(got.stderr, "would switch access control on") {
+		t.Errorf("a dry run: %+v", got)
+	}
 	next.want(t, codeOK, "", "snapshot", "restore", saved.File, "--continues", "archive")
+	if got := next.hawser(t, "", "snapshot", "restore", saved.File); !strings.Contains(got.stderr, "a repeat needs an administrator's token") {
+		t.Errorf("a repeat without a token: %+v", got)
+	}
 	refused := func(what string, got result) {
 		t.Helper()
 		if got.code == codeOK {

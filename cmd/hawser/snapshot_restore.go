@@ -171,6 +171,9 @@ func (p *program) restoreAll(c *cli.Context, a *snapshot.Archive, conn *client.C
 		}
 		return hint(err, "--%s, --%s and --%s restore agents into a cluster that is in use", flagAgent, flagPrefix, flagAt)
 	}
+	if errors.Is(err, hawser.ErrUnauthenticated) && access.Enforced {
+		return fmt.Errorf("%w; if an earlier run has switched access control on, the restore is complete, and a repeat needs an administrator's token", err)
+	}
 	if errors.Is(err, hawser.ErrInvalid) && !access.IsZero() && strings.Contains(err.Error(), "a newer Hawser") {
 		return hint(err, "nodes of older versions take no tokens and rules: upgrade them, or add --%s", flagWithoutAccess)
 	}
@@ -182,12 +185,15 @@ func (p *program) restoreAll(c *cli.Context, a *snapshot.Archive, conn *client.C
 			return hint(err, "everything was restored, but clients of cluster %s do not come here yet; repeat the same command", before)
 		}
 	}
+	if access.Enforced && view.DryRun {
+		say(p.stderr, "the restore would switch access control on, so that you need a token afterwards; --%s leaves it as it is\n", flagWithoutAccess)
+	}
 	if access.Enforced && !view.DryRun { // last, because it may shut this client out
 		if err := conn.Access().EnforceRestored(c.Context); err != nil {
 			return hint(err, "everything was restored, but access control is not on yet; repeat the same command")
 		}
-		say(p.stderr, "access control is on, as in the archive's cluster. Tokens that were revoked after the archive was made\n"+
-			"are good again: check \"hawser token list\"\n")
+		say(p.stderr, "access control is on, as in the archive's cluster: further commands need a token.\n"+
+			"Tokens that were revoked after the archive was made are good again: check \"hawser token list\"\n")
 	}
 	return p.printImported(c, view, a.Summary())
 }
