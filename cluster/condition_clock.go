@@ -45,3 +45,22 @@ func clocksApart(s *sight) (found []condition.Finding) {
 	}
 	return found
 }
+
+// maxTimeAhead is how far the cluster's time may be ahead of the clocks without a condition.
+const maxTimeAhead = 10 * time.Minute
+
+// timeAhead tells that the cluster's time is ahead of the clocks of most voters. A majority of wrong
+// clocks has moved it there, and it cannot go back.
+func timeAhead(s *sight) []condition.Finding {
+	leads := []time.Duration{s.timeAhead}
+	for _, m := range s.members {
+		if m.Voter && m.answers {
+			leads = append(leads, s.now.Sub(time.Unix(0, m.last.Wall)))
+		}
+	}
+	if leads = slices.DeleteFunc(leads, func(d time.Duration) bool { return d <= maxTimeAhead }); len(leads) <= s.voters/2 {
+		return nil
+	}
+	return []condition.Finding{{Text: fmt.Sprintf("the cluster's time is %v ahead of the clocks of most voters: these clocks were ahead when a leader began, or are behind now",
+		slices.Min(leads).Round(time.Minute))}}
+}

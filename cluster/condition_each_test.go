@@ -77,6 +77,9 @@ var hurting = map[string]struct {
 	"clocks-apart":    {func(s *sight) { s.members[1].last.Wall += int64(-90 * time.Second) }, "n3", "is 1m30s behind the clocks of n1 and n2"},
 	"gossip-blocked":  {func(s *sight) { s.members[1].liveness = policy.Dead }, "n3", "open its gossip port"},
 	"versions-differ": {func(s *sight) { s.members[0].version = "0.9" }, "n2", "runs version 0.9, and the leader 1"},
+	"cluster-time-ahead": {func(s *sight) {
+		s.now, s.timeAhead = time.Now().Add(time.Hour), time.Hour
+	}, "", "is 1h0m0s ahead of the clocks of most voters"},
 	"upgrade-held": {func(s *sight) {
 		s.upgrade = &upgrade{level: 2, known: 3, holders: []string{"n2"}, left: time.Hour}
 	}, "", "held by --hold-upgrade of n2, for another 1h0m0s"},
@@ -169,5 +172,26 @@ func TestConditions_EachComesAndGoes(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// One clock that is behind, the leader's too, does not make the cluster's time look ahead. The clock of
+// a single voter does.
+func TestTimeAhead_GoesByMostVoters(t *testing.T) {
+	for name, test := range map[string]struct {
+		hurt func(*sight)
+		want int
+	}{
+		"the leader": {func(s *sight) { s.timeAhead = time.Hour }, 0},
+		"a follower": {func(s *sight) { s.members[0].last.Wall -= int64(time.Hour) }, 0},
+		"both":       {func(s *sight) { s.timeAhead, s.members[0].last.Wall = time.Hour, 1 }, 1},
+		"a standby":  {func(s *sight) { s.timeAhead, s.members[0].last.Wall, s.members[0].Voter = time.Hour, 1, false }, 0},
+		"alone":      {func(s *sight) { s.timeAhead, s.voters, s.members = time.Hour, 1, nil }, 1},
+	} {
+		s := sound()
+		s.now = time.Now()
+		if test.hurt(s); len(timeAhead(s)) != test.want {
+			t.Errorf("%s: %v", name, timeAhead(s))
+		}
 	}
 }

@@ -157,6 +157,13 @@ var conditions = []watched{
 		More:    "operations.md#three-nodes-by-hand",
 	}, true, clocksApart},
 	{condition.Kind{
+		Name: "cluster-time-ahead", After: 30 * time.Second,
+		Help:    "The cluster's time is more than ten minutes ahead of the clocks of most voters.",
+		Follows: "Tokens, versions and deleted agents may have expired early, and new versions and archives get dates in the future.",
+		Do:      "date -u   # on each machine\nhawser cluster status   # the line \"cluster time\"\nhawser backup list --backup-to PLACE   # copy the last archive from before the jump to a safe place",
+		More:    "operations.md#wrong-clocks",
+	}, true, timeAhead},
+	{condition.Kind{
 		Name: "gossip-blocked", After: 30 * time.Second,
 		Help:    "A member answers the leader, and gossip does not reach it.",
 		Follows: "Failures are noticed late.",

@@ -54,6 +54,8 @@ type sight struct {
 	// tokens are those that end and have no successor, and now is the cluster's clock. Only a leader has them.
 	tokens []condition.Token
 	now    time.Time
+	// timeAhead is how far now is ahead of the leader's own clock.
+	timeAhead time.Duration
 	// unencrypted bytes, of sealable, are not under the newest encryption key.
 	unencrypted, sealable int64
 	// backupOverdue says what is wrong if the newest archive is too old.
@@ -103,6 +105,7 @@ func (c *core) see() *sight {
 	if s.leads {
 		s.plans, s.members, s.upgrade = c.controller.Notes(), c.others(), c.upgrade()
 		s.tokens, s.now = n.guard.Ending(), c.now()
+		s.timeAhead = s.now.Sub(n.cfg.Tuning.Wall.Now())
 	}
 	return s
 }

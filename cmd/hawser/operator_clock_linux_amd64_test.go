@@ -4,11 +4,13 @@
 package main
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/archives"
 	"github.com/hawserdb/hawser/internal/long"
 	wallclock "github.com/hawserdb/hawser/jepsen/clock"
 )
@@ -53,4 +55,51 @@ func TestOperator_ClockAhead(t *testing.T) {
 	if !strings.Contains(f.Process(0).Tail(1<<20), "this machine's clock differs from the cluster's") {
 		t.Error("the node did not warn")
 	}
+}
+
+// Claim: when all clocks are ahead at an election, the cluster does what the manual announces. Its time
+// stays ahead, a condition tells so, the last archive from before stays, and a new cluster gets all
+// states with the right time.
+func TestOperator_AllClocksAhead(t *testing.T) {
+	long.Test(t)
+	place := t.TempDir()
+	f := startArchiving(t, 3, place, "--backup-every", "2s", "--backup-keep", "30d")
+	f.archiveChanges(t, place, 1)
+	var walls []*wallclock.Clock
+	for i := range f.Nodes() {
+		wall, err := wallclock.Take(f.Process(i).PID())
+		noError(t, err)
+		noError(t, wall.Set(32*24*time.Hour))
+		walls = append(walls, wall)
+	}
+	isAhead := func(f *fleet) bool {
+		got := f.hawser(t, "", "cluster", "status", "-o", "json")
+		if got.code != codeOK {
+			return false
+		}
+		at, err := time.Parse(time.RFC3339Nano, decode[statusView](t, got.stdout).MachineTime)
+		return err == nil && time.Until(at) > time.Hour
+	}
+	f.await(t, "a new leader moves the cluster's time", func() bool {
+		f.hawser(t, "", "cluster", "transfer")
+		return isAhead(f)
+	})
+	f.archiveChanges(t, place, 4)
+	for _, wall := range walls {
+		noError(t, wall.Set(0))
+	}
+	all := archivesIn(t, place)
+	_, before := archives.SplitAt(all, time.Now().Add(time.Hour))
+	if len(before) == 0 {
+		t.Fatalf("no archive from before the jump is left: %v", all)
+	}
+
+	next := startFleet(t, 1)
+	next.want(t, codeOK, "", "snapshot", "restore", filepath.Join(place, before[0].Name))
+	next.want(t, codeOK, "", "snapshot", "restore", filepath.Join(place, all[0].Name), "--prefix", "a")
+	got, want := next.want(t, codeOK, "", "state", "restore", "a"), f.want(t, codeOK, "", "state", "restore", "a")
+	if got.stdout != want.stdout || isAhead(next) {
+		t.Errorf("the new cluster has %q, want %q; is its time ahead? %v", got.stdout, want.stdout, isAhead(next))
+	}
+	f.await(t, "the doctor names the cause", func() bool { return strings.Contains(f.hawser(t, "", "doctor").stdout, "cluster-time-ahead") })
 }
