@@ -76,8 +76,6 @@ type Node struct {
 	started time.Time
 	// bootID is a random number of this start.
 	bootID uint64
-	// isNew says that the node belonged to no cluster at this start.
-	isNew bool
 
 	dir     *membership.Directory
 	book    *membership.Book
@@ -168,7 +166,6 @@ func (n *Node) open(ctx context.Context) error { //nolint:contextcheck // what i
 	if err := n.openDirectory(); err != nil {
 		return err
 	}
-	n.isNew = n.dir.Node().State().ClusterID.IsZero()
 	if err := n.openEncryption(ctx); err != nil {
 		return err
 	}
@@ -182,7 +179,7 @@ func (n *Node) open(ctx context.Context) error { //nolint:contextcheck // what i
 	n.clientAddr = n.cfg.advertised(ports.client.Addr())
 	n.cfg.GossipAddr = ports.gossip
 	n.peerAddr, err = whenNamed(ctx, n.log, func() (string, error) {
-		return n.cfg.advertisedPeer(ctx, ports.peer.Addr(), !n.isNew)
+		return n.cfg.advertisedPeer(ctx, ports.peer.Addr(), !n.dir.Node().State().ClusterID.IsZero())
 	})
 	if err != nil {
 		return errors.Join(err, ports.close())

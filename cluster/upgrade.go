@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/table"
 )
@@ -40,8 +41,7 @@ type upgrade struct {
 
 // upgrade looks at the members. The node must lead.
 func (c *core) upgrade() *upgrade {
-	info := c.node.machine.Info()
-	u := &upgrade{level: info.Level, known: fsm.MaxLevel}
+	u := &upgrade{level: c.node.machine.Info().Level, known: fsm.MaxLevel}
 	if u.level == fsm.MaxLevel {
 		return u
 	}
@@ -53,10 +53,16 @@ func (c *core) upgrade() *upgrade {
 			u.silent = append(u.silent, m.ID)
 		}
 	}
-	if u.level == table.Level1 && (c.node.isNew || info.Revision == 0) { // a new cluster has no version to go back to
+	u.releaseIfNew(c.node.dir.Node().State().ClusterID)
+	return u
+}
+
+// releaseIfNew drops the holds of a new cluster, which has no version to go back to. A cluster with
+// safe defaults is at level 1 only while it is new: every version that founds one knows level 2.
+func (u *upgrade) releaseIfNew(id membership.ClusterID) {
+	if u.level == table.Level1 && id.HasSafeDefaults() {
 		u.holders, u.left = nil, 0
 	}
-	return u
 }
 
 func (u *upgrade) add(id string, level uint32, hold time.Duration) {

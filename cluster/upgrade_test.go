@@ -9,7 +9,10 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/released"
 )
 
 // Claim: the level rises by itself only if every member answers, knows it and holds nothing. The
@@ -33,6 +36,25 @@ func TestUpgrade_Due(t *testing.T) {
 		test.change(u)
 		if held := upgradeHeld(&sight{upgrade: u}); u.due() != test.due || !errors.Is(u.checkUpgraded(), test.refusal) || (held != nil) != test.isHeld {
 			t.Errorf("%s: level %d is due, the command gets %v, the status has %v", name, u.due(), u.checkUpgraded(), held)
+		}
+	}
+}
+
+// Claim: the id of a cluster tells whether it is new, so that a leader which has just joined keeps the hold too.
+func TestUpgrade_ReleaseIfNew(t *testing.T) {
+	long.Medium(t)
+	for _, test := range []struct {
+		founder, name string
+		level, due    uint32
+	}{{"4d792ae", "n3", 1, 1}, {"bc06c10a", "n1", 1, fsm.MaxLevel}, {"bc06c10a", "n1", 2, 2}} {
+		state, _, err := membership.InspectDirectory(released.Data(t, test.founder), test.name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		u := &upgrade{level: test.level, known: fsm.MaxLevel}
+		u.add("n1", fsm.MaxLevel, HoldUntilFinished)
+		if u.releaseIfNew(state.ClusterID); u.due() != test.due {
+			t.Errorf("%+v: level %d is due", test, u.due())
 		}
 	}
 }
