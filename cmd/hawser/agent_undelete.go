@@ -35,8 +35,8 @@ Example:
 					return err
 				}
 				before, err := lastBeforeDeletes(ctx, agent)
-				if err != nil {
-					return hint(err, "the agent is back; repeat the command to see which versions were deleted")
+				if err != nil { // the agent is back all the same, and a long history may never be listed in time
+					say(p.stderr, "hawser: not all versions were searched for earlier deletes: %s\n", escape(err.Error()))
 				}
 				if wantsJSON(c) {
 					return p.writeJSON(struct {
@@ -55,16 +55,22 @@ Example:
 	}
 }
 
-// lastBeforeDeletes returns the numbers of the versions after which the agent was deleted and made
-// anew, the newest first. The first version of a new agent has no parent.
+// deletesShown is as many deletes as one undelete can undo.
+const deletesShown = 8
+
+// lastBeforeDeletes returns the numbers of the last versions after which the agent was deleted and made
+// anew, the newest first, also with an error. The first version of a new agent has no parent.
 func lastBeforeDeletes(ctx context.Context, agent *client.Agent) ([]uint64, error) {
 	numbers, wasFirst := []uint64{}, false
 	for v, err := range agent.Versions(ctx, client.Limit(0)) {
 		if err != nil {
-			return nil, err
+			return numbers, err
 		}
 		if wasFirst {
 			numbers = append(numbers, v.Number)
+		}
+		if len(numbers) == deletesShown {
+			break
 		}
 		wasFirst = v.Parent == 0
 	}

@@ -92,7 +92,7 @@ func TestOperator_OwnMarksOfDisks(t *testing.T) {
 			}
 			f := startFleetOf(t, dir, plan, func(i int) []string {
 				if i < strict {
-					return []string{"env", "HAWSER_MIN_FREE_DISK=" + strconv.Itoa(1<<60)}
+					return []string{"env", "HAWSER_MIN_FREE_DISK=" + strconv.FormatInt(1<<60, 10)}
 				}
 				return []string{"env", "HAWSER_MIN_FREE_DISK=1"}
 			})
