@@ -48,6 +48,8 @@ type Controller struct {
 	term       uint64 // in which the node leads; 0 when it does not
 	leads      time.Time
 	closeSince map[string]time.Time
+	// since has when this leader first saw each member: nobody is silent for longer than that.
+	since map[string]time.Time
 }
 
 // NewController starts a controller.
@@ -58,7 +60,7 @@ func NewController(cfg ControllerConfig) *Controller {
 	cfg.Stabilise = orDefault(cfg.Stabilise, 30*time.Second)
 	cfg.Logger = orDiscard(cfg.Logger)
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &Controller{cfg: cfg, cancel: cancel, done: make(chan struct{}), closeSince: map[string]time.Time{}}
+	c := &Controller{cfg: cfg, cancel: cancel, done: make(chan struct{}), closeSince: map[string]time.Time{}, since: map[string]time.Time{}}
 	go c.run(ctx)
 	return c
 }
@@ -107,6 +109,7 @@ func (c *Controller) round(ctx context.Context) {
 	if term := c.cfg.Raft.Term(); term != c.term {
 		c.term, c.leads = term, time.Now()
 		clear(c.closeSince)
+		clear(c.since)
 	}
 	conf := c.cfg.Raft.Configuration()
 	action := policy.Decide(c.input(conf))
@@ -120,8 +123,9 @@ func (c *Controller) input(conf Configuration) policy.Input {
 		Wanted: c.cfg.Wanted, MinVoters: c.cfg.Wanted/2 + 1, Stabilise: c.cfg.Stabilise, ForgetStandby: forgetStandby,
 		Fresh: min(fresh, c.cfg.Stabilise/2),
 	}
-	for id := range c.closeSince {
+	for id := range c.since {
 		if _, member := conf.Find(id); !member {
+			delete(c.since, id)
 			delete(c.closeSince, id)
 		}
 	}
@@ -136,8 +140,11 @@ func (c *Controller) node(s Server, freshFor time.Duration) policy.Node {
 	if n.Self {
 		return n
 	}
+	if _, known := c.since[s.ID]; !known {
+		c.since[s.ID] = time.Now()
+	}
 	f, told := c.cfg.Progress.Follower(s.ID)
-	n.Silent, n.Lag = time.Since(c.leads), f.Lag
+	n.Silent, n.Lag = time.Since(c.since[s.ID]), f.Lag
 	if told {
 		n.Silent = min(n.Silent, time.Since(f.Contact))
 	}

@@ -51,6 +51,29 @@ func TestController_ReplacesDeadVoter(t *testing.T) {
 	})
 }
 
+// A node that comes back with an empty disk is not taken for dead before its first answer, and so
+// not removed in favour of the voter whose name it has.
+func TestController_WaitsForANewMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		raft, members := newFakeRaft(n1, n2, n3), newFakeMembers(n2, n3)
+		c := startController(raft, members)
+		defer c.Close()
+		time.Sleep(time.Minute)
+		members.stop(n3, policy.Dead)
+		time.Sleep(5 * time.Second)
+		renewed := NodeName(n3) + "-ffffffff"
+		raft.mu.Lock()
+		raft.conf.Servers = append(raft.conf.Servers, Server{ID: renewed})
+		raft.mu.Unlock()
+		time.Sleep(5 * time.Second)
+		members.alive(renewed, 0)
+		time.Sleep(time.Minute)
+		if did := raft.did(); !slices.Equal(did, []string{"promote " + renewed, "remove " + n3}) {
+			t.Fatalf("did %q", did)
+		}
+	})
+}
+
 // Nothing happens during a rolling reboot, when only one of raft and gossip
 // misses a node, while a configuration is under way, on a follower, or on a
 // leader that is new; a standby's time of following begins again after a break.

@@ -44,7 +44,7 @@ type Node struct {
 	// Self is the leader itself. Its other fields but Voter are not looked at.
 	Self bool
 	// Silent is for how long the leader has had no raft contact: since the
-	// last one, or since it leads.
+	// last one, or since it leads and the node is a member.
 	Silent time.Duration
 	// CloseFor is for how long the node has followed closely without a break;
 	// 0 when it does not.
