@@ -43,18 +43,18 @@ var mishaps = []struct {
 	name string
 	// outage: the manual announces that calls fail meanwhile.
 	outage bool
-	happen func(*badWeek, *testing.T)
+	happen func(*testing.T, *badWeek)
 }{
-	{"the leader freezes", false, (*badWeek).freezeLeader},
-	{"all links are slow", false, (*badWeek).slowLinks},
-	{"the leader's clock is 32 days ahead", false, func(w *badWeek, t *testing.T) { w.setClock(t, w.leader(t), 32*day) }},
-	{"another clock is 32 days ahead", false, func(w *badWeek, t *testing.T) { w.setClock(t, (w.leader(t)+1)%3, 32*day) }},
-	{"the leader's clock is 32 days behind", false, func(w *badWeek, t *testing.T) { w.setClock(t, w.leader(t), -32*day) }},
-	{"the leader's disk is full", false, func(w *badWeek, t *testing.T) { w.fillDisks(t, w.leader(t)) }},
-	{"all disks are full", true, func(w *badWeek, t *testing.T) { w.fillDisks(t, 0, 1, 2) }},
-	{"two nodes are away", true, (*badWeek).loseMajority},
-	{"the power fails everywhere", true, (*badWeek).cutPower},
-	{"the certificates end", true, (*badWeek).endCertificates},
+	{"the leader freezes", false, freezeLeader},
+	{"all links are slow", false, slowLinks},
+	{"the leader's clock is 32 days ahead", false, wrongClock{offset: 32 * day}.happen},
+	{"another clock is 32 days ahead", false, wrongClock{offset: 32 * day, follower: true}.happen},
+	{"the leader's clock is 32 days behind", false, wrongClock{offset: -32 * day}.happen},
+	{"the leader's disk is full", false, fillLeadersDisk},
+	{"all disks are full", true, fillAllDisks},
+	{"two nodes are away", true, loseMajority},
+	{"the power fails everywhere", true, cutPower},
+	{"the certificates end", true, endCertificates},
 }
 
 // Claim: no fault of a bad week costs an acknowledged save, an archive, a version that retention
@@ -75,7 +75,7 @@ func TestOperator_BadWeek(t *testing.T) {
 
 	for _, m := range mishaps {
 		failed, lost := w.through(t, m.name, func() {
-			m.happen(w, t)
+			m.happen(t, w)
 			w.awaitWhole(t)
 		})
 		if lost > 0 || failed > 0 && !m.outage {
@@ -195,7 +195,7 @@ func (w *badWeek) awaitArchive(t *testing.T) {
 	w.until(t, "the schedule writes another archive", func() bool { return count() > before })
 }
 
-func (w *badWeek) freezeLeader(t *testing.T) {
+func freezeLeader(t *testing.T, w *badWeek) {
 	t.Helper()
 	i := w.leader(t)
 	if err := w.Pause(i); err != nil {
@@ -209,7 +209,7 @@ func (w *badWeek) freezeLeader(t *testing.T) {
 }
 
 // slowLinks gives all hosts, the clients' too, a line of 16 Mbit/s with a round trip of 100 to 200 ms.
-func (w *badWeek) slowLinks(t *testing.T) {
+func slowLinks(t *testing.T, w *badWeek) {
 	t.Helper()
 	var links [][2]int
 	for from := range w.Hosts() + 1 {
@@ -225,12 +225,21 @@ func (w *badWeek) slowLinks(t *testing.T) {
 	}
 }
 
-// setClock has the wall clock of a node wrong for three turns of the schedule.
-func (w *badWeek) setClock(t *testing.T, i int, offset time.Duration) {
+// wrongClock has the wall clock of the leader, or of a follower, wrong for three turns of the schedule.
+type wrongClock struct {
+	offset   time.Duration
+	follower bool
+}
+
+func (wrong wrongClock) happen(t *testing.T, w *badWeek) {
 	t.Helper()
+	i := w.leader(t)
+	if wrong.follower {
+		i = (i + 1) % w.Size()
+	}
 	c, err := wallclock.Take(w.Process(i).PID())
 	if err == nil {
-		err = c.Set(offset)
+		err = c.Set(wrong.offset)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -242,6 +251,16 @@ func (w *badWeek) setClock(t *testing.T, i int, offset time.Duration) {
 	if err := c.Set(0); err != nil {
 		t.Fatal(err)
 	}
+}
+
+func fillLeadersDisk(t *testing.T, w *badWeek) {
+	t.Helper()
+	w.fillDisks(t, w.leader(t))
+}
+
+func fillAllDisks(t *testing.T, w *badWeek) {
+	t.Helper()
+	w.fillDisks(t, 0, 1, 2)
 }
 
 // fillDisks lets the disks of nodes refuse writes, until each has. A majority with room goes on.
@@ -264,7 +283,7 @@ func (w *badWeek) fillDisks(t *testing.T, nodes ...int) {
 	}
 }
 
-func (w *badWeek) loseMajority(t *testing.T) {
+func loseMajority(t *testing.T, w *badWeek) {
 	t.Helper()
 	i := w.leader(t)
 	if err := errors.Join(w.Kill(i), w.Kill((i+1)%3)); err != nil {
@@ -275,7 +294,7 @@ func (w *badWeek) loseMajority(t *testing.T) {
 	}
 }
 
-func (w *badWeek) cutPower(t *testing.T) {
+func cutPower(t *testing.T, w *badWeek) {
 	t.Helper()
 	if err := errors.Join(w.Kill(0), w.Kill(1), w.Kill(2)); err != nil {
 		t.Fatal(err)
@@ -288,7 +307,7 @@ func (w *badWeek) cutPower(t *testing.T) {
 }
 
 // endCertificates lets the nodes' certificate end. The doctor names the cause, and new files cure it without a restart.
-func (w *badWeek) endCertificates(t *testing.T) {
+func endCertificates(t *testing.T, w *badWeek) {
 	t.Helper()
 	var hosts []string
 	for _, n := range w.Nodes() {
