@@ -8,7 +8,7 @@ PROMETHEUS ?= prometheus
 # The release from which `make operator` upgrades.
 RELEASED ?= bc06c10a
 
-.PHONY: demo jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
+.PHONY: demo sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
 .PHONY: bench bench-peers frameworks-bench frameworks-newest neighbours growth console-large
 
 demo: ## three nodes, kill -9 of the leader, every version verified (STATES=dir for real states)
@@ -19,6 +19,12 @@ jepsen-soak: ## run after run for DURATION (8h); the report is soak.md in OUT (a
 
 jepsen-liveness: ## lasting faults that leave a majority in touch, 8 s each: clients must go on saving
 	$(GO) run ./jepsen -liveness
+
+sim: ## check the guarantees in virtual time, for SEEDS (120) minutes of faults
+	$(GO) run ./sim -seed $(TEST_SEED) -seeds $(or $(SEEDS),120)
+
+sim-mutants: ## have the simulator hunt the known defects; three of them escape it
+	$(GO) run ./sim -mutants all -seeds 10 -duration 30s -pace 2
 
 jepsen-mutants: ## build programs with known defects, and have each found
 	$(GO) run ./jepsen -mutants all -duration 40s
