@@ -95,6 +95,7 @@ func (r *run) streamContext(ctx, within context.Context, e *endpoint, limit time
 	budget, moves := within.(*countdown) // then it is ctx
 	if moves {
 		budget.follow(m)
+		r.conn.router.transfers.Add(1)
 	} else {
 		detach = context.AfterFunc(within, attempt.stop)
 	}
@@ -110,6 +111,7 @@ func (r *run) streamContext(ctx, within context.Context, e *endpoint, limit time
 		detach()
 		attempt.stop()
 		if moves {
+			r.conn.router.transfers.Add(-1)
 			budget.unfollow(r.conn.cfg.RequestTimeout / 4)
 		}
 	}

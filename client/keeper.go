@@ -4,11 +4,13 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -121,6 +123,7 @@ func (k *keeper) next() (leases []*lease, every time.Duration, ok bool) {
 
 func (k *keeper) run() {
 	s := &renewing{client: k.client, tour: tour{leader: true}}
+	defer s.closeSpare()
 	defer s.end()
 	for {
 		leases, every, ok := k.next()
@@ -170,6 +173,8 @@ type renewing struct {
 	// late counts renewals that were given up because no answer came in time, since the last
 	// quick answer.
 	late int
+	// spare is a second connection to a node, or nil; see [renewing.way].
+	spare *endpoint
 }
 
 // patience is how long one renewal may take. A frozen node must not cost a lease, and a
@@ -191,6 +196,9 @@ func (r *renewing) renew(ctx context.Context, leases []*lease) (again []*lease, 
 		if err := r.open(ctx, patience); err != nil {
 			return nil, err
 		}
+	}
+	if r.endpoint.conn.GetState() == connectivity.Shutdown { // the client has left the node, so the spare must too
+		r.cancel()
 	}
 	guard := time.AfterFunc(patience, r.cancel)
 	defer guard.Stop()
@@ -277,12 +285,15 @@ func (r *renewing) open(ctx context.Context, patience time.Duration) error {
 	guard := time.AfterFunc(patience, r.cancel)
 	defer guard.Stop()
 	var stream grpc.BidiStreamingClient[hawserv1.KeepAliveRequest, hawserv1.KeepAliveResponse]
-	if err = r.client.meet(ctx, e); err == nil {
-		stream, err = hawserv1.NewCoordinationClient(e.conn).KeepAlive(wire.ForCluster(ctx, r.client.router.cluster()))
+	way := r.way(e)
+	if err = r.client.meet(ctx, way); err == nil {
+		stream, err = hawserv1.NewCoordinationClient(way.conn).KeepAlive(wire.ForCluster(ctx, r.client.router.cluster()))
 	}
 	if err != nil {
 		if !guard.Stop() {
 			r.late++
+		} else if way != e {
+			r.late = 0 // the node may have no room for a second connection
 		}
 		r.cancel()
 		r.client.router.failed(e)
@@ -290,6 +301,28 @@ func (r *renewing) open(ctx context.Context, patience time.Duration) error {
 	}
 	r.endpoint, r.stream = e, stream
 	return nil
+}
+
+// way returns the connection on which to renew at e. On a slow line a renewal waits behind up to
+// megabytes of a state. So after a late answer during a transfer, renewals get their own connection.
+func (r *renewing) way(e *endpoint) *endpoint {
+	isClogged := r.late > 0 && r.client.router.transfers.Load() > 0
+	if !isClogged || r.spare != nil && (r.spare.address != e.address || r.spare.index != e.index) {
+		r.closeSpare()
+	}
+	if isClogged && r.spare == nil {
+		if spare, err := r.client.router.newEndpoint(e.address, e.index); err == nil {
+			r.spare = spare
+		}
+	}
+	return cmp.Or(r.spare, e)
+}
+
+func (r *renewing) closeSpare() {
+	if r.spare != nil {
+		r.spare.close()
+		r.spare = nil
+	}
 }
 
 // drop gives the stream up; the next one goes where the leader is said to be, or

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -86,5 +87,70 @@ func TestClaim_LastsWhileRenewalsAreSlow(t *testing.T) {
 	}
 	if err := <-lost; !errors.Is(err, hawser.ErrOwnershipLost) {
 		t.Error(err)
+	}
+}
+
+// cloggedStream gets no answer while a transfer has its connection.
+type cloggedStream struct {
+	grpc.ClientStream
+	isClogged func() bool
+	answered  func()
+}
+
+func (s cloggedStream) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if s.isClogged() {
+		<-s.Context().Done()
+		return s.Context().Err()
+	}
+	if err == nil {
+		s.answered()
+	}
+	return err
+}
+
+// Claim: a transfer that fills its connection does not cost a claim. Method: a restore lasts until a
+// renewal is answered on another connection, and none is answered on its own.
+func TestClaim_LastsWhileATransferFillsTheConnection(t *testing.T) {
+	long.Medium(t)
+	t.Parallel()
+	var full atomic.Pointer[grpc.ClientConn]
+	renewed, tell := context.WithCancel(t.Context())
+	defer tell()
+	intercept := func(
+		ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
+	) (grpc.ClientStream, error) {
+		if strings.HasSuffix(method, "/Restore") {
+			full.Store(conn)
+			select {
+			case <-renewed.Done():
+			case <-ctx.Done():
+			}
+		}
+		stream, err := open(ctx, desc, conn, method, options...)
+		if strings.HasSuffix(method, "/KeepAlive") && err == nil {
+			stream = cloggedStream{stream, func() bool { return full.Load() == conn }, func() {
+				if other := full.Load(); other != nil && other != conn {
+					tell()
+				}
+			}}
+		}
+		return stream, err
+	}
+	c, err := client.Dial(client.Config{
+		Endpoints: []string{hawsertest.StartCluster(t, 1).Endpoint(0)}, OnlyEndpoints: true, RequestTimeout: time.Minute,
+		DialOptions: []grpc.DialOption{grpc.WithChainStreamInterceptor(intercept)},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	save(t, c.Agent("a"))
+	own, err := c.Agent("a").Claim(t.Context(), client.TTL(30*time.Second))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := own.Restore(t.Context()); err != nil || own.Err() != nil {
+		t.Errorf("restore: %v; claim: %v", err, own.Err())
 	}
 }

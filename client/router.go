@@ -29,6 +29,8 @@ type router struct {
 	only bool
 	// doubt is nil while the client is sure of its cluster, or knows none.
 	doubt atomic.Pointer[doubt]
+	// transfers counts the attempts under way that stream a state.
+	transfers atomic.Int32
 
 	mu        sync.Mutex // guards all below and the endpoints' fields
 	endpoints []*endpoint

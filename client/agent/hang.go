@@ -30,7 +30,8 @@ const (
 type habit struct {
 	// longest is the longest silence of this process that has ended well.
 	longest time.Duration
-	// patient is the limit until untried more steps are saved, and during risky effects.
+	// patient is the limit until untried more steps are saved, and during risky calls: effects
+	// that a takeover would leave in doubt, and saves.
 	patient time.Duration
 	untried int
 	risky   int

@@ -4,6 +4,7 @@
 package agent
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -70,4 +71,35 @@ func TestVitals_TellsAHangFromLongWork(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Claim: a save in the middle of a step, which a slow line makes long, gets the patience of a first step.
+func TestTurnSave_IsNoHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := Config[int]{Name: "slow"}
+		if err := cfg.withDefaults(); err != nil {
+			t.Fatal(err)
+		}
+		v, discharge := admit(&cfg)
+		discharge()
+		v.habit.patient = firstPatience
+		over, end := context.WithCancel(t.Context())
+		end()
+		// Without a semaphore for saves, a save waits until its context ends.
+		owner := &tenure[int]{runner: &runner[int]{cfg: &cfg, vitals: v}, turns: &floor{}, ctx: over}
+		turn := &Turn[int]{State: new(int), tenure: owner}
+		v.beginStep()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() { _, _ = turn.Save(ctx) }()
+		time.Sleep(firstPatience)
+		if problem := v.now().Problem; problem != "" {
+			t.Errorf("during the save: %s", problem)
+		}
+		cancel()
+		synctest.Wait()
+		if v.now().Problem == "" {
+			t.Error("a save that has failed counts as progress")
+		}
+	})
 }

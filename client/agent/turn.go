@@ -81,6 +81,8 @@ func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
 	if err := t.mayWait(); err != nil {
 		return hawser.Version{}, err
 	}
+	t.tenure.vitals.adjust(func(h *habit) { h.risky++ }) // on a slow line it may take minutes
+	defer t.tenure.vitals.adjust(func(h *habit) { h.risky-- })
 	v, err := t.tenure.saveNow(ctx, t)
 	if err == nil {
 		t.Progress(0)
