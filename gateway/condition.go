@@ -24,13 +24,20 @@ func (e etag) String() string { return strconv.Quote(strconv.FormatUint(uint64(e
 type tags struct {
 	any          bool
 	strong, weak []uint64
+	// quotedStar: one tag is "*" in quotes, which is a tag like any other, and hardly meant so.
+	quotedStar bool
 }
 
-// UnmarshalText implements encoding.TextUnmarshaler. The quotes of a number may be missing: shells take them.
+// UnmarshalText implements encoding.TextUnmarshaler. The quotes of a number may be missing, because shells
+// take them. A single number may also have too many, as when a script puts an ETag in quotes again.
 func (t *tags) UnmarshalText(text []byte) error {
 	const separators = ", \t"
 	rest := strings.Trim(string(text), separators)
 	if t.any = rest == "*"; t.any {
+		return nil
+	}
+	if n, err := strconv.ParseUint(strings.Trim(rest, `"`), 10, 64); err == nil && n != 0 {
+		t.strong = []uint64{n}
 		return nil
 	}
 	for {
@@ -45,6 +52,7 @@ func (t *tags) UnmarshalText(text []byte) error {
 		}
 		n, err := strconv.ParseUint(strings.TrimSpace(inner), 10, 64)
 		isVersion := err == nil && n != 0
+		t.quotedStar = t.quotedStar || inner == "*"
 		switch {
 		case isQuoted && (!ends || rest != "" && rest[0] != ','), !isQuoted && !isVersion:
 			return fmt.Errorf("%.40q is neither * nor a list of versions in quotes, as ETag gives them", text)
@@ -79,7 +87,7 @@ func (t *tags) noneMatches(version uint64) bool {
 
 // keepsRange evaluates If-Range for a version. It holds if it is missing, or is the strong tag of that version.
 func keepsRange(ifRange *string, version uint64) bool {
-	return ifRange == nil || *ifRange == etag(version).String() || *ifRange == strconv.FormatUint(version, 10)
+	return ifRange == nil || strings.Trim(*ifRange, `"`) == strconv.FormatUint(version, 10)
 }
 
 // unmet returns the error of a precondition that does not hold for the version that was found.

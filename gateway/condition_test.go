@@ -30,7 +30,8 @@ func TestRestore_Preconditions(t *testing.T) {
 			`If-Match: "1"|If-None-Match: "2"`: 412, `If-Match: "2"|If-None-Match: "2"|` + piece: 304,
 			`If-Range: "2"|` + piece: 206, `If-Range: "1"|` + piece: 200, `If-Range: W/"2"|` + piece: 200, `If-Range: "1"`: 200,
 			`If-Range: Sat, 26 Dec 2026 01:00:00 GMT|` + piece: 200, `If-Range: "1"|Range: bytes=999999-`: 200,
-			`If-Match: "2`: 400, `If-Match: "1" "2"`: 400, `If-None-Match: *, "2"`: 400,
+			`If-None-Match: ""2""`: 304, `If-None-Match: "2`: 304, `If-Range: ""2""|` + piece: 206,
+			`If-Match: "1", "2`: 400, `If-Match: "1" "2"`: 400, `If-None-Match: *, "2"`: 400,
 		} {
 			got := a.call("GET", path, "", strings.Split(headers, "|")...)
 			if got.StatusCode != status || status == 200 && got.body != state || status == 206 && got.body != state[5:] {
@@ -55,6 +56,8 @@ func TestWrite_Preconditions(t *testing.T) {
 		{"DELETE /v1/state/x", `If-Match: *`, 404},
 		{state, `If-None-Match: "1"`, 201},
 		{state, `If-None-Match: W/"1"`, 412},
+		{state, `If-None-Match: "*"`, 400},
+		{state, `If-Match: ""7""`, 412},
 		{state, `If-Match: W/"1"`, 412},
 		{state, `If-Match: "1"|If-None-Match: *`, 412},
 		{state, `If-Match: "7", "8"`, 412},

@@ -42,6 +42,8 @@ func (w *writing) perform(ctx context.Context, s *Server, kind hawser.RequestKin
 	switch number, isOne := w.Match.one(); {
 	case w.Match == nil && w.NoneMatch == nil:
 		return on(nil)
+	case w.NoneMatch != nil && w.NoneMatch.quotedStar: // it would overwrite what the caller wants to protect
+		return invalid("If-None-Match", "write * without quotes")
 	case w.Match == nil && w.NoneMatch.any:
 		return on(new(uint64))
 	case isOne && w.NoneMatch.noneMatches(number):
