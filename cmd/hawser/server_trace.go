@@ -7,8 +7,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -29,6 +31,8 @@ const (
 	tracesPath = "/v1/traces"
 	// complainAgain is how long errors of the collector are not repeated in the log.
 	complainAgain = time.Minute
+	// maxSpans bounds the spans that may wait for the collector. Their queue is allocated at the start.
+	maxSpans = 1 << 24
 )
 
 // checkTraceTo returns an error unless address is that of a collector, or empty.
@@ -106,12 +110,40 @@ func (e exporters) Shutdown(ctx context.Context) error {
 // called. A collector that is away costs those traces, and nothing else.
 func openTraces(ctx context.Context, traceTo string, getenv func(string) string, cfg *cluster.Config) (end func(), err error) {
 	urls, err := collectorURLs(traceTo, getenv)
-	if err != nil { // the variables may be meant for other programs
-		cfg.Logger.Warn("the node sends no traces", "error", err)
+	if len(urls) > 0 && traceTo == "" {
+		err = checkVariables(getenv)
 	}
-	if len(urls) == 0 {
+	end = func() {}
+	if len(urls) > 0 && err == nil {
+		end, err = exportTraces(ctx, urls, cfg)
+	}
+	if err != nil && traceTo == "" { // the variables may be meant for other programs
+		cfg.Logger.Warn("the node sends no traces", "error", err)
 		return func() {}, nil
 	}
+	return end, err
+}
+
+// checkVariables refuses values with which OpenTelemetry would panic, or which it would print with a secret in them.
+func checkVariables(getenv func(string) string) error {
+	for _, name := range []string{"OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE"} {
+		if n, err := strconv.Atoi(getenv(name)); err == nil && (n < 0 || n > maxSpans) {
+			return fmt.Errorf("%s is %d; 0 to %d are possible", name, n, maxSpans)
+		}
+	}
+	for _, name := range []string{"OTEL_EXPORTER_OTLP_HEADERS", "OTEL_EXPORTER_OTLP_TRACES_HEADERS"} {
+		for header := range strings.SplitSeq(getenv(name), ",") {
+			_, value, isPair := strings.Cut(header, "=")
+			if _, err := url.PathUnescape(value); err != nil || !isPair && strings.TrimSpace(header) != "" {
+				return fmt.Errorf("%s is not a list of name=value with percent-encoded values", name)
+			}
+		}
+	}
+	return nil
+}
+
+// exportTraces gives cfg a provider that sends traces to the first of urls that takes them, until end is called.
+func exportTraces(ctx context.Context, urls []string, cfg *cluster.Config) (end func(), err error) {
 	all := make(exporters, len(urls))
 	for i, u := range urls {
 		if all[i], err = otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(u)); err != nil {

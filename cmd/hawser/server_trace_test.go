@@ -5,10 +5,13 @@ package main
 
 import (
 	"encoding/hex"
+	"encoding/pem"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -200,6 +203,35 @@ func TestTraceTo_WithAPath(t *testing.T) {
 		}
 		end()
 		server.Close()
+	}
+}
+
+// Claim: variables of OpenTelemetry that the node cannot use cost its traces, and not its start.
+func TestOpenTraces_StartsDespiteOddVariables(t *testing.T) {
+	server := httptest.NewTLSServer(http.NotFoundHandler())
+	defer server.Close()
+	authority := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://"+server.Listener.Addr().String())
+	for name, value := range map[string]string{
+		"OTEL_EXPORTER_OTLP_CERTIFICATE": authority, "OTEL_BSP_MAX_QUEUE_SIZE": "99999999999999", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE": "-1",
+		"OTEL_EXPORTER_OTLP_HEADERS": "Authorization: Bearer secret", "OTEL_EXPORTER_OTLP_TRACES_HEADERS": "key=secret%",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(name, value)
+			var log strings.Builder
+			cfg := cluster.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}
+			end, err := openTraces(t.Context(), "", os.Getenv, &cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			end()
+			if cfg.Traces != nil || !strings.Contains(log.String(), "sends no traces") || strings.Contains(log.String(), "secret") {
+				t.Errorf("the node has traces, does not warn, or tells a secret: %s", &log)
+			}
+		})
 	}
 }
 
