@@ -27,9 +27,10 @@ storage:
   size: 20Gi
   className: ""
 
+# The limit is for large states over HTTP: docs/deploy.md has the figures.
 resources:
   requests: {cpu: 500m, memory: 1Gi}
-  limits: {memory: 2Gi}
+  limits: {memory: 6Gi}
 
 # Further settings of "hawser server", as environment variables: {HAWSER_LOG_LEVEL: debug}
 settings: {}
