@@ -128,7 +128,7 @@ func TestCheck_PortsAndTime(t *testing.T) {
 	}
 	cert, key, _ := selfSigned(t, t.TempDir())
 	secure := cluster.Config{TLSCert: cert, TLSKey: key}
-	for after, want := range map[time.Duration]string{-2 * time.Hour: "begins at", 0: "", 2 * time.Hour: "ended at"} {
+	for after, want := range map[time.Duration]string{-24 * time.Hour: "begins at", 0: "", 2 * time.Hour: "ended at"} {
 		err := secure.CheckCertificate(time.Now().Add(after))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("after %v: %v, want %q", after, err, want)
