@@ -164,8 +164,12 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		return nil
 	}
 	s.mu.Lock()
-	last := s.last
+	last, installed := s.last, s.installed.index
 	s.mu.Unlock()
+	if last == 0 && logs[0].Index <= installed {
+		// The request passed skipCovered before the snapshot emptied the log. The leader sends it again.
+		return fmt.Errorf("entry %d comes too late: the snapshot at %d has it", logs[0].Index, installed)
+	}
 	var copies []raft.Log
 	defer s.pace.begin()()
 	began := time.Now()

@@ -409,6 +409,20 @@ func TestLogStore_AnswersForTheInstalledSnapshot(t *testing.T) {
 	}
 }
 
+// Entries that waited for raft while a snapshot emptied the log are refused, and the log goes on.
+func TestLogStore_RefusesWhatTheSnapshotHas(t *testing.T) {
+	l := mustOpenLog(t, logConfig(t, t.TempDir(), LogWAL))
+	defer func() { _ = l.Close() }()
+	l.at.applied, l.at.durable = 5, 5
+	if _, err := l.reset(entryID{5, 3}, configMark{}); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.StoreLogs(entries(1, 3, 2, 10)); err == nil {
+		t.Error("the log ends before the snapshot")
+	}
+	l.store(t, entries(6, 7, 3, 10))
+}
+
 // What is left behind by a failed open can be opened again at once.
 func TestLogStore_FailedOpenLeaksNothing(t *testing.T) {
 	c := logConfig(t, t.TempDir(), LogWAL)
