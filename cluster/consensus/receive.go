@@ -84,11 +84,15 @@ func skipCovered(req *raft.AppendEntriesRequest, snapshot entryID) {
 	}
 	covered := snapshot.index - req.PrevLogEntry
 	if covered > uint64(len(req.Entries)) {
-		req.PrevLogTerm, req.Entries, req.LeaderCommitIndex = snapshot.term, nil, 0
+		req.PrevLogTerm, req.Entries = snapshot.term, nil
 	} else {
 		req.PrevLogTerm, req.Entries = req.Entries[covered-1].Term, req.Entries[covered:]
 	}
 	req.PrevLogEntry = snapshot.index
+	if len(req.Entries) == 0 {
+		// raft would commit up to where it believes that its log ends, which may be stale, see installCounter.
+		req.LeaderCommitIndex = 0
+	}
 }
 
 // Candidate implements receiver. Raft refuses its vote to whoever is no voter of
