@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
@@ -235,7 +236,9 @@ func (f *NodeFile) create(dir, name string) error {
 // node.json is written: a start that finds that file does not come here again.
 func syncParents(files disk.FS, dir string) error {
 	parent := filepath.Dir(dir)
-	if err := disk.SyncDir(files, parent); err != nil && !errors.Is(err, fs.ErrPermission) {
+	// A volume may be mounted on a read-only image, which takes no syncs and has no new names.
+	err := disk.SyncDir(files, parent)
+	if err != nil && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, syscall.EROFS) {
 		return err
 	}
 	for at := parent; at != filepath.Dir(at); at = filepath.Dir(at) {

@@ -4,9 +4,14 @@
 package membership
 
 import (
+	"io/fs"
+	"path/filepath"
 	"reflect"
+	"runtime"
+	"syscall"
 	"testing"
 
+	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/simdisk"
 )
 
@@ -31,6 +36,41 @@ func TestDirectory_StartCountsWhatIsDurable(t *testing.T) {
 		d.Restart(simdisk.PowerCut)
 		if got := start(d).State(); !reflect.DeepEqual(got, want) {
 			t.Errorf("killed after %d changes: a start found %+v, and the next after a power cut %+v", changes, want, got)
+		}
+	}
+}
+
+// unsyncable is a file system on which the syncs of one directory fail.
+type unsyncable struct {
+	disk.FS
+	dir string
+	err error
+}
+
+func (u unsyncable) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
+	f, err := u.FS.OpenFile(name, flag, perm)
+	if err == nil && name == u.dir {
+		f = unsynced{f, u.err}
+	}
+	return f, err
+}
+
+type unsynced struct {
+	disk.File
+	err error
+}
+
+func (u unsynced) Sync() error { return u.err }
+
+// Claim: a node starts in a volume that is mounted on a read-only image, but not below a disk that fails.
+func TestDirectory_ParentTakesNoSyncs(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("directories are not synced")
+	}
+	for answer, starts := range map[syscall.Errno]bool{syscall.EINVAL: true, syscall.EROFS: true, syscall.EIO: false} {
+		files := unsyncable{simdisk.New(1).FS(), "/image", answer}
+		if _, err := OpenDirectory(filepath.Join(files.dir, "data"), "n1", DirectoryOptions{FS: files}); (err == nil) != starts {
+			t.Errorf("a sync of the parent says %q, and the start %v", answer, err)
 		}
 	}
 }
