@@ -131,6 +131,14 @@ func TestExplore_StaysRed(t *testing.T) {
 	}
 }
 
+// Claim: a run does not fail because its clients have happened to make or restore no archive.
+func TestFindings_NoArchiveIsNoFailure(t *testing.T) {
+	o := outcome{Result: world.Result{Verdicts: []check.Verdict{check.Archives(nil, nil, nil), check.Unarchived(nil, nil)}}}
+	if found := o.findings(); len(found) > 0 {
+		t.Errorf("found %+v", found)
+	}
+}
+
 // Claim: only a checker that is to find a mutant certifies it.
 func TestFinder(t *testing.T) {
 	m := mutant.Mutant{By: []string{"archives", "does not come to the end"}}

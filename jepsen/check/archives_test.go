@@ -4,6 +4,7 @@
 package check
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -33,14 +34,14 @@ func TestArchives(t *testing.T) {
 		"another content":     {op, map[string]Chain{"a": changed}, "as version 2 of agent a"},
 		"another owner":       {op, map[string]Chain{"a": claimed}, "as version 2 of agent a"},
 		"damaged":             {op, nil, "is no archive"},
-		"none":                {interrupted, nil, "no archive was made"},
+		"none":                {interrupted, nil, "checked: 0"},
 	} {
 		made := map[string]map[string]Chain{}
 		if tt.holds != nil {
 			made["n"] = tt.holds
 		}
 		v := Archives([]history.Op{tt.op}, made, Final{"n1": {"a": chain("x", "y", "z"), "b": later}})
-		if text := strings.Join(v.Violations, "\n") + v.Inconclusive; v.Good() != (tt.want == "") || !strings.Contains(text, tt.want) {
+		if text := fmt.Sprintf("%s\nchecked: %d", strings.Join(v.Violations, "\n"), v.Checked); v.Good() != (tt.want == "") || !strings.Contains(text, tt.want) {
 			t.Errorf("%s: %+v", name, v)
 		}
 	}

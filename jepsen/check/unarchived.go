@@ -27,9 +27,6 @@ func Unarchived(ops []history.Op, final Final) Verdict {
 			v.unarchived(op, node, final[node])
 		}
 	}
-	if v.Checked == 0 && len(v.Violations) == 0 {
-		v.Inconclusive = "nothing was restored"
-	}
 	return v
 }
 

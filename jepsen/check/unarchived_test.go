@@ -4,6 +4,7 @@
 package check
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -31,12 +32,12 @@ func TestUnarchived(t *testing.T) {
 		"on top of a newer one":    {restored(history.OK, "a", 1, 1, 3), "not the version after 1"},
 		"refused and made":         {restored(history.Failed, "copy", 2, 0, 0), "of what was refused"},
 		"unknown, another content": {restored(history.Unknown, "copy", 1, 0, 0), "as version 1 of it"},
-		"unknown, and not made":    {restored(history.Unknown, "gone", 1, 0, 0), "nothing was restored"},
-		"a conflict":               {restored(history.Failed, "a", 1, 1, 0), "nothing was restored"},
-		"none":                     {history.Op{Kind: history.Save, Outcome: history.OK}, "nothing was restored"},
+		"unknown, and not made":    {restored(history.Unknown, "gone", 1, 0, 0), "checked: 0"},
+		"a conflict":               {restored(history.Failed, "a", 1, 1, 0), "checked: 0"},
+		"none":                     {history.Op{Kind: history.Save, Outcome: history.OK}, "checked: 0"},
 	} {
 		v := Unarchived([]history.Op{tt.op}, final)
-		if text := strings.Join(v.Violations, "\n") + v.Inconclusive; v.Good() != (tt.want == "") || !strings.Contains(text, tt.want) {
+		if text := fmt.Sprintf("%s\nchecked: %d", strings.Join(v.Violations, "\n"), v.Checked); v.Good() != (tt.want == "") || !strings.Contains(text, tt.want) {
 			t.Errorf("%s: %+v", name, v)
 		}
 	}
