@@ -256,3 +256,12 @@ def test_an_agent_has_the_capability(hawser: testing.Server) -> None:
     assert asyncio.run(agent.run("Outside")).output == "done"
     assert finish(hawser, work, ("Good?", "yes")) == ["done", "done", "a long poem", "yes"]
     assert made == ["away"] * 3
+
+
+def test_a_workflow_that_is_no_coroutine_is_told_so(hawser: testing.Server) -> None:
+    @durable.workflow
+    def work(run: Any) -> str:
+        return Agent(TestModel()).run_sync("Go!", capabilities=[HawserDurability(run)]).output
+
+    with pytest.raises(TypeError, match="`async def`, not a Run"):
+        finish(hawser, work)

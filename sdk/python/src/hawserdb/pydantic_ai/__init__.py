@@ -6,6 +6,9 @@
 from .._extra import extra
 
 with extra("pydantic-ai"):
+    from .release import checked_release
+
+with checked_release():
     from .durability import HawserDurability
 
 __all__ = ["HawserDurability"]

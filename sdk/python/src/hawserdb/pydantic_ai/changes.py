@@ -166,8 +166,8 @@ def watch_contexts() -> None:
         queue(ctx, pending, stacklevel=stacklevel + 1, **more)
         _note(ctx, pending)
 
-    async def published(ctx: RunContext[Any], event: Any) -> None:
+    async def published(ctx: RunContext[Any], event: Any, **more: Any) -> None:
         _note(ctx, event)
-        await publish(ctx, event)
+        await publish(ctx, event, **more)
 
     RunContext._queue_pending, RunContext._publish_event = queued, published  # type: ignore[method-assign,assignment]

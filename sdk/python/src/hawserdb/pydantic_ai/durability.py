@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import collections
 import contextvars
+import threading
 import weakref
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -50,6 +51,7 @@ ERRORS = {"retry": ModelRetry, "failed": ToolFailed}  # what a tool may tell the
 
 _steps: contextvars.ContextVar[Steps | None] = contextvars.ContextVar("hawserdb agent", default=None)
 _begun: weakref.WeakKeyDictionary[object, collections.Counter[str]] = weakref.WeakKeyDictionary()  # runs of agents, by replay
+_patching = threading.Lock()  # a worker begins runs on several threads, and a method that is wrapped twice records twice
 
 
 class HawserDurability(BaseDurabilityCapability[Any]):
@@ -71,11 +73,14 @@ class HawserDurability(BaseDurabilityCapability[Any]):
     )
 
     def __init__(self, run: AsyncRun | None = None, *, key: str = "") -> None:
+        if not isinstance(run, AsyncRun | None):
+            raise TypeError(f"HawserDurability takes the run of a workflow that is an `async def`, not a {type(run).__name__}")
         super().__init__(name=key or "agent")
         self._run, self._key = run, key
         self._counts: collections.Counter[Any] = collections.Counter()  # of all agents that get this capability with a run
-        watch_contexts()
-        surround_hooks()
+        with _patching:
+            watch_contexts()
+            surround_hooks()
 
     @property
     def in_durable_context(self) -> bool:

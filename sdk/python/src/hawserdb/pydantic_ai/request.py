@@ -126,13 +126,13 @@ def surround_hooks() -> None:
         finally:
             _bare.reset(token)
 
-    async def first(self: Any, ctx: RunContext[Any], request_context: Any) -> Any:
+    async def first(self: Any, ctx: RunContext[Any], request_context: Any, **more: Any) -> Any:
         if self is not ctx.root_capability or not (request := _request_of(ctx)):
-            return await before(self, ctx, request_context)
+            return await before(self, ctx, request_context, **more)
         if not resumes_suspended_response(request_context):  # what Pydantic AI's own hook does first
             request_context = deliver_asap_messages(ctx, request_context)
         if await request.begin(0, ctx):
-            request_context = await before(self, ctx, request_context)
+            request_context = await before(self, ctx, request_context, **more)
             request._end_phase()
         else:
             request_context.messages = list(ctx.messages)
