@@ -112,7 +112,7 @@ func tryImport(t *testing.T, items [][]byte) bool {
 }
 
 func rehearse(items [][]byte, end *history.ImportEnd) error {
-	r, err := history.Rehearse(&history.ImportStart{Archive: end.Archive, Generation: 77, Revision: 1 << 40}, 1e18)
+	r, err := history.Rehearse(&history.ImportStart{Archive: end.Archive, Generation: 77, Revision: 1 << 40}, table.Level1, 1e18)
 	for _, item := range items {
 		if err == nil {
 			err = r.Take(item)

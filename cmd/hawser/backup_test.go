@@ -42,6 +42,20 @@ func TestBackup_NowAndList(t *testing.T) {
 	}
 }
 
+// Claim: an archive with a policy that lets agents expire is verified.
+func TestBackup_PolicyOfALaterLevel(t *testing.T) {
+	t.Parallel()
+	env := map[string]string{"HAWSER_ENDPOINTS": startAtMaxLevel(t).Endpoint(0)}
+	file := filepath.Join(t.TempDir(), "all.hawser")
+	for _, line := range [][]string{
+		{"retention", "set", "kept/", "--keep-all", "--expire-after", "7d"}, {"snapshot", "save", file, "--all-namespaces"}, {"snapshot", "verify", file},
+	} {
+		if got := command(t, env, line...); got.code != codeOK {
+			t.Fatalf("%q: %+v", line, got)
+		}
+	}
+}
+
 // Claim: a purge says when the cluster's archives stop holding the agent, and
 // the audit trail tells such a delete from one that can be undone.
 func TestBackup_Purged(t *testing.T) {

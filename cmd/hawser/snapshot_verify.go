@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -87,10 +88,11 @@ func (p *program) verifyArchive(ctx context.Context, a *snapshot.Archive) (*snap
 // maxVerifiers bounds the memory of a verification on a large machine.
 const maxVerifiers = 8
 
-// rehearse returns why a cluster would refuse the archive, nil if it would take it.
+// rehearse returns why a cluster of this version would refuse the archive, nil if it would take it.
 func rehearse(ctx context.Context, a *snapshot.Archive) (refusal, err error) {
 	h, s := a.Header(), a.Summary()
-	r, refusal := history.Rehearse(&history.ImportStart{Archive: a.SHA256(), Generation: uint64(h.Generation), Revision: uint64(h.Revision)}, time.Now().UnixNano())
+	start := &history.ImportStart{Archive: a.SHA256(), Generation: uint64(h.Generation), Revision: uint64(h.Revision)}
+	r, refusal := history.Rehearse(start, fsm.MaxLevel, time.Now().UnixNano())
 	for item, err := range a.Encoded() {
 		if err := errors.Join(err, ctx.Err()); err != nil {
 			return nil, err

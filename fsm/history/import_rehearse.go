@@ -27,9 +27,9 @@ type Rehearsal struct {
 	size        int
 }
 
-// Rehearse begins to import into an empty machine whose time is now, in unix nanoseconds.
-func Rehearse(start *ImportStart, now int64) (*Rehearsal, error) {
-	r := &Rehearsal{archive: start.Archive, c: Of(table.NewTx(nothing{}, &table.Recent{}, nil, table.State{Time: now}))}
+// Rehearse begins to import into an empty machine of a feature level, whose time is now, in unix nanoseconds.
+func Rehearse(start *ImportStart, level uint32, now int64) (*Rehearsal, error) {
+	r := &Rehearsal{archive: start.Archive, c: Of(table.NewTx(nothing{}, &table.Recent{}, nil, table.State{Level: level, Time: now}))}
 	return r, r.apply(start.Apply)
 }
 
