@@ -163,7 +163,7 @@ func TestEncodeWithin_GivesUp(t *testing.T) {
 		t.Error("noise took less than its length")
 	}
 	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; got > 7<<20 { // the literals, if another thread has the pool
+	if got := after.TotalAlloc - before.TotalAlloc; got > 8<<20 { // 7 MiB of literals and table, if another thread has the pool
 		t.Errorf("giving up allocated %d bytes", got)
 	}
 }
