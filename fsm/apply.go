@@ -133,7 +133,7 @@ func applyCommands(tx *table.Tx, data []byte, out *Applied) error {
 		if level := LevelOf(cmd); level > tx.State.Level {
 			return levelError(fmt.Errorf("a command of feature level %d, the machine is at level %d", level, tx.State.Level))
 		}
-		if tx.State.Importing && !importable(cmd) {
+		if tx.State.Importing && !TraitsOf(cmd).DuringImport {
 			out.Results[i], _ = tx.Refuse(table.ErrImporting())
 			continue
 		}

@@ -43,6 +43,9 @@ type Audit struct {
 // Fields implements [table.Record].
 func (a *Audit) Fields(f *table.Fields) { a.Mark.Fields(f) }
 
+// Traits implements [Treated].
+func (a *Audit) Traits() table.Traits { return table.Traits{DuringImport: true} }
+
 // Apply has the digest of this entry noted. It is not visible to users, so
 // there is no new revision.
 func (a *Audit) Apply(tx *table.Tx) (table.Result, error) {

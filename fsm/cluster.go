@@ -34,6 +34,9 @@ func (l *LeaderStart) Fields(f *table.Fields) {
 	}
 }
 
+// Traits implements [Treated].
+func (l *LeaderStart) Traits() table.Traits { return table.Traits{DuringImport: true} }
+
 // FieldLevel implements extended.
 func (l *LeaderStart) FieldLevel() uint32 {
 	if l.Reason != "" {
@@ -50,6 +53,9 @@ type RaiseLevel struct {
 
 // Fields implements [table.Record].
 func (l *RaiseLevel) Fields(f *table.Fields) { f.Uint32(&l.Level) }
+
+// Traits implements [Treated].
+func (l *RaiseLevel) Traits() table.Traits { return table.Traits{DuringImport: true} }
 
 // Apply notes the leader, and at the first time of all what cluster this is.
 // Neither is visible to users, so there is no new revision.

@@ -21,8 +21,9 @@ import (
 )
 
 // Command is something that the machine does: a pointer to one of the command
-// types of this package. Commands that came from [DecodeBatch] alias its
-// argument.
+// types in commandTypes. Commands that came from [DecodeBatch] alias its
+// argument. All else that concerns a command is an optional method of its own:
+// see [Treated], [trail.Noted] and extended.
 type Command interface {
 	// Fields names what the command says, as it is encoded.
 	table.Record
@@ -34,152 +35,77 @@ type Command interface {
 // commandKind is the first byte of an encoded command: append only.
 type commandKind uint8
 
-const (
-	kindLeaderStart commandKind = iota + 1
-	kindRaiseLevel
-	kindSave
-	kindDelete
-	kindReclaim
-	kindRollback
-	kindFork
-	kindPin
-	kindPrune
-	kindReplace
-	kindPart
-	kindExpireUploads
-	kindMarkBad
-	kindSetRetention
-	kindPruneTombs
-	kindImportStart
-	kindImportItems
-	kindImportEnd
-	kindImportAbort
-	kindTrimEvents
-	kindOpenLease
-	kindEndLease
-	kindAcquire
-	kindRelease
-	kindEndClaim
-	kindSucceed
-	kindBeginTxn
-	kindVoteTxn
-	kindDecideTxn
-	kindAcknowledgeTxn
-	kindResolveTxn
-	kindForgetTxn
-	kindSweepTxns
-	kindOpenSession
-	kindCloseSession
-	kindExpireSessions
-	kindSendMessage
-	kindMakeCut
-	kindRollbackCut
-	kindDeleteCut
-	kindSaveAll
-	kindBeginEffect
-	kindFinishEffect
-	kindResolveEffect
-	kindForgetEffects
-	kindAudit
-	kindSetHealth
-	kindNote
-	kindClaimFree
-	kindContinue
-	kindRemove
-	kindErase
-	kindExpire
-	kindAddToken
-	kindEndTokens
-	kindSetRule
-	kindEnforce
-	kindRecord
-	kindSetTrail
-	kindSetLimits
-	kindCount
-	kindUndelete
-	kindBury
-	kindImportWork
-	kindObserve
-)
-
 // commandTypes holds, by kind, the level that introduced a command and its maker. A
 // new command is of the newest level, never of level 1.
 var commandTypes = [...]struct {
 	level uint32
 	make  func() Command
 }{
-	kindLeaderStart:   {1, newCommand[LeaderStart]},
-	kindRaiseLevel:    {1, newCommand[RaiseLevel]},
-	kindSave:          {1, newCommand[history.Save]},
-	kindDelete:        {1, newCommand[history.Delete]},
-	kindReclaim:       {1, newCommand[history.Reclaim]},
-	kindRollback:      {1, newCommand[history.Rollback]},
-	kindFork:          {1, newCommand[history.Fork]},
-	kindPin:           {1, newCommand[history.Pin]},
-	kindPrune:         {1, newCommand[history.Prune]},
-	kindReplace:       {1, newCommand[history.Replace]},
-	kindPart:          {1, newCommand[history.Part]},
-	kindExpireUploads: {1, newCommand[history.ExpireUploads]},
-	kindMarkBad:       {1, newCommand[history.MarkBad]},
-	kindSetRetention:  {1, newCommand[history.SetRetention]},
-	kindPruneTombs:    {1, newCommand[history.PruneTombs]},
-	kindImportStart:   {1, newCommand[history.ImportStart]},
-	kindImportItems:   {1, newCommand[history.ImportItems]},
-	kindImportEnd:     {1, newCommand[history.ImportEnd]},
-	kindImportAbort:   {1, newCommand[history.ImportAbort]},
-	kindTrimEvents:    {1, newCommand[TrimEvents]},
-	kindOpenLease:     {1, newCommand[claim.OpenLease]},
-	kindEndLease:      {1, newCommand[claim.EndLease]},
-	kindAcquire:       {1, newCommand[claim.Acquire]},
-	kindRelease:       {1, newCommand[claim.Release]},
-	kindEndClaim:      {1, newCommand[claim.EndClaim]},
-	kindSucceed:       {1, newCommand[claim.Succeed]},
-
-	kindBeginTxn:       {1, newCommand[commit.BeginTxn]},
-	kindVoteTxn:        {1, newCommand[commit.VoteTxn]},
-	kindDecideTxn:      {1, newCommand[commit.DecideTxn]},
-	kindAcknowledgeTxn: {1, newCommand[commit.AcknowledgeTxn]},
-	kindResolveTxn:     {1, newCommand[commit.ResolveTxn]},
-	kindForgetTxn:      {1, newCommand[commit.ForgetTxn]},
-	kindSweepTxns:      {1, newCommand[commit.SweepTxns]},
-
-	kindOpenSession:    {1, newCommand[inbox.OpenSession]},
-	kindCloseSession:   {1, newCommand[inbox.CloseSession]},
-	kindExpireSessions: {1, newCommand[inbox.ExpireSessions]},
-	kindSendMessage:    {1, newCommand[inbox.SendMessage]},
-	kindMakeCut:        {1, newCommand[cut.MakeCut]},
-	kindRollbackCut:    {1, newCommand[cut.RollbackCut]},
-	kindDeleteCut:      {1, newCommand[cut.DeleteCut]},
-
-	kindSaveAll:       {1, newCommand[history.SaveAll]},
-	kindBeginEffect:   {1, newCommand[effect.BeginEffect]},
-	kindFinishEffect:  {1, newCommand[effect.FinishEffect]},
-	kindResolveEffect: {1, newCommand[effect.ResolveEffect]},
-	kindForgetEffects: {1, newCommand[effect.ForgetEffects]},
-
-	kindAudit: {1, newCommand[Audit]},
-
-	kindSetHealth: {1, newCommand[claim.SetHealth]},
-	kindNote:      {1, newCommand[Note]},
-	kindClaimFree: {1, newCommand[claim.ClaimFree]},
-	kindContinue:  {table.Level2, newCommand[Continue]},
-	kindRemove:    {table.Level2, newCommand[history.Remove]},
-	kindErase:     {table.Level2, newCommand[history.Erase]},
-	kindExpire:    {table.Level2, newCommand[history.Expire]},
-	kindAddToken:  {table.Level2, newCommand[access.AddToken]},
-	kindEndTokens: {table.Level2, newCommand[access.EndTokens]},
-	kindSetRule:   {table.Level2, newCommand[access.SetRule]},
-	kindEnforce:   {table.Level2, newCommand[access.Enforce]},
-	kindRecord:    {table.Level2, newCommand[trail.Record]},
-	kindSetTrail:  {table.Level2, newCommand[trail.SetTrail]},
-	kindSetLimits: {table.Level2, newCommand[quota.SetLimits]},
-	kindCount:     {table.Level2, newCommand[quota.Count]},
-	kindUndelete:  {table.Level2, newCommand[history.Undelete]},
-	kindBury:      {table.Level2, newCommand[history.Bury]},
-
-	kindImportWork: {table.Level2, newCommand[archive.ImportWork]},
-
-	kindObserve: {table.Level3, newCommand[metric.Observe]},
+	1:  {1, newCommand[LeaderStart]},
+	2:  {1, newCommand[RaiseLevel]},
+	3:  {1, newCommand[history.Save]},
+	4:  {1, newCommand[history.Delete]},
+	5:  {1, newCommand[history.Reclaim]},
+	6:  {1, newCommand[history.Rollback]},
+	7:  {1, newCommand[history.Fork]},
+	8:  {1, newCommand[history.Pin]},
+	9:  {1, newCommand[history.Prune]},
+	10: {1, newCommand[history.Replace]},
+	11: {1, newCommand[history.Part]},
+	12: {1, newCommand[history.ExpireUploads]},
+	13: {1, newCommand[history.MarkBad]},
+	14: {1, newCommand[history.SetRetention]},
+	15: {1, newCommand[history.PruneTombs]},
+	16: {1, newCommand[history.ImportStart]},
+	17: {1, newCommand[history.ImportItems]},
+	18: {1, newCommand[history.ImportEnd]},
+	19: {1, newCommand[history.ImportAbort]},
+	20: {1, newCommand[TrimEvents]},
+	21: {1, newCommand[claim.OpenLease]},
+	22: {1, newCommand[claim.EndLease]},
+	23: {1, newCommand[claim.Acquire]},
+	24: {1, newCommand[claim.Release]},
+	25: {1, newCommand[claim.EndClaim]},
+	26: {1, newCommand[claim.Succeed]},
+	27: {1, newCommand[commit.BeginTxn]},
+	28: {1, newCommand[commit.VoteTxn]},
+	29: {1, newCommand[commit.DecideTxn]},
+	30: {1, newCommand[commit.AcknowledgeTxn]},
+	31: {1, newCommand[commit.ResolveTxn]},
+	32: {1, newCommand[commit.ForgetTxn]},
+	33: {1, newCommand[commit.SweepTxns]},
+	34: {1, newCommand[inbox.OpenSession]},
+	35: {1, newCommand[inbox.CloseSession]},
+	36: {1, newCommand[inbox.ExpireSessions]},
+	37: {1, newCommand[inbox.SendMessage]},
+	38: {1, newCommand[cut.MakeCut]},
+	39: {1, newCommand[cut.RollbackCut]},
+	40: {1, newCommand[cut.DeleteCut]},
+	41: {1, newCommand[history.SaveAll]},
+	42: {1, newCommand[effect.BeginEffect]},
+	43: {1, newCommand[effect.FinishEffect]},
+	44: {1, newCommand[effect.ResolveEffect]},
+	45: {1, newCommand[effect.ForgetEffects]},
+	46: {1, newCommand[Audit]},
+	47: {1, newCommand[claim.SetHealth]},
+	48: {1, newCommand[Note]},
+	49: {1, newCommand[claim.ClaimFree]},
+	50: {table.Level2, newCommand[Continue]},
+	51: {table.Level2, newCommand[history.Remove]},
+	52: {table.Level2, newCommand[history.Erase]},
+	53: {table.Level2, newCommand[history.Expire]},
+	54: {table.Level2, newCommand[access.AddToken]},
+	55: {table.Level2, newCommand[access.EndTokens]},
+	56: {table.Level2, newCommand[access.SetRule]},
+	57: {table.Level2, newCommand[access.Enforce]},
+	58: {table.Level2, newCommand[trail.Record]},
+	59: {table.Level2, newCommand[trail.SetTrail]},
+	60: {table.Level2, newCommand[quota.SetLimits]},
+	61: {table.Level2, newCommand[quota.Count]},
+	62: {table.Level2, newCommand[history.Undelete]},
+	63: {table.Level2, newCommand[history.Bury]},
+	64: {table.Level2, newCommand[archive.ImportWork]},
+	65: {table.Level3, newCommand[metric.Observe]},
 }
 
 func newCommand[T any, P interface {
@@ -202,13 +128,13 @@ var kinds = func() map[reflect.Type]commandKind {
 
 func kindOf(c Command) commandKind { return kinds[reflect.TypeOf(c)] }
 
-// importable reports whether a command may be applied while an archive is
-// being restored.
-func importable(c Command) bool {
-	switch c.(type) {
-	case *LeaderStart, *RaiseLevel, *Audit, *trail.Record, *trail.SetTrail, *access.AddToken, *access.EndTokens, *access.SetRule, *access.Enforce,
-		*history.ImportStart, *history.ImportItems, *history.ImportEnd, *history.ImportAbort, *archive.ImportWork:
-		return true
+// Treated is a command that needs other treatment than the default.
+type Treated interface{ Traits() table.Traits }
+
+// TraitsOf returns how c is to be treated.
+func TraitsOf(c Command) table.Traits {
+	if t, ok := c.(Treated); ok {
+		return t.Traits()
 	}
-	return false
+	return table.Traits{}
 }

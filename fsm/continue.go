@@ -9,6 +9,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Continue makes a cluster that was filled from an archive take the place of another
@@ -20,6 +21,11 @@ type Continue struct {
 
 // Fields implements [table.Record].
 func (t *Continue) Fields(f *table.Fields) { f.Raw(t.Cluster[:]) }
+
+// Note implements [trail.Noted].
+func (t *Continue) Note() *trail.Note {
+	return &trail.Note{Action: "continue cluster", Detail: fmt.Sprintf("%x", t.Cluster)}
+}
 
 // Apply implements [Command].
 func (t *Continue) Apply(tx *table.Tx) (table.Result, error) {

@@ -31,7 +31,8 @@
 // halt.Level; it is never skipped.
 //
 // Something new is declared once and then used behind the level:
-//   - a command has [table.Level3] in commandTypes; a new field of an older command, see extended;
+//   - a command is a type with its methods (see [Command]) and a line with [table.Level3] in commandTypes;
+//   - a new field of an older command, see extended;
 //   - a new rule, or a new field of a stored record, applies where tx.State.Level >= [table.Level3];
 //   - the leader asks [Info].Level >= [table.Level3] before it proposes any of it, and does without if not.
 //

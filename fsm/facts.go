@@ -8,8 +8,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
-	"github.com/hawserdb/hawser/fsm/commit"
-	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/trail"
 )
@@ -81,22 +79,9 @@ func refusedWrite(c Command, err error) []trail.Fact {
 	if !ok {
 		return nil
 	}
-	var what, instance string
-	switch c := c.(type) {
-	case *history.Save:
-		what, instance = "save", c.Instance
-	case *history.SaveAll:
-		what, instance = "save", c.Saves[0].Instance
-	case *history.Rollback:
-		what, instance = "rollback", c.Instance
-	case *effect.BeginEffect:
-		what, instance = "effect", c.Instance
-	case *effect.FinishEffect:
-		what = "effect"
-	case *commit.VoteTxn:
-		what = "vote"
-	default:
+	t := TraitsOf(c)
+	if t.Write == "" {
 		return nil
 	}
-	return []trail.Fact{{Kind: hawser.MomentWriteRefused, Agent: fenced.Agent, Instance: instance, Other: fenced.Owner, Name: what}}
+	return []trail.Fact{{Kind: hawser.MomentWriteRefused, Agent: fenced.Agent, Instance: t.Instance, Other: fenced.Owner, Name: t.Write}}
 }

@@ -38,6 +38,7 @@ func (p *extendedPin) Fields(f *table.Fields) {
 func TestLevelOf_NewFieldOfAnOldCommand(t *testing.T) {
 	old := &history.Pin{Agent: sampleSave.Agent, Number: 3, Pinned: true}
 	plain, full := &extendedPin{Pin: *old}, &extendedPin{Pin: *old, Why: "audit"}
+	kindPin := kindOf(old)
 	kinds[reflect.TypeFor[*extendedPin]()] = kindPin
 	defer delete(kinds, reflect.TypeFor[*extendedPin]())
 	if got := string(AppendCommand(nil, plain)); got != string(AppendCommand(nil, old)) {

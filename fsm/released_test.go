@@ -59,6 +59,9 @@ func TestReleased_Rules(t *testing.T) {
 			lines = append(lines, fmt.Sprintf("rule %s.%s = %s", c.Pkg().Name(), name, c.Val().ExactString()))
 		}
 	}
+	for typ, kind := range kinds { // constants in the releases
+		lines = append(lines, fmt.Sprintf("rule fsm.kind%s = %d", typ.Elem().Name(), kind))
+	}
 	released.Keep(t, "rules.txt", lines)
 }
 

@@ -99,8 +99,7 @@ func (g *Guard) learn(at time.Time) error {
 func (g *Guard) OnApplied(applied []fsm.Applied) {
 	for i := range applied {
 		for _, c := range applied[i].Commands {
-			switch c.(type) {
-			case *access.AddToken, *access.EndTokens, *access.SetRule, *access.Enforce:
+			if fsm.TraitsOf(c).SetsAccess {
 				if err := g.Reload(); err != nil {
 					g.cfg.Logger.Error("the rules of access cannot be read, and stay as they were", "error", err)
 				}

@@ -10,59 +10,40 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/commit"
-	"github.com/hawserdb/hawser/fsm/cut"
-	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/fsm/inbox"
+	"github.com/hawserdb/hawser/fsm/table"
 	words "github.com/hawserdb/hawser/internal/access"
 )
 
 // checkState refuses a command by what the state says of what it names: whoever knows the id of
 // somebody else's lease, session or transaction can do nothing with it.
 func (g *Guard) checkState(p *policy, c *caller, command fsm.Command) error {
-	switch command := command.(type) {
-	case *history.Save:
-		return g.checkForce(p, c, command.Force, command.Agent)
-	case *history.SaveAll:
-		for _, save := range command.Saves {
-			if err := g.checkForce(p, c, save.Force, save.Agent); err != nil {
-				return err
-			}
-		}
-	case *history.Rollback:
-		return g.checkForce(p, c, command.Force, command.Agent)
-	case *claim.EndLease:
-		return g.checkLease(c, command.Lease)
-	case *claim.Acquire:
-		return g.checkLease(c, command.Lease)
-	case *claim.Release:
-		return g.checkLease(c, command.Lease)
-	case *claim.ClaimFree:
-		return g.checkLease(c, command.Lease)
-	case *inbox.SendMessage:
-		return g.checkSession(c, command.Agent.Namespace, command.ID.Session)
-	case *inbox.CloseSession:
-		if _, isAdmin := p.rules.Decide(c.Identity, words.Admin, "", ""); isAdmin {
-			return nil
-		}
-		return g.checkSession(c, command.Namespace, command.Session)
-	case *commit.DecideTxn:
-		return g.checkTransaction(p, c, command.ID)
-	case *commit.ForgetTxn:
-		return g.checkTransaction(p, c, command.ID)
-	case *commit.VoteTxn:
-		return g.checkSeen(p, c, command.ID)
-	case *commit.AcknowledgeTxn:
-		return g.checkSeen(p, c, command.ID)
-	case *commit.ResolveTxn:
-		return g.checkSeen(p, c, command.ID)
-	case *cut.RollbackCut:
-		return g.checkCut(p, c, command.Cut)
-	case *cut.DeleteCut:
-		return g.checkCut(p, c, command.Cut)
+	return g.checkTraits(p, c, fsm.TraitsOf(command))
+}
+
+func (g *Guard) checkTraits(p *policy, c *caller, t table.Traits) (err error) {
+	if t.Forces != nil {
+		err = g.checkForce(p, c, *t.Forces)
 	}
-	return nil
+	if err == nil && t.Lease != nil {
+		err = g.checkLease(c, *t.Lease)
+	}
+	if err == nil && t.Session != nil && (!t.AnySession || !p.administers(c.Identity)) {
+		err = g.checkSession(c, t.Namespace, *t.Session)
+	}
+	if err == nil && t.Decides != nil {
+		err = g.checkTransaction(p, c, *t.Decides)
+	}
+	if err == nil && t.Joins != nil {
+		err = g.checkSeen(p, c, *t.Joins)
+	}
+	if err == nil && t.Cut != nil {
+		err = g.checkCut(p, c, *t.Cut)
+	}
+	for i := 0; err == nil && i < len(t.Parts); i++ {
+		err = g.checkTraits(p, c, t.Parts[i])
+	}
+	return err
 }
 
 // look calls f with the newest moment of the machine.
@@ -80,10 +61,7 @@ func (g *Guard) look(f func(*fsm.View) error) error {
 func (c *caller) isOwn(owner string) bool { return owner == "" || owner == c.Identity }
 
 // checkForce asks for the role operate where a forced write would end the claim of another identity.
-func (g *Guard) checkForce(p *policy, c *caller, force bool, agent hawser.AgentID) error {
-	if !force {
-		return nil
-	}
+func (g *Guard) checkForce(p *policy, c *caller, agent hawser.AgentID) error {
 	return g.look(func(view *fsm.View) error {
 		holding, _, err := view.Claims().Holding(hawser.Resource{Kind: hawser.ResourceClaim, Name: agent})
 		if err != nil {
@@ -185,6 +163,11 @@ func (g *Guard) checkCut(p *policy, c *caller, name hawser.AgentID) error {
 		}
 		return q.err
 	})
+}
+
+func (p *policy) administers(identity string) bool {
+	_, ok := p.rules.Decide(identity, words.Admin, "", "")
+	return ok
 }
 
 func (p *policy) reads(identity, namespace, name string) bool {

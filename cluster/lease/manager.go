@@ -13,7 +13,6 @@ import (
 	"github.com/hawserdb/hawser/cluster/lead"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
-	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
@@ -259,7 +258,7 @@ func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
 		}
 	case *claim.Succeed:
 		t.succeeded(c.Resource, c.Token)
-	case *claim.EndClaim, *history.Save, *history.SaveAll, *history.Rollback, *cut.RollbackCut, *history.Delete:
+	default: // it may have ended claims whose holders do not know yet
 		for _, e := range res.Events {
 			if e.Kind == hawser.EventClaimEnded {
 				name := hawser.Resource{Kind: hawser.ResourceClaim, Name: e.Name}

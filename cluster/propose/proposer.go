@@ -13,12 +13,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
-	"github.com/hawserdb/hawser/fsm/cut"
-	"github.com/hawserdb/hawser/fsm/effect"
-	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/fsm/inbox"
-	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/trail"
 )
@@ -53,7 +47,7 @@ type Proposer struct {
 		start start
 		// readyChanged is closed when the ready term changes, and replaced.
 		readyChanged chan struct{}
-		// normal and bulk are the lanes; see isBulk.
+		// normal and bulk are the lanes; see [table.Traits].
 		normal, bulk queue
 		// registered are the batches that are not applied, by id: maxInFlight
 		// at most of each lane. bulkOut of them are bulk.
@@ -107,11 +101,11 @@ func New(cfg Config) (*Proposer, error) {
 // stopping), [hawser.CodeOverloaded], [hawser.CodeStorageFull],
 // [hawser.CodeTooLarge], [hawser.CodeDeadline] and [hawser.CodeCanceled].
 func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error) {
-	if err := p.admit(ctx, c); err != nil {
+	traits := fsm.TraitsOf(c)
+	if err := p.admit(ctx, traits.Bytes, traits.Grows); err != nil {
 		return fsm.Result{}, err
 	}
-	bulk := isBulk(c)
-	if bulk {
+	if traits.Bulk {
 		select {
 		case p.places <- struct{}{}:
 			defer func() { <-p.places }()
@@ -130,9 +124,9 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 	if level >= table.Level2 && p.cfg.Note != nil {
 		note = p.cfg.Note(ctx, c)
 	}
-	waiting := p.encode(c, note)
+	waiting := p.encode(c, note, traits.Bytes)
 	waiting.patient = p.ballots.patient(c)
-	if err := p.enqueue(waiting, bulk); err != nil {
+	if err := p.enqueue(waiting, traits.Bulk); err != nil {
 		p.reuse(waiting)
 		return fsm.Result{}, err
 	}
@@ -155,7 +149,7 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 }
 
 // admit refuses what can be refused before the command is encoded.
-func (p *Proposer) admit(ctx context.Context, c fsm.Command) error {
+func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
 	if err := ctx.Err(); err != nil {
 		return ended(err)
 	}
@@ -167,7 +161,6 @@ func (p *Proposer) admit(ctx context.Context, c fsm.Command) error {
 			return err
 		}
 	}
-	size, grows := growth(c)
 	switch {
 	case size > maxCommandBytes:
 		return tooLarge(size)
@@ -185,64 +178,10 @@ func (p *Proposer) held(c fsm.Command) error {
 	return p.cfg.Held()
 }
 
-// growth returns how many bytes c adds to what is stored, about, and whether
-// it is refused when there is no room to grow.
-func growth(c fsm.Command) (size int, grows bool) {
-	switch c := c.(type) {
-	case *history.Save:
-		size = len(c.Content.Data)
-		for _, e := range c.Emit {
-			size += len(e.Payload)
-		}
-		return size, true
-	case *inbox.SendMessage:
-		return len(c.Payload), true
-	case *history.SaveAll:
-		for _, save := range c.Saves {
-			size += len(save.Content.Data)
-		}
-		return size, true
-	case *commit.BeginTxn:
-		for _, p := range c.Participants {
-			size += len(p.Payload)
-		}
-		return size, true
-	case *commit.VoteTxn: // a no, and a yes that stages nothing, help to decide
-		if c.State != nil {
-			return len(c.State.Content.Data), true
-		}
-		return 0, false
-	case *inbox.OpenSession, *metric.Observe, *cut.MakeCut: // a cut keeps what would go
-		return 0, true
-	case *history.Part:
-		return len(c.Data), true
-	case *effect.BeginEffect:
-		return len(c.ID) + len(c.Description), true
-	case *effect.FinishEffect:
-		return len(c.End.Result), false // its call was made: to forget that would be worse
-	case *history.ImportItems:
-		for _, item := range c.Items {
-			size += len(item)
-		}
-		return size, true
-	}
-	return 0, false
-}
-
-// isBulk reports whether c goes by the bulk lane: it is a part of something
-// large, for which nobody waits alone.
-func isBulk(c fsm.Command) bool {
-	switch c.(type) {
-	case *history.Part, *history.ImportItems:
-		return true
-	}
-	return false
-}
-
-func (p *Proposer) encode(c fsm.Command, note *trail.Note) *call {
+func (p *Proposer) encode(c fsm.Command, note *trail.Note, size int) *call {
 	waiting := p.calls.Get().(*call) // the pool holds nothing else
 	buf := waiting.encoded[:0]
-	if size, _ := growth(c); size > 0 {
+	if size > 0 {
 		buf = slices.Grow(buf, size+1024)
 	}
 	if note != nil {

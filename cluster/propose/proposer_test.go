@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/archive"
 	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/history"
 )
@@ -150,6 +151,7 @@ func TestProposer_Refuses(t *testing.T) {
 		"command too large": {command: save(1, maxCommandBytes), want: hawser.CodeTooLarge},
 		"full, import":      {config: full, command: &history.ImportItems{}, want: hawser.CodeStorageFull},
 		"full, part":        {config: full, command: part(1, 10), want: hawser.CodeStorageFull},
+		"full, work":        {config: full, command: &archive.ImportWork{}, want: hawser.CodeStorageFull},
 		"storage full":      {config: full, want: hawser.CodeStorageFull},
 		"full, transaction": {config: full, command: &commit.BeginTxn{}, want: hawser.CodeStorageFull},
 		"full, staged":      {config: full, command: &commit.VoteTxn{Agent: agent, Yes: true, State: save(9, 10)}, want: hawser.CodeStorageFull},

@@ -33,3 +33,10 @@ func OfMembers(ctx context.Context, request any, err error) *trail.Note {
 	sign(ctx, n)
 	return n
 }
+
+func forced(force bool) string {
+	if force {
+		return ", by force"
+	}
+	return ""
+}

@@ -39,7 +39,7 @@ func Sentence(m *trail.Moment, members ...string) string {
 	case hawser.MomentNodeBack:
 		return node(m.Node) + " answers the leader again" + after(m)
 	case hawser.MomentConditionBegan:
-		return because(condition(m, node), m.Reason)
+		return trail.Because(condition(m, node), m.Reason)
 	case hawser.MomentConditionEnded:
 		return condition(m, node) + ": over" + after(m)
 	case hawser.MomentLevelRaised:
@@ -77,13 +77,13 @@ func elected(m *trail.Moment, node func(id string) string) string {
 	}
 	switch reason, judged := strings.CutPrefix(m.Reason, "leader "+m.Other+": "); {
 	case m.Other == "":
-		return because(now+" became the leader", m.Reason)
+		return trail.Because(now+" became the leader", m.Reason)
 	case m.Other == m.Node:
-		return because(now+" became the leader again", m.Reason)
+		return trail.Because(now+" became the leader again", m.Reason)
 	case judged:
 		return now + " became the leader in place of " + before + ", because " + reason
 	default:
-		return because(now+" became the leader in place of "+before, m.Reason)
+		return trail.Because(now+" became the leader in place of "+before, m.Reason)
 	}
 }
 
@@ -102,7 +102,7 @@ func ofAgent(m *trail.Moment) string {
 				why += " for " + short(m.Time-m.Since)
 			}
 		}
-		text := because(who+" lost "+agent, why)
+		text := trail.Because(who+" lost "+agent, why)
 		if m.Other != "" {
 			text += "; " + m.Other + " took over at once"
 		}
@@ -122,7 +122,7 @@ func ofAgent(m *trail.Moment) string {
 		}
 		return text + ": " + m.Other + " owns the agent"
 	case hawser.MomentUnhealthy:
-		return because(who+", which owns "+agent+", is unhealthy", m.Reason)
+		return trail.Because(who+", which owns "+agent+", is unhealthy", m.Reason)
 	case hawser.MomentHealthy:
 		return agent + " is healthy again" + after(m)
 	case hawser.MomentDecision:
@@ -142,7 +142,7 @@ func decided(agent, reason string) string {
 	if why, is := strings.CutPrefix(reason, "release"); is {
 		return agent + " was released from quarantine" + why
 	}
-	return because("decision about "+agent, reason)
+	return trail.Because("decision about "+agent, reason)
 }
 
 // condition returns the name of a condition, such as "disk-slow", in words.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 	"github.com/hawserdb/hawser/internal/access"
 )
 
@@ -53,17 +54,67 @@ func (a *AddToken) Fields(f *table.Fields) {
 	f.Bool(&a.Admin)
 }
 
+// Traits implements fsm.Treated.
+func (a *AddToken) Traits() table.Traits { return table.Traits{DuringImport: true, SetsAccess: true} }
+
+// Note implements [trail.Noted].
+func (a *AddToken) Note() *trail.Note {
+	n := &trail.Note{Action: "create token", Detail: fmt.Sprintf("%x for %s", a.ID, a.Identity)}
+	if a.Admin {
+		n.Detail += ", which may do everything"
+	}
+	return n
+}
+
 // Fields implements [table.Record].
 func (e *EndTokens) Fields(f *table.Fields) {
 	f.Raw(e.ID[:])
 	f.String(&e.Identity)
 }
 
+// Traits implements fsm.Treated.
+func (e *EndTokens) Traits() table.Traits {
+	return table.Traits{DuringImport: true, SetsAccess: true}
+}
+
+// Note implements [trail.Noted].
+func (e *EndTokens) Note() *trail.Note {
+	if e.Identity != "" {
+		return &trail.Note{Action: "revoke tokens", Detail: "of " + e.Identity}
+	}
+	return &trail.Note{Action: "revoke token", Detail: fmt.Sprintf("%x", e.ID)}
+}
+
 // Fields implements [table.Record].
 func (s *SetRule) Fields(f *table.Fields) { ruleFields(f, &s.Rule) }
 
+// Traits implements fsm.Treated.
+func (s *SetRule) Traits() table.Traits {
+	t := table.Traits{DuringImport: true, SetsAccess: true}
+	if s.Role != access.None {
+		t.New = table.NewName{Op: "grant", ID: hawser.AgentID{Namespace: s.Namespace, Name: s.Prefix}, IsPrefix: true}
+	}
+	return t
+}
+
+// Note implements [trail.Noted].
+func (s *SetRule) Note() *trail.Note {
+	return &trail.Note{Action: "set access rule", Subject: hawser.AgentID{Namespace: s.Namespace, Name: s.Prefix}, Detail: s.String()}
+}
+
 // Fields implements [table.Record].
 func (e *Enforce) Fields(f *table.Fields) { f.Bool(&e.On) }
+
+// Traits implements fsm.Treated.
+func (e *Enforce) Traits() table.Traits { return table.Traits{DuringImport: true, SetsAccess: true} }
+
+// Note implements [trail.Noted].
+func (e *Enforce) Note() *trail.Note {
+	if e.On {
+		return &trail.Note{Action: "switch on access control"}
+	}
+	return &trail.Note{Action: "switch off access control"}
+}
 
 // Apply adds a token, and removes those of the same identity that have expired.
 func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {

@@ -32,6 +32,9 @@ func (i *ImportWork) Fields(f *table.Fields) {
 	}
 }
 
+// Traits implements fsm.Treated.
+func (i *ImportWork) Traits() table.Traits { return (*history.ImportItems)(i).Traits() }
+
 // Apply implements [Command].
 func (i *ImportWork) Apply(tx *table.Tx) (table.Result, error) {
 	m := importer{cut.Cuts{Txns: commit.Of(tx)}}

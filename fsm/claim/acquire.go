@@ -38,6 +38,11 @@ func (q *Acquire) Fields(f *table.Fields) {
 	f.Uint(&q.Generation)
 }
 
+// Traits implements fsm.Treated.
+func (q *Acquire) Traits() table.Traits {
+	return table.Traits{Lease: &q.Lease, New: table.NewName{Op: "acquire", ID: q.Resource.Name, Resource: &q.Resource}}
+}
+
 func (q *Acquire) check() error {
 	switch {
 	case !validResource(q.Resource):

@@ -35,6 +35,9 @@ func (q *ClaimFree) Fields(f *table.Fields) {
 	f.Uint(&q.Generation)
 }
 
+// Traits implements fsm.Treated.
+func (q *ClaimFree) Traits() table.Traits { return table.Traits{Lease: &q.Lease} }
+
 func (q *ClaimFree) check() error {
 	if len(q.Names) > maxClaimed {
 		return table.Invalid("claim free", fmt.Sprintf("%d agents; %d are possible", len(q.Names), maxClaimed))

@@ -91,6 +91,9 @@ func (e *EndLease) Fields(f *table.Fields) {
 	f.Uint(&e.Generation)
 }
 
+// Traits implements fsm.Treated.
+func (e *EndLease) Traits() table.Traits { return table.Traits{Lease: &e.Lease} }
+
 // Apply opens a lease. What is checked, in this order: form, generation, that
 // it is not open or was ended, the number of leases.
 func (o *OpenLease) Apply(tx *table.Tx) (table.Result, error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Release gives back what a lease holds, takes it out of the queue, or
@@ -59,6 +60,9 @@ func (q *Release) Fields(f *table.Fields) {
 	f.Uint(&q.Generation)
 }
 
+// Traits implements fsm.Treated.
+func (q *Release) Traits() table.Traits { return table.Traits{Lease: &q.Lease} }
+
 // Fields implements [table.Record].
 func (q *EndClaim) Fields(f *table.Fields) {
 	f.Agent(&q.Agent)
@@ -67,6 +71,17 @@ func (q *EndClaim) Fields(f *table.Fields) {
 	f.Bool(&q.Unclaim)
 	f.String(&q.Reason)
 	f.Uint(&q.Generation)
+}
+
+// Note implements [trail.Noted].
+func (q *EndClaim) Note() *trail.Note {
+	switch {
+	case q.Unclaim:
+		return &trail.Note{Action: "unclaim agent", Subject: q.Agent, Detail: q.Reason}
+	case q.To != "":
+		return &trail.Note{Action: "hand over agent", Subject: q.Agent, Detail: trail.Because("to "+q.To, q.Reason)}
+	}
+	return &trail.Note{Action: "end claim", Subject: q.Agent, Detail: q.Reason}
 }
 
 // Fields implements [table.Record].

@@ -44,6 +44,15 @@ func (b *BeginTxn) Fields(f *table.Fields) {
 	}
 }
 
+// Traits implements fsm.Treated.
+func (b *BeginTxn) Traits() table.Traits {
+	t := table.Traits{Grows: true}
+	for _, p := range b.Participants {
+		t.Bytes += len(p.Payload)
+	}
+	return t
+}
+
 func (b *BeginTxn) check() error {
 	if !validTxn(b.ID) {
 		return table.Invalid("begin transaction", "its id is not valid")

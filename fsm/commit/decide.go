@@ -9,6 +9,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 	"github.com/hawserdb/hawser/txn"
 )
 
@@ -71,6 +72,9 @@ func (d *DecideTxn) Fields(f *table.Fields) {
 	f.Uint(&d.Generation)
 }
 
+// Traits implements fsm.Treated.
+func (d *DecideTxn) Traits() table.Traits { return table.Traits{Decides: &d.ID} }
+
 // Fields implements [table.Record].
 func (a *AcknowledgeTxn) Fields(f *table.Fields) {
 	f.Txn(&a.ID)
@@ -78,6 +82,9 @@ func (a *AcknowledgeTxn) Fields(f *table.Fields) {
 	f.Bool(&a.Committed)
 	f.Uint(&a.Fence, &a.Generation)
 }
+
+// Traits implements fsm.Treated.
+func (a *AcknowledgeTxn) Traits() table.Traits { return table.Traits{Joins: &a.ID} }
 
 // Fields implements [table.Record].
 func (q *ResolveTxn) Fields(f *table.Fields) {
@@ -87,11 +94,22 @@ func (q *ResolveTxn) Fields(f *table.Fields) {
 	f.Uint(&q.Generation)
 }
 
+// Traits implements fsm.Treated.
+func (q *ResolveTxn) Traits() table.Traits { return table.Traits{Joins: &q.ID} }
+
+// Note implements [trail.Noted].
+func (q *ResolveTxn) Note() *trail.Note {
+	return &trail.Note{Action: "resolve transaction", Subject: q.Agent, Detail: trail.Because(q.ID.ID, q.Reason)}
+}
+
 // Fields implements [table.Record].
 func (q *ForgetTxn) Fields(f *table.Fields) {
 	f.Txn(&q.ID)
 	f.Uint(&q.Generation)
 }
+
+// Traits implements fsm.Treated.
+func (q *ForgetTxn) Traits() table.Traits { return table.Traits{Decides: &q.ID} }
 
 // Fields implements [table.Record].
 func (s *SweepTxns) Fields(f *table.Fields) {

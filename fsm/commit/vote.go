@@ -47,6 +47,15 @@ func (v *VoteTxn) Fields(f *table.Fields) {
 	}
 }
 
+// Traits implements fsm.Treated.
+func (v *VoteTxn) Traits() table.Traits {
+	t := table.Traits{Write: "vote", Joins: &v.ID}
+	if v.State != nil { // a no, and a yes that stages nothing, help to decide
+		t.Bytes, t.Grows = len(v.State.Content.Data), true
+	}
+	return t
+}
+
 func (v *VoteTxn) check() error {
 	switch {
 	case !validTxn(v.ID) || !table.ValidAgent(v.Agent):

@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Rules of cuts that are frozen at [table.Level1].
@@ -70,6 +71,11 @@ func (m *MakeCut) Fields(f *table.Fields) {
 	f.Uint(&m.Generation)
 }
 
+// Traits implements fsm.Treated. A cut keeps what would go, so the state grows.
+func (m *MakeCut) Traits() table.Traits {
+	return table.Traits{Grows: true, New: table.NewName{Op: "cut", ID: m.Name, IsCut: true}}
+}
+
 // digest tells a repeat from another cut.
 func (m *MakeCut) digest() hawser.Hash {
 	return sha256.Sum256(table.Encode(nil, cutSelection{m}))
@@ -96,11 +102,25 @@ func (q *RollbackCut) Fields(f *table.Fields) {
 	f.String(&q.Instance, &q.Reason)
 }
 
+// Traits implements fsm.Treated.
+func (q *RollbackCut) Traits() table.Traits { return table.Traits{Cut: &q.Cut} }
+
+// Note implements [trail.Noted].
+func (q *RollbackCut) Note() *trail.Note {
+	return &trail.Note{Action: "roll back cut", Subject: q.Cut, Detail: q.Reason}
+}
+
 // Fields implements [table.Record].
 func (d *DeleteCut) Fields(f *table.Fields) {
 	f.Agent(&d.Cut)
 	f.Uint(&d.Revision, &d.Generation)
 }
+
+// Traits implements fsm.Treated.
+func (d *DeleteCut) Traits() table.Traits { return table.Traits{Cut: &d.Cut} }
+
+// Note implements [trail.Noted].
+func (d *DeleteCut) Note() *trail.Note { return &trail.Note{Action: "delete cut", Subject: d.Cut} }
 
 // Cuts are the cuts, as a batch has left them so far or as a view shows them.
 type Cuts struct{ commit.Txns }

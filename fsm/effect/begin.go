@@ -37,6 +37,13 @@ func (b *BeginEffect) Fields(f *table.Fields) {
 	f.Uint(&b.Fence, &b.Generation)
 }
 
+// Traits implements fsm.Treated.
+func (b *BeginEffect) Traits() table.Traits {
+	return table.Traits{
+		Bytes: len(b.ID) + len(b.Description), Grows: true, Write: "effect", Instance: b.Instance, New: table.NewName{Op: "begin effect", ID: b.Agent},
+	}
+}
+
 // Apply lets the caller run an effect, or reports its state. It checks, in this order: form,
 // generation, fence, the agent, that the effect was not begun with another input, limits. Unlike in
 // other commands the fence comes before the repeat: the answer lets the caller act, and an instance

@@ -60,6 +60,11 @@ func (q *FinishEffect) Fields(f *table.Fields) {
 	}
 }
 
+// Traits implements fsm.Treated. Full disks do not refuse it: the call was made, and to forget that is worse.
+func (q *FinishEffect) Traits() table.Traits {
+	return table.Traits{Bytes: len(q.End.Result), Write: "effect"}
+}
+
 // Fields implements [table.Record].
 func (e *EffectEnd) Fields(f *table.Fields) {
 	f.String(&e.ID)

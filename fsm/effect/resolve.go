@@ -7,6 +7,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // ResolveEffect records by hand how an effect ended, or lets it run again. From [table.Level3] on it
@@ -32,6 +33,11 @@ func (q *ResolveEffect) Fields(f *table.Fields) {
 	f.String(&q.Reason)
 	f.Bool(&q.Force)
 	f.Uint(&q.Generation)
+}
+
+// Note implements [trail.Noted].
+func (q *ResolveEffect) Note() *trail.Note {
+	return &trail.Note{Action: "resolve effect", Subject: q.Agent, Detail: trail.Because(q.ID+" is "+q.State.String(), q.Reason)}
 }
 
 // Apply resolves an effect by hand. It checks, in this order: form, generation, that it was begun,

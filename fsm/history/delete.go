@@ -8,6 +8,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Delete removes an agent with all its versions. Request.Seen is its
@@ -45,6 +46,15 @@ func (d *Delete) Fields(f *table.Fields) {
 		}
 		f.Check(d.Keep != d.Purge)
 	}
+}
+
+// Note implements [trail.Noted].
+func (d *Delete) Note() *trail.Note {
+	n := &trail.Note{Action: "delete agent", Subject: d.Agent, Versions: []trail.Range{{First: 1, Last: max(d.Request.Seen, 1)}}}
+	if !d.Keep {
+		n.Detail = "for good"
+	}
+	return n
 }
 
 // Reclaim frees what a deleted agent's versions occupy, Limit numbers at most.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Expire deletes an agent that nobody has changed for as long as its policy says. The
@@ -29,6 +30,11 @@ func (e *Expire) Fields(f *table.Fields) {
 	f.Agent(&e.Agent)
 	f.Uint(&e.Head, &e.Stamp)
 	f.Raw(e.Nonce[:])
+}
+
+// Note implements [trail.Noted].
+func (e *Expire) Note() *trail.Note {
+	return &trail.Note{Action: "delete agent", Subject: e.Agent, Versions: []trail.Range{{First: 1, Last: max(e.Head, 1)}}, Detail: "retention: nobody has changed it"}
 }
 
 // Apply deletes an agent as [Delete] does.

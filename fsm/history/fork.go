@@ -35,6 +35,11 @@ func (q *Fork) Fields(f *table.Fields) {
 	f.Uint(&q.Fence)
 }
 
+// Traits implements fsm.Treated.
+func (q *Fork) Traits() table.Traits {
+	return table.Traits{New: table.NewName{Op: "fork", ID: q.Agent}}
+}
+
 // Apply makes an agent that refers to the content of another one's version. It checks, in this
 // order: form, generation, repeat, expiry, fence, that the agent has no version, the source.
 func (q *Fork) Apply(tx *table.Tx) (table.Result, error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -70,6 +71,14 @@ func (i *ImportStart) Fields(f *table.Fields) {
 	f.Uint(&i.Generation, &i.Revision)
 }
 
+// Traits implements fsm.Treated.
+func (i *ImportStart) Traits() table.Traits { return table.Traits{DuringImport: true} }
+
+// Note implements [trail.Noted].
+func (i *ImportStart) Note() *trail.Note {
+	return &trail.Note{Action: "restore archive", Detail: i.Archive.String()}
+}
+
 // Fields implements [table.Record].
 func (i *ImportItems) Fields(f *table.Fields) {
 	f.Raw(i.Archive[:])
@@ -79,14 +88,32 @@ func (i *ImportItems) Fields(f *table.Fields) {
 	}
 }
 
+// Traits implements fsm.Treated.
+func (i *ImportItems) Traits() table.Traits {
+	t := table.Traits{Grows: true, Bulk: true, DuringImport: true}
+	for _, item := range i.Items {
+		t.Bytes += len(item)
+	}
+	return t
+}
+
 // Fields implements [table.Record].
 func (i *ImportEnd) Fields(f *table.Fields) {
 	f.Raw(i.Archive[:])
 	f.Uint(&i.Agents, &i.Versions)
 }
 
+// Traits implements fsm.Treated.
+func (i *ImportEnd) Traits() table.Traits { return table.Traits{DuringImport: true} }
+
 // Fields implements [table.Record].
 func (i *ImportAbort) Fields(f *table.Fields) { f.Raw(i.Archive[:]) }
+
+// Traits implements fsm.Treated.
+func (i *ImportAbort) Traits() table.Traits { return table.Traits{DuringImport: true} }
+
+// Note implements [trail.Noted].
+func (i *ImportAbort) Note() *trail.Note { return &trail.Note{Action: "abort restore of archive"} }
 
 func importError(code hawser.Code, format string, args ...any) error {
 	return &hawser.Error{Code: code, Op: "import", Msg: fmt.Sprintf(format, args...)}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Pin protects a version from [Prune], or ends that. Pinning a pinned version
@@ -23,6 +24,15 @@ func (p *Pin) Fields(f *table.Fields) {
 	f.Agent(&p.Agent)
 	f.Uint(&p.Number)
 	f.Bool(&p.Pinned)
+}
+
+// Note implements [trail.Noted].
+func (p *Pin) Note() *trail.Note {
+	n := &trail.Note{Action: "pin version", Subject: p.Agent, Versions: []trail.Range{{First: p.Number, Last: p.Number}}}
+	if !p.Pinned {
+		n.Action = "unpin version"
+	}
+	return n
 }
 
 // Apply pins a version, or ends that.

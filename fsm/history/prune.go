@@ -8,6 +8,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Rules frozen at [table.Level1].
@@ -38,6 +39,11 @@ func (p *Prune) Fields(f *table.Fields) {
 	for i := range table.Items(f, 2, &p.Ranges) {
 		f.Uint(&p.Ranges[i].From, &p.Ranges[i].To)
 	}
+}
+
+// Note implements [trail.Noted].
+func (p *Prune) Note() *trail.Note {
+	return &trail.Note{Action: "remove versions", Subject: p.Agent, Detail: "retention"}
 }
 
 // Apply removes versions that retention does not keep.

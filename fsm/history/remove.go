@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // maxRemove is the most numbers of one [Remove]. It is frozen at [table.Level2].
@@ -28,6 +29,11 @@ func (r *Remove) Fields(f *table.Fields) {
 	for i := range table.Items(f, 1, &r.Numbers) {
 		f.Uint(&r.Numbers[i])
 	}
+}
+
+// Note implements [trail.Noted].
+func (r *Remove) Note() *trail.Note {
+	return &trail.Note{Action: "remove versions", Subject: r.Agent, Versions: ranges(r.Numbers)}
 }
 
 // Apply removes versions as [Prune] does.
@@ -125,4 +131,16 @@ func (c Histories) remove(id hawser.AgentID, versions []*table.VersionRecord) (t
 	res := c.Result()
 	res.Pruned = uint64(len(gone))
 	return res, nil
+}
+
+// ranges returns ascending numbers as ranges.
+func ranges(numbers []uint64) (list []trail.Range) {
+	for _, n := range numbers {
+		if last := len(list) - 1; last >= 0 && list[last].Last+1 == n {
+			list[last].Last = n
+			continue
+		}
+		list = append(list, trail.Range{First: n, Last: n})
+	}
+	return list
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // maxPolicies is frozen at [table.Level1].
@@ -31,6 +32,19 @@ func (s *SetRetention) Fields(f *table.Fields) {
 	if table.Some(f, &s.Rules) {
 		rulesFields(f, s.Rules)
 	}
+}
+
+// Traits implements fsm.Treated.
+func (s *SetRetention) Traits() table.Traits {
+	if s.Rules == nil {
+		return table.Traits{}
+	}
+	return table.Traits{New: table.NewName{Op: "retention", ID: hawser.AgentID{Namespace: s.Namespace, Name: s.Prefix}, IsPrefix: true}}
+}
+
+// Note implements [trail.Noted].
+func (s *SetRetention) Note() *trail.Note {
+	return &trail.Note{Action: "set retention", Subject: hawser.AgentID{Namespace: s.Namespace, Name: s.Prefix}, Detail: rulesText(s.Rules)}
 }
 
 func rulesFields(f *table.Fields, rules *hawser.Retention) {
@@ -207,3 +221,29 @@ func (v *View) RetentionOf(id hawser.AgentID) (hawser.Retention, *hawser.Policy,
 // RetentionStamp changes with every policy, and with every version that is
 // marked bad. [Prune] is refused with another one.
 func (v *View) RetentionStamp() uint64 { return v.State.Retention }
+
+// rulesText is a retention policy in words.
+func rulesText(r *hawser.Retention) string {
+	if r == nil {
+		return "none"
+	}
+	var text []string
+	for _, rule := range []struct {
+		what string
+		n    uint64
+	}{{"last", r.KeepLast}, {"hourly", r.KeepHourly}, {"daily", r.KeepDaily}, {"weekly", r.KeepWeekly}} {
+		if rule.n > 0 {
+			text = append(text, fmt.Sprintf("%s %d", rule.what, rule.n))
+		}
+	}
+	if r.KeepWithin > 0 {
+		text = append(text, "within "+r.KeepWithin.String())
+	}
+	if len(text) == 0 {
+		text = []string{"all"}
+	}
+	if r.ExpireAfter > 0 {
+		text = append(text, "expire after "+r.ExpireAfter.String())
+	}
+	return "keep " + strings.Join(text, ", ")
+}

@@ -4,10 +4,13 @@
 package history
 
 import (
+	"fmt"
+
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Rollback appends a version equal to an older one of the same agent. It costs
@@ -34,6 +37,24 @@ func (r *Rollback) Fields(f *table.Fields) {
 	f.String(&r.Instance)
 	f.Uint(&r.Fence)
 	f.Bool(&r.Force)
+}
+
+// Traits implements fsm.Treated.
+func (r *Rollback) Traits() table.Traits {
+	t := table.Traits{Write: "rollback", Instance: r.Instance}
+	if r.Force {
+		t.Forces = &r.Agent
+	}
+	return t
+}
+
+// Note implements [trail.Noted].
+func (r *Rollback) Note() *trail.Note {
+	n := &trail.Note{Action: "roll back", Subject: r.Agent, Detail: fmt.Sprintf("to version %d", r.Number)}
+	if r.Force {
+		n.Detail += ", by force"
+	}
+	return n
 }
 
 // Apply appends a version that refers to the content of an older one. It checks, in this order:

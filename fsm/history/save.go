@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 	"github.com/hawserdb/hawser/internal/record"
 )
 
@@ -91,6 +92,26 @@ func (s *Save) Fields(f *table.Fields) {
 		s.Effects[i].Fields(f)
 	}
 	f.Content(&s.Content)
+}
+
+// Traits implements fsm.Treated.
+func (s *Save) Traits() table.Traits {
+	t := table.Traits{Bytes: len(s.Content.Data), Grows: true, Write: "save", Instance: s.Instance, New: table.NewName{Op: "save", ID: s.Agent}}
+	for _, e := range s.Emit {
+		t.Bytes += len(e.Payload)
+	}
+	if s.Force {
+		t.Forces = &s.Agent
+	}
+	return t
+}
+
+// Note implements [trail.Noted].
+func (s *Save) Note() *trail.Note {
+	if !s.Force {
+		return nil
+	}
+	return &trail.Note{Action: "save by force", Subject: s.Agent}
 }
 
 // Apply appends a version. It checks, in this order: form, generation, repeat, expiry, fence, lock,

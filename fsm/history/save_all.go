@@ -9,6 +9,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // maxSaves is the most saves of one [SaveAll]. It is frozen at [table.Level1].
@@ -33,6 +34,26 @@ func (s *SaveAll) Fields(f *table.Fields) {
 			f.Check(table.Decode(body, s.Saves[i]) == nil)
 		}
 	}
+}
+
+// Traits implements fsm.Treated.
+func (s *SaveAll) Traits() table.Traits {
+	t := table.Traits{Grows: true, Write: "save", Parts: make([]table.Traits, len(s.Saves))}
+	for i, save := range s.Saves {
+		t.Parts[i] = save.Traits()
+		t.Bytes, t.Instance = t.Bytes+len(save.Content.Data), s.Saves[0].Instance
+	}
+	return t
+}
+
+// Note implements [trail.Noted].
+func (s *SaveAll) Note() *trail.Note {
+	for _, save := range s.Saves {
+		if n := save.Note(); n != nil {
+			return n
+		}
+	}
+	return nil
 }
 
 func (s *SaveAll) check() error {

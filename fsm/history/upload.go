@@ -54,6 +54,11 @@ func (p *Part) Fields(f *table.Fields) {
 	f.Bytes(&p.Data)
 }
 
+// Traits implements fsm.Treated.
+func (p *Part) Traits() table.Traits {
+	return table.Traits{Bytes: len(p.Data), Grows: true, Bulk: true}
+}
+
 // ExpireUploads removes uploads that belong to no content and got no part
 // since Before, in unix nanoseconds of machine time.
 type ExpireUploads struct {

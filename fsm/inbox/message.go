@@ -52,6 +52,11 @@ func (s *SendMessage) Fields(f *table.Fields) {
 	}
 }
 
+// Traits implements fsm.Treated.
+func (s *SendMessage) Traits() table.Traits {
+	return table.Traits{Bytes: len(s.Payload), Grows: true, Session: &s.ID.Session, Namespace: s.Agent.Namespace}
+}
+
 // FieldLevel implements extended.
 func (s *SendMessage) FieldLevel() uint32 {
 	if s.From == "" && s.Fence == 0 {

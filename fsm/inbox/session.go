@@ -71,6 +71,9 @@ func (o *OpenSession) Fields(f *table.Fields) {
 	}
 }
 
+// Traits implements fsm.Treated.
+func (o *OpenSession) Traits() table.Traits { return table.Traits{Grows: true} }
+
 // FieldLevel implements extended.
 func (o *OpenSession) FieldLevel() uint32 {
 	if o.Owner != "" {
@@ -84,6 +87,11 @@ func (o *CloseSession) Fields(f *table.Fields) {
 	f.String(&o.Namespace)
 	f.Raw(o.Session[:])
 	f.Uint(&o.Generation)
+}
+
+// Traits implements fsm.Treated.
+func (o *CloseSession) Traits() table.Traits {
+	return table.Traits{Session: &o.Session, Namespace: o.Namespace, AnySession: true}
 }
 
 // Fields implements [table.Record].

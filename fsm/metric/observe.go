@@ -45,6 +45,9 @@ func (o *Observe) Fields(f *table.Fields) {
 	f.Uint(&o.Far)
 }
 
+// Traits implements fsm.Treated.
+func (o *Observe) Traits() table.Traits { return table.Traits{Grows: true} }
+
 // Apply adds the sets, and makes room for them.
 func (o *Observe) Apply(tx *table.Tx) (table.Result, error) {
 	values := make([][]byte, len(o.Sets))

@@ -55,8 +55,16 @@ func (n *Note) Fields(f *table.Fields) {
 
 // Noted is a command that says itself what the trail has to tell of it.
 type Noted interface {
-	// Note returns the action, its subject and details.
+	// Note returns the action, its subject and details, or nil if the trail does not record it.
 	Note() *Note
+}
+
+// Because returns the detail of a note with the reason that somebody gave, if any.
+func Because(what, reason string) string {
+	if reason == "" {
+		return what
+	}
+	return what + ": " + reason
 }
 
 // Entry is a note with what became of it.

@@ -42,6 +42,9 @@ func (r *Record) Fields(f *table.Fields) {
 	}
 }
 
+// Traits implements fsm.Treated.
+func (r *Record) Traits() table.Traits { return table.Traits{DuringImport: true} }
+
 // Apply adds entries and moments. They are no change of the state, so there is no revision.
 func (r *Record) Apply(tx *table.Tx) (table.Result, error) {
 	if max(len(r.Notes), len(r.Facts), len(r.Members)) > maxNotes {
@@ -105,6 +108,9 @@ func (s *SetTrail) Apply(tx *table.Tx) (table.Result, error) {
 	tx.Put(bookKey(), table.Encode(nil, b))
 	return tx.Result(), nil
 }
+
+// Traits implements fsm.Treated.
+func (s *SetTrail) Traits() table.Traits { return table.Traits{DuringImport: true} }
 
 // Note implements [Noted].
 func (s *SetTrail) Note() *Note {
