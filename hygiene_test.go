@@ -187,14 +187,14 @@ func TestHygiene_DocumentedCommands(t *testing.T) {
 	}
 }
 
-// Claim: the reference of errors explains every exit code with which a node can
+// Claim: the manual explains every exit code with which a node can
 // stop itself, in the same words as the node.
 func TestHygiene_ExitCodesAreDocumented(t *testing.T) {
-	guide := read(t, "docs/errors.md")
+	guide := read(t, "docs/troubleshooting.md")
 	last := halt.Directory
 	for ; !strings.HasPrefix(last.String(), "reason "); last++ {
 		if row := fmt.Sprintf("| %d | %s | ", last.ExitCode(), last); !strings.Contains(guide, row) {
-			t.Errorf("docs/errors.md has no row %q", row)
+			t.Errorf("docs/troubleshooting.md has no row %q", row)
 		}
 	}
 	if last <= halt.Removed {

@@ -27,21 +27,21 @@ var conditions = []watched{
 		Help:    "No majority of the voters has free disk space above the mark: saves are refused.",
 		Follows: "Agents cannot save. Reading and deleting work.",
 		Do:      "hawser agent list --all-namespaces --sort size --limit 10\nhawser retention set PREFIX --keep-last 100 --dry-run",
-		More:    "operations.md#full-disks",
+		More:    "troubleshooting.md#full-disks",
 	}, true, storageFull},
 	{condition.Kind{
 		Name: "replicas-differ", Critical: true,
 		Help:    "Replicas differ and no majority agrees: writes are refused.",
 		Follows: "Nothing can be written, and nodes may answer reads differently.",
 		Do:      "hawser cluster status\nhawser cluster transfer NODE   # one that you trust",
-		More:    "operations.md#replicas-that-differ",
+		More:    "troubleshooting.md#replicas-that-differ",
 	}, false, replicasDiffer},
 	{condition.Kind{
 		Name: "leader-missing", Critical: true, After: 10 * time.Second,
 		Help:    "A node knows no leader: it takes no writes, and only stale reads.",
 		Follows: "Agents cannot save through this node. If too few voters are left, they cannot save at all.",
 		Do:      "hawser cluster members\nsystemctl restart hawser   # on each machine whose node is missing",
-		More:    "operations.md#losing-a-majority",
+		More:    "troubleshooting.md#losing-a-majority",
 	}, false, leaderMissing},
 	{condition.Kind{
 		Name:    "certificate-ends",
@@ -70,7 +70,7 @@ var conditions = []watched{
 		Help:    "The free disk space of a node is below the mark.",
 		Follows: "Saves are refused when no majority of the voters has enough space.",
 		Do:      "df -h /var/lib/hawser\nhawser agent list --all-namespaces --sort size --limit 10",
-		More:    "operations.md#full-disks",
+		More:    "troubleshooting.md#full-disks",
 	}, false, diskLow},
 	{condition.Kind{
 		Name: "disk-slow", After: 10 * time.Second,
@@ -84,7 +84,7 @@ var conditions = []watched{
 		Help:    "Stored versions of a node do not verify, or had to be repaired since its start.",
 		Follows: "The other voters have the right bytes. If it happens again, the disk or the memory fails.",
 		Do:      "hawser state verify\njournalctl -k | grep -i error",
-		More:    "operations.md#damaged-bytes",
+		More:    "troubleshooting.md#damaged-bytes",
 	}, false, dataDamaged},
 	{condition.Kind{
 		Name:    "log-long",
@@ -161,7 +161,7 @@ var conditions = []watched{
 		Help:    "The cluster's time is more than ten minutes ahead of the clocks of most voters.",
 		Follows: "Tokens, versions and deleted agents may have expired early, and new versions and archives get dates in the future.",
 		Do:      "date -u   # on each machine\nhawser cluster status   # the line \"cluster time\"\nhawser backup list --backup-to PLACE   # copy the last archive from before the jump to a safe place",
-		More:    "operations.md#wrong-clocks",
+		More:    "troubleshooting.md#wrong-clocks",
 	}, true, timeAhead},
 	{condition.Kind{
 		Name: "gossip-blocked", After: 30 * time.Second,

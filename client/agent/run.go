@@ -98,7 +98,7 @@ type Config[S any] struct {
 	// come to is part of what [HealthHandler] and the reports say. Nil is none.
 	Health *health.Monitor
 	// Report adds to what this instance reports to the cluster every second, such as
-	// metrics of its own. It must not block. See docs/health.md.
+	// metrics of its own. It must not block. See docs/resilience.md.
 	Report func(*hawser.HealthReport)
 	// Anomalies judges the metrics that the steps give it (Observe); what it has found in
 	// the last ten minutes is reported too, and shown by "hawser agent anomalies". The

@@ -15,7 +15,7 @@
 // An instance owns the agent service/instance, by a claim, and saves there where it is:
 // nobody else can. Its claim is what says that it lives; its load and its health go with
 // the signs of life of the claim to the cluster's leader and cost no entry of the log
-// (see docs/health.md).
+// (see docs/resilience.md).
 //
 // A [Directory] reads who owns agents of the service once a second, and at once when one
 // of them is claimed, given up, or does otherwise than before. So an instance that ends

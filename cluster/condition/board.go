@@ -30,7 +30,7 @@ type Kind struct {
 	// Follows says what it leads to if nobody acts.
 	Follows string
 	// Do has the commands to type, each on a line, and More the section of the manual
-	// that says more, such as "operations.md#full-disks"; "" for none.
+	// that says more, such as "troubleshooting.md#full-disks"; "" for none.
 	Do, More string
 }
 

@@ -21,12 +21,12 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// Claim: docs/access-table.md has the role of every call and every route. A route without a call that has
+// Claim: docs/access.md has the role of every call and every route. A route without a call that has
 // a role fails here.
 func TestReference_AccessTable(t *testing.T) {
 	t.Parallel()
 	var text strings.Builder
-	text.WriteString("## gRPC\n\n| call | role | for |\n|---|---|---|\n")
+	text.WriteString("### gRPC\n\n| call | role | for |\n|---|---|---|\n")
 	byCall := map[string]access.Row{}
 	for _, row := range access.Table {
 		call := path.Base(row.Method)
@@ -35,7 +35,7 @@ func TestReference_AccessTable(t *testing.T) {
 		}
 		fmt.Fprintf(&text, "| `%s` | %s | %s |\n", strings.TrimPrefix(row.Method, "/"), row.Role, row.On)
 	}
-	text.WriteString("\n## HTTP\n\n| route | role | as for |\n|---|---|---|\n")
+	text.WriteString("\n### HTTP\n\n| route | role | as for |\n|---|---|---|\n")
 	for _, route := range gateway.Routes() {
 		row, ok := byCall[route.Call]
 		if !ok && route.Call != "" {
@@ -43,7 +43,7 @@ func TestReference_AccessTable(t *testing.T) {
 		}
 		fmt.Fprintf(&text, "| `%s %s` | %s | %s |\n", route.Method, strings.ReplaceAll(route.Path, "...", ""), row.Role, route.Call)
 	}
-	compareReference(t, "../../docs/access-table.md", text.String())
+	compareReference(t, "../../docs/access.md", text.String())
 }
 
 // Claim: access control is switched on only by whoever shows the new token, and then refuses others. A token

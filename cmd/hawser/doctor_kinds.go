@@ -21,12 +21,12 @@ var ailments = []condition.Kind{
 	{
 		Name: "no-answer", Help: "A node does not answer clients.",
 		Follows: "Clients use the other nodes, if any of them serves.",
-		Do:      "systemctl status hawser   # on its machine\njournalctl -u hawser -e", More: "operations.md#replace-a-node",
+		Do:      "systemctl status hawser   # on its machine\njournalctl -u hawser -e", More: "troubleshooting.md#a-node-has-stopped",
 	},
 	{
 		Name: "majority-lost", Critical: true, Help: "No node serves, and too few voters answer to elect a leader.",
 		Follows: "Agents cannot save until a majority of the voters runs again.",
-		Do:      "systemctl restart hawser   # on each machine whose node does not answer", More: "operations.md#losing-a-majority",
+		Do:      "systemctl restart hawser   # on each machine whose node does not answer", More: "troubleshooting.md#losing-a-majority",
 	},
 	{
 		Name: "member-cut-off", Help: "A member runs, but has no contact with the leader that the other nodes follow.",
@@ -62,12 +62,12 @@ var ailments = []condition.Kind{
 	{
 		Name: "agent-unhealthy", Help: "The process that owns an agent fails, or makes no progress.",
 		Follows: "The agent stands still until it recovers or another process takes over.",
-		Do:      "hawser agent health AGENT\nhawser agent handover AGENT INSTANCE", More: "health.md#what-the-cluster-knows",
+		Do:      "hawser agent health AGENT\nhawser agent handover AGENT INSTANCE", More: "resilience.md#what-the-cluster-knows",
 	},
 	{
 		Name: "agent-quarantined", Help: "An agent is in quarantine.",
 		Follows: "No process starts the agent until a person ends the quarantine.",
-		Do:      "hawser agent decisions AGENT\nhawser agent unquarantine AGENT --reason TEXT   # when the cause is gone", More: "standstill.md",
+		Do:      "hawser agent decisions AGENT\nhawser agent unquarantine AGENT --reason TEXT   # when the cause is gone", More: "troubleshooting.md#agents-stand-still",
 	},
 }
 
@@ -81,12 +81,12 @@ var hints = []condition.Kind{
 	{
 		Name: "agent-stalled", Help: "The process that owns an agent waits for a service, or has made no progress for a minute.",
 		Follows: "The agent stands still, unless the process does long work or has nothing to do.",
-		Do:      "hawser agent claims AGENT   # names the process: look at its log", More: "standstill.md",
+		Do:      "hawser agent claims AGENT   # names the process: look at its log", More: "troubleshooting.md#agents-stand-still",
 	},
 	{
 		Name: "agent-waits", Help: "A question, an effect or a transaction waits for a person.",
 		Follows: "The work goes on only when a person has settled it.",
-		Do:      "hawser agent waiting AGENT", More: "operations.md#what-waits-for-a-person",
+		Do:      "hawser agent waiting AGENT", More: "troubleshooting.md#what-waits-for-a-person",
 	},
 	{
 		Name: "agent-saves-often", Help: "An agent saves 20 times a second or more.",
@@ -96,7 +96,7 @@ var hints = []condition.Kind{
 	{
 		Name: "agent-odd", Help: "An agent grows, repeats itself, fails often, or has changed its pace.",
 		Follows: "It may need a person, or fill the disks.",
-		Do:      "hawser agent anomalies AGENT\nhawser state diff AGENT FROM TO", More: "health.md",
+		Do:      "hawser agent anomalies AGENT\nhawser state diff AGENT FROM TO", More: "resilience.md#health",
 	},
 	{
 		Name: "voters-even", Help: "The number of voters is even.",

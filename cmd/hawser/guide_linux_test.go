@@ -22,7 +22,7 @@ import (
 
 // Claim: docs/access.md takes a cluster of three nodes from open to least rights, and answers who may read
 // an agent and who deleted a version. Then a node takes up a certificate that docs/operations.md renews.
-// Method: bash gets every command of the page, after those of "Three nodes by hand" in docs/operations.md,
+// Method: bash gets every command of the guide, after those of "Three nodes by hand" in docs/operations.md,
 // with other ports. A line that ends with "# refused" must fail.
 func TestGuide_FromOpenToLeastRights(t *testing.T) {
 	t.Parallel()
@@ -31,6 +31,7 @@ func TestGuide_FromOpenToLeastRights(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	guide, _, _ = bytes.Cut(guide, []byte("\n## Limits of namespaces and identities\n"))
 	script := bashOf(t, operations(t, "Three nodes by hand")) + bashOf(t, string(guide)) + bashOf(t, operations(t, "Renew certificates")) +
 		"until grep -q 'new clients get the new certificate' n1.log; do sleep 0.1; done\n"
 	if n := strings.Count(script, "\nhawser "); n < 25 {
@@ -74,19 +75,21 @@ func TestGuide_LifeOfACluster(t *testing.T) {
 	}
 }
 
-// operations returns a section of docs/operations.md, without its title.
+// operations returns a section of docs/operations.md or docs/troubleshooting.md, without its title.
 func operations(t *testing.T, title string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/operations.md")
-	if err != nil {
-		t.Fatal(err)
+	for _, file := range []string{"../../docs/operations.md", "../../docs/troubleshooting.md"} {
+		page, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, section, found := strings.Cut(string(page), "\n## "+title+"\n"); found {
+			section, _, _ = strings.Cut(section, "\n## ")
+			return section
+		}
 	}
-	_, section, found := strings.Cut(string(page), "\n## "+title+"\n")
-	if !found {
-		t.Fatalf("docs/operations.md has no section %q", title)
-	}
-	section, _, _ = strings.Cut(section, "\n## ")
-	return section
+	t.Fatalf("the manual has no section %q", title)
+	return ""
 }
 
 // refusedLine is a command that the page shows to be refused.

@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 )
 
-var writeReference = flag.Bool("reference.write", false, "write the generated parts of docs/cli.md, docs/errors.md and docs/alerts.md")
+var writeReference = flag.Bool("reference.write", false, "write the generated parts of docs/cli.md, docs/access.md and docs/alerts.md")
 
-// Claim: docs/cli.md has the help of every command.
+// Claim: docs/cli.md has every error, and the help of every command.
 func TestReference_CommandLine(t *testing.T) {
 	t.Parallel()
 	var list, texts strings.Builder
@@ -35,13 +35,13 @@ func TestReference_CommandLine(t *testing.T) {
 		fmt.Fprintf(&list, "| [%s](#%s) | %s |\n", leaf.HelpName, strings.ReplaceAll(leaf.HelpName, " ", "-"), leaf.Usage)
 		fmt.Fprintf(&texts, "\n## %s\n\n```\n%s\n```\n", leaf.HelpName, strings.TrimSpace(help))
 	}
-	compareReference(t, "../../docs/cli.md", "| command | |\n|---|---|\n"+list.String()+
+	compareReference(t, "../../docs/cli.md", errorTable(t)+"\n## Commands\n\n| command | |\n|---|---|\n"+list.String()+
 		"\n## Global flags\n\nCommands that talk to a cluster take these, too.\n\n```\n"+strings.TrimRight(global, "\n")+"\n```\n"+texts.String())
 }
 
-// Claim: docs/errors.md has every code, with what its comment in errors.go says.
-func TestReference_Errors(t *testing.T) {
-	t.Parallel()
+// errorTable has every code, with what its comment in errors.go says.
+func errorTable(t *testing.T) string {
+	t.Helper()
 	comments := codeComments(t)
 	table := "| error | what happened, what to do | retry | exit code |\n|---|---|---|---|\n"
 	for i, code := range hawser.Codes() {
@@ -51,7 +51,7 @@ func TestReference_Errors(t *testing.T) {
 		}
 		table += fmt.Sprintf("| `Err%s` | **%s**: %s | %s | %d |\n", strings.TrimPrefix(name, "Code"), code, about, code.Retry(), exitCode(&hawser.Error{Code: code}))
 	}
-	compareReference(t, "../../docs/errors.md", table)
+	return table
 }
 
 // Claim: docs/alerts.md has a runbook for all that nodes and the doctor find.

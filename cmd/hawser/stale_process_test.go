@@ -67,7 +67,7 @@ func (j *journal) stop() {
 }
 
 // Claim: after the loss of two nodes of three, all that was acknowledged comes back by the
-// commands of "Losing a majority" in docs/operations.md, and programs that run go over to the
+// commands of "Losing a majority" in docs/troubleshooting.md, and programs that run go over to the
 // new cluster. Method: one node is lost, and then the leader in the midst of saves, whose
 // last ones the third node has in its log alone.
 func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
@@ -197,11 +197,11 @@ func (f *fleet) awaitMarks(t *testing.T, i int) {
 	}
 }
 
-// followManual gives the commands of "Losing a majority" in docs/operations.md for node i, the
+// followManual gives the commands of "Losing a majority" in docs/troubleshooting.md for node i, the
 // last one, and does what stands below them.
 func (f *fleet) followManual(t *testing.T, i int) {
 	t.Helper()
-	manual, err := os.ReadFile("../../docs/operations.md")
+	manual, err := os.ReadFile("../../docs/troubleshooting.md")
 	if err != nil {
 		t.Fatal(err)
 	}
