@@ -14,6 +14,15 @@
 // A vote that leaves others of its transaction missing waits a moment for them, or for any other
 // command, instead of taking an entry for itself.
 //
+// # Pacing
+//
+// An entry costs the cluster much more than a command in it. Callers that were answered together
+// mostly write again at once. If the next entry left without them, two groups of callers would
+// take turns, each with entries of half the size. So an entry waits until the callers of the
+// previous entry have sent again, for at most as long as that entry took. A full entry does not
+// wait, and a lone caller never does. If callers do not return, or send regardless of their
+// answers, waiting is in vain: then 96 entries leave at once before one waits again.
+//
 // # Lanes
 //
 // Parts of something large go by a lane of their own, one to an entry, and

@@ -193,6 +193,7 @@ func (p *Proposer) Pause(ctx context.Context) error {
 		p.mu.idle = make(chan struct{})
 	}
 	idle := p.mu.idle
+	p.nudgeLocked(time.Now()) // the callers that an entry waits for would be refused
 	p.settleLocked()
 	p.mu.Unlock()
 	select {

@@ -60,7 +60,7 @@ func (p *Proposer) proposeNext() bool {
 func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	lane := p.nextLaneLocked()
+	lane := p.nextLaneLocked(now)
 	if lane == nil {
 		return id, 0, false
 	}
@@ -72,6 +72,9 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 	}
 	b := p.batches.Get().(*batch) // the pool holds nothing else
 	b.bulk, b.queued = lane == &p.mu.bulk, now.Sub(lane.first.since)
+	if !b.bulk {
+		p.mu.pace.leave(lane.count, now)
+	}
 	p.encoded = p.encoded[:0]
 	for c := lane.first; c != nil; c = lane.first {
 		if size > 0 && (b.bulk || size+len(c.encoded) > p.cfg.maxBatchBytes) {
@@ -97,10 +100,8 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 
 // nextLaneLocked returns the lane that the next entry is made of, nil when
 // nothing waits or enough is under way.
-func (p *Proposer) nextLaneLocked() *queue {
-	normalOut := len(p.mu.registered) - p.mu.bulkOut
-	full := p.mu.normal.count >= p.cfg.fullCommands || p.mu.normal.bytes >= min(fullBytes, p.cfg.maxBatchBytes)
-	if p.mu.normal.first != nil && (normalOut == 0 && !p.mu.normal.isPatient() || normalOut < p.cfg.maxInFlight && full) {
+func (p *Proposer) nextLaneLocked(now time.Time) *queue {
+	if due, ok := p.dueLocked(now); ok && !due.After(now) {
 		return &p.mu.normal
 	}
 	most := p.cfg.maxInFlight
@@ -113,12 +114,27 @@ func (p *Proposer) nextLaneLocked() *queue {
 	return nil
 }
 
-// needsLoopLocked reports whether the loop has an entry to make, or a moment to wait for.
-func (p *Proposer) needsLoopLocked() bool { return p.nextLaneLocked() != nil || p.isGatheringLocked() }
+// dueLocked returns when the commands of the normal lane leave, unless more arrive. It returns
+// false if there are none, or if they wait for an entry that is under way.
+func (p *Proposer) dueLocked(now time.Time) (due time.Time, ok bool) {
+	q, out := &p.mu.normal, len(p.mu.registered)-p.mu.bulkOut
+	full := q.count >= p.cfg.fullCommands || q.bytes >= min(fullBytes, p.cfg.maxBatchBytes)
+	switch {
+	case q.first == nil, out >= p.cfg.maxInFlight, out > 0 && !full:
+		return due, false
+	case p.mu.pace.waits(now) && q.bytes < p.cfg.maxBatchBytes && p.mu.pauses == 0:
+		return p.mu.pace.until, true
+	case q.patient == q.count && !full:
+		return q.first.since.Add(patience), true
+	}
+	return now, true
+}
 
-// isGatheringLocked reports whether commands wait for others though none is under way.
-func (p *Proposer) isGatheringLocked() bool {
-	return p.mu.normal.first != nil && len(p.mu.registered) == p.mu.bulkOut
+// nudgeLocked wakes the loop if it has an entry to make, or a moment to wait for that is new to it.
+func (p *Proposer) nudgeLocked(now time.Time) {
+	if due, ok := p.dueLocked(now); ok && !due.Equal(p.mu.alarm) || p.nextLaneLocked(now) != nil {
+		p.wakeLoop()
+	}
 }
 
 func (p *Proposer) drainLocked() []*call {
@@ -193,9 +209,10 @@ func (p *Proposer) untilDeadline(now time.Time) time.Duration {
 	if p.startingLocked() && p.mu.start.due.Before(next) {
 		next = p.mu.start.due
 	}
-	if p.isGatheringLocked() {
-		next = p.mu.normal.first.since.Add(patience)
+	if due, ok := p.dueLocked(now); ok && due.Before(next) {
+		next = due
 	}
+	p.mu.alarm = next
 	return max(next.Sub(now), 0)
 }
 
@@ -207,13 +224,17 @@ func (p *Proposer) OnApplied(applied []fsm.Applied) {
 		p.mu.Lock()
 		b := p.takeLocked(a.ID)
 		started := p.startedLocked(a)
-		if b != nil && p.needsLoopLocked() {
-			p.wakeLoop()
+		now := time.Now()
+		if b != nil {
+			if !b.bulk {
+				p.mu.pace.answer(len(b.calls), b.age(now), now)
+			}
+			p.nudgeLocked(now)
 		}
 		p.mu.Unlock()
 		if b != nil {
 			if p.cfg.OnEntry != nil {
-				p.cfg.OnEntry(b.queued, time.Since(b.deadline)+applyTimeout)
+				p.cfg.OnEntry(b.queued, b.age(now))
 			}
 			p.finish(b, a.Results)
 		}

@@ -56,6 +56,9 @@ type Proposer struct {
 		lastID     uint64
 		pauses     int // calls of Pause without their Resume
 		closed     bool
+		pace       pace
+		// alarm is when the loop looks next, unless it is woken.
+		alarm time.Time
 		// idle is closed once nothing is queued or registered; nil while
 		// nobody waits for that.
 		idle  chan struct{}
@@ -217,9 +220,10 @@ func (p *Proposer) enqueue(c *call, bulk bool) error {
 		return newError(hawser.CodeOverloaded, "too many commands wait on the leader")
 	}
 	q.push(c)
-	if p.needsLoopLocked() {
-		p.wakeLoop() // else whoever frees a place does it
+	if !bulk {
+		p.mu.pace.arrive(c.since)
 	}
+	p.nudgeLocked(c.since)
 	return nil
 }
 
@@ -276,7 +280,7 @@ func (p *Proposer) Stats() Stats {
 	s.InFlight = len(p.mu.registered)
 	now := time.Now()
 	for _, b := range p.mu.registered {
-		s.Waiting = max(s.Waiting, now.Sub(b.deadline)+applyTimeout)
+		s.Waiting = max(s.Waiting, b.age(now))
 	}
 	return s
 }

@@ -42,11 +42,6 @@ type queue struct {
 	patient int
 }
 
-// isPatient reports whether all that waits may wait on.
-func (q *queue) isPatient() bool {
-	return q.count > 0 && q.count == q.patient && time.Since(q.first.since) < patience
-}
-
 func (q *queue) push(c *call) {
 	c.in, c.prev, c.next, c.since = q, q.last, nil, time.Now()
 	if q.last == nil {
@@ -101,6 +96,9 @@ type batch struct {
 	// queued is how long the first of the calls had waited.
 	queued time.Duration
 }
+
+// age returns for how long the batch has been with raft.
+func (b *batch) age(now time.Time) time.Duration { return now.Sub(b.deadline) + applyTimeout }
 
 // fail ends all calls with one error. The batch is not used again: the loop
 // may still be reading the calls' buffers.

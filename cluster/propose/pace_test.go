@@ -1,0 +1,146 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package propose
+
+import (
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// entryTime is how long raft takes for an entry in these tests.
+const entryTime = 4 * time.Millisecond
+
+// paced runs test in virtual time, with a leader whose entries are applied after took.
+func paced(t *testing.T, took time.Duration, test func(t *testing.T, r *rig)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, func(c *Config) { c.fullCommands = defaultFullCommands })
+		defer r.Close()
+		r.lead(1)
+		r.mu.Lock()
+		r.took = func(index int, _ entry) { time.AfterFunc(took, func() { r.apply(index) }) }
+		r.mu.Unlock()
+		test(t, r)
+	})
+}
+
+// timed saves, and returns how long that took.
+func (r *rig) timed() time.Duration {
+	began := time.Now()
+	if _, err := r.Submit(r.t.Context(), save(1, 100)); err != nil {
+		r.t.Error(err)
+	}
+	return time.Since(began)
+}
+
+// together has callers run at once, and returns when all are done.
+func together(callers int, run func(caller int)) {
+	var all sync.WaitGroup
+	for i := range callers {
+		all.Go(func() { run(i) })
+	}
+	all.Wait()
+}
+
+// crowd returns when one entry has answered so many callers.
+func (r *rig) crowd(callers int) {
+	together(callers+1, func(i int) {
+		time.Sleep(time.Duration(min(i, 1))) // the others gather behind the first
+		r.timed()
+	})
+}
+
+// Callers that save again soon after each answer travel in one entry. Without pacing they take
+// turns in two entries, and each save waits for the other entry first.
+func TestPace_ClosedLoopSharesEntries(t *testing.T) {
+	for _, callers := range []int{8, 32, 64} {
+		paced(t, entryTime, func(t *testing.T, r *rig) {
+			const saves = 50
+			var waited atomic.Int64
+			together(callers, func(i int) {
+				random := rand.New(rand.NewPCG(1, uint64(i)))
+				for range saves {
+					time.Sleep(time.Duration(1 + random.Int64N(int64(entryTime/2))))
+					waited.Add(int64(r.timed()))
+				}
+			})
+			s, mean := r.Stats(), time.Duration(waited.Load())/time.Duration(callers*saves)
+			if each := int(s.Commands / s.Batches); each < callers*2/3 || mean > entryTime*3/2 {
+				t.Errorf("%d callers: an entry has %d saves and a save takes %v, want two thirds of the callers and 1.5 x %v", callers, each, mean, entryTime)
+			}
+		})
+	}
+}
+
+// Saves that arrive by chance take as long as without pacing: the rest of the entry under way, and
+// their own entry. An entry that always waited would make that 2 x entryTime.
+func TestPace_IndependentArrivalsHardlyWait(t *testing.T) {
+	for _, perEntry := range []float64{0.5, 2, 5, 10} {
+		paced(t, entryTime, func(t *testing.T, r *rig) {
+			saves := int(500 * perEntry)
+			random := rand.New(rand.NewPCG(2, 0))
+			var all sync.WaitGroup
+			var waited atomic.Int64
+			for range saves {
+				time.Sleep(time.Duration(1 + random.ExpFloat64()*float64(entryTime)/perEntry))
+				all.Go(func() { waited.Add(int64(r.timed())) })
+			}
+			all.Wait()
+			if mean := time.Duration(waited.Load()) / time.Duration(saves); mean > entryTime*17/10 {
+				t.Errorf("%v saves during an entry: a save takes %v, want about 1.5 x %v", perEntry, mean, entryTime)
+			}
+		})
+	}
+}
+
+// A lone caller never waits, with or without pauses.
+func TestPace_OneCallerNeverWaits(t *testing.T) {
+	paced(t, entryTime, func(t *testing.T, r *rig) {
+		for i := range 100 {
+			time.Sleep(time.Duration(i%4) * entryTime / 2)
+			if took := r.timed(); took != entryTime {
+				t.Fatalf("save %d took %v, want %v", i, took, entryTime)
+			}
+		}
+	})
+}
+
+// A save waits for callers that do not return for as long as their entry took, and at most maxPace.
+// If that happens again and again, it soon stops waiting.
+func TestPace_CallersThatDoNotReturn(t *testing.T) {
+	for _, took := range []time.Duration{entryTime, time.Second} {
+		paced(t, took, func(t *testing.T, r *rig) {
+			r.crowd(20)
+			if got, want := r.timed(), took+min(took, maxPace); got != want {
+				t.Errorf("the save after a crowd took %v, want %v", got, want)
+			}
+			const rounds = 100
+			delayed := 0
+			for range rounds {
+				if r.crowd(20); r.timed() > took {
+					delayed++
+				}
+			}
+			if delayed > rounds/10 {
+				t.Errorf("%d of %d saves waited for a crowd that never returns", delayed, rounds)
+			}
+		})
+	}
+}
+
+// A leader that hands over does not wait for callers that it would refuse.
+func TestPace_PauseEndsTheWait(t *testing.T) {
+	paced(t, entryTime, func(t *testing.T, r *rig) {
+		r.crowd(20)
+		began := time.Now()
+		r.submit(t.Context(), save(1, 100))
+		if err := r.Pause(t.Context()); err != nil || time.Since(began) != entryTime {
+			t.Errorf("Pause returned %v after %v, want %v", err, time.Since(began), entryTime)
+		}
+	})
+}
