@@ -78,7 +78,7 @@ bench: ## run the benchmarks (BENCH=regexp)
 # Takes some 15 minutes, and wants an idle machine with PostgreSQL and strace.
 bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; writes docs/peers.md
 	$(GO) -C bench run . -hawser '$(CURDIR)/bin/hawser' -out '$(abspath $(or $(OUT),docs))' -rounds $(or $(ROUNDS),3) \
-		-duration $(or $(DURATION),5s) $(if $(SYSTEMS),-systems $(SYSTEMS)) $(if $(WORKS),-works $(WORKS))
+		-duration $(or $(DURATION),5s) $(if $(SYSTEMS),-systems $(SYSTEMS)) $(if $(WORKS),-works $(WORKS)) -fsyncs=$(or $(FSYNCS),true)
 
 frameworks-bench: ## compare LangGraph's checkpointers for TURNS (500) of an agent (needs a PostgreSQL)
 	bash .ci/frameworks '$(PYTHON_DIR)' bench $(or $(TURNS),500)

@@ -35,7 +35,7 @@ type options struct {
 	systems, works []string
 	rounds         int
 	duration       time.Duration
-	again          bool
+	again, fsyncs  bool
 	tracer         tracer // of the turns that count fsyncs
 }
 
@@ -54,6 +54,7 @@ func run(ctx context.Context, args []string) error {
 	flags.StringVar(&systems, "systems", strings.Join(names(allSystems), ","), "measure these `SYSTEMS`")
 	flags.StringVar(&works, "works", strings.Join(names(allWorks), ","), "do these kinds of `WORK`")
 	flags.BoolVar(&o.again, "again", false, "measure nothing: write peers.md and peers.svg from the peers.json that is in -out")
+	flags.BoolVar(&o.fsyncs, "fsyncs", true, "give each system one more turn, in which strace counts its fsyncs")
 	flags.IntVar(&o.rounds, "rounds", 3, "have each system take its turn `N` times, and tell the median")
 	flags.DurationVar(&o.duration, "duration", 5*time.Second, "do each work for this `TIME`, where it has no end of its own")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) { // it has been printed
@@ -137,6 +138,10 @@ func (o options) run(ctx context.Context) error {
 
 // countFsyncs gives each system one more turn, in which only fsyncs count.
 func (o options) countFsyncs(ctx context.Context, r *report) error {
+	if !o.fsyncs {
+		r.Skipped["fsyncs"] = "they were not asked for"
+		return r.write(o.out)
+	}
 	if o.tracer = newTracer(); o.tracer.strace == "" {
 		r.Skipped["fsyncs"] = "install strace to count them"
 		fmt.Fprintln(os.Stderr, "fsyncs are left out:", r.Skipped["fsyncs"])

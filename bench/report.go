@@ -71,6 +71,9 @@ func (o options) command() string {
 	if len(o.works) < len(allWorks) {
 		line += " WORKS=" + strings.Join(o.works, ",")
 	}
+	if !o.fsyncs {
+		line += " FSYNCS=false"
+	}
 	return line
 }
 

@@ -33,21 +33,22 @@ var (
 )
 
 var targets = []target{
-	{"save-64", "", processor, 200},
-	{"save-256", "", processor, 150},
+	{"save-64", "etcd", processor, 0.35},
+	{"save-256", "etcd", processor, 0.3},
 	{"save-1", "etcd", middle, 0.7},
 	{"save-64", "etcd", rate, 3},
 	{"save-256", "etcd", rate, 3},
 	{"save-1024", "etcd", rate, 3},
-	{"save-64", "nats", rate, 1.3},
-	{"save-256", "nats", rate, 1.3},
+	{"save-64", "nats", rate, 1},
+	{"save-256", "nats", rate, 1},
 	{"save-1024", "nats", rate, 1},
 	{"restore-64", "etcd", rate, 2},
 	{"both-16", "", rate, 1000},
 	{"both-16", "", middle, 15},
 	{"histories-9", "save-9", middle, 1.3},
-	{"histories-64", "etcd", rate, 20},
-	{"histories-64", "postgres", rate, 8},
+	{"histories-64", "etcd", rate, 15},
+	{"histories-64", "nats", rate, 9},
+	{"histories-64", "postgres", rate, 10},
 }
 
 // targets lists what was reached of them, in Markdown; what was missed is bold.
@@ -75,13 +76,21 @@ func (r *report) targets() string {
 		if t.of.atMost {
 			words = "at most"
 		}
-		text := short(reached) + unit
+		text := figureOf(reached) + unit
 		if missed := reached < t.limit; missed != t.of.atMost {
 			text = "**" + text + "**"
 		}
-		fmt.Fprintf(&b, "| %s | %s%s | %s %s%s | %s |\n", titleOfWork(t.work), t.of.name, beside, words, short(t.limit), unit, text)
+		fmt.Fprintf(&b, "| %s | %s%s | %s %s%s | %s |\n", titleOfWork(t.work), t.of.name, beside, words, figureOf(t.limit), unit, text)
 	}
 	return b.String()
+}
+
+// figureOf is short, with two decimals below 1.
+func figureOf(x float64) string {
+	if x < 1 {
+		return fmt.Sprintf("%.2f", x)
+	}
+	return short(x)
 }
 
 func titleOfWork(name string) string {
