@@ -10,6 +10,7 @@ import collections
 import functools
 import json
 import secrets
+import threading
 import weakref
 from collections.abc import Awaitable, Callable, Collection
 from typing import Annotated, Any
@@ -38,6 +39,7 @@ FIELD = "hawser_middleware"  # of an agent's state; it has the token of the midd
 Result = ToolMessage | Command[Any]
 
 _by_token: weakref.WeakValueDictionary[str, HawserMiddleware] = weakref.WeakValueDictionary()
+_patching = threading.Lock()  # a worker begins runs on several threads, and a method that is wrapped twice records twice
 
 
 class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
@@ -55,7 +57,8 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         token = secrets.token_hex(8)
         _by_token[token] = self
         self.state_schema = _schema_with(token)
-        _record_other_calls()
+        with _patching:
+            _record_other_calls()
 
     def wrap_model_call(self, request: ModelRequest[Any], handler: Callable[..., ModelResponse[Any]]) -> ModelResponse[Any]:
         """Return the recorded answer, or ask the model."""

@@ -4,7 +4,9 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
@@ -184,3 +186,17 @@ def test_other_agents_of_the_process_are_left_alone(hawser: testing.Server) -> N
     assert finish(hawser, work) == "plain"
     assert delegate.invoke({}) == "plain"
     assert asyncio.run(plain.ainvoke({"messages": ["Go!"]}))["messages"][-1].text == "plain"
+
+
+def test_threads_wrap_the_methods_one_after_the_other(monkeypatch: pytest.MonkeyPatch) -> None:
+    seen: list[str] = []
+
+    def slowly() -> None:
+        seen.append("begin")
+        time.sleep(0.1)
+        seen.append("end")
+
+    monkeypatch.setattr("hawserdb.langchain._record_other_calls", slowly)
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(HawserMiddleware, [None, None]))
+    assert seen == ["begin", "end"] * 2
