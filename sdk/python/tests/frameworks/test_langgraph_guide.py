@@ -33,5 +33,6 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
     for block in blocks:
         if "saver.answered()" not in block:  # which waits for people
             exec(compile(block, GUIDE.name, "exec"), names)
+    assert names["store"].stop_ttl_sweeper()
     state = names["graph"].get_state({"configurable": {"thread_id": "thread-1"}})
     assert state.values["messages"][:3] == ["hello", "answer 1", "hello"]

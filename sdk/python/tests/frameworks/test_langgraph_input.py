@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import uuid
 from typing import Any
+from unittest import mock
 
 import pytest
 from graphs import at, echo, remembering
@@ -102,6 +103,19 @@ def test_lists_the_threads_of_a_user_without_reading_others(saver: HawserSaver, 
     assert set(paths) == {"agents"}
     assert list(saver.threads(filter={"share": 0.5})) == ["t1"]
     assert list(saver.threads(filter={"user": None})) == []
+
+
+def test_lists_a_thread_of_an_earlier_release_by_its_checkpoint_until_it_is_saved(saver: HawserSaver) -> None:
+    echo(saver).invoke({"messages": ["hello"]}, at("old", user="anna"))
+    agent = saver.hawser.agent(f"{saver._prefix}/old")
+    agent.save(
+        agent.load(as_=bytes), labels={key: value for key, value in agent.show().version.labels.items() if key != "metadata"}
+    )
+    for reads in (2, 0):
+        with mock.patch.object(saver.hawser, "call", wraps=saver.hawser.call) as call:
+            assert [list(saver.threads(filter={"user": user})) for user in ("anna", "bob")] == [["old"], []]
+        assert sum(made.args[1].startswith("state") for made in call.call_args_list) == reads
+        echo(saver).invoke({"messages": ["again"]}, at("old", user="anna"))
 
 
 def test_labels_tell_nothing_of_encrypted_metadata(saver: HawserSaver) -> None:

@@ -6,14 +6,16 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import itertools
+import math
+import random
 from typing import Any
 
 import pytest
 from langgraph.store.base import BaseStore, GetOp, InvalidNamespaceError, ListNamespacesOp, PutOp, SearchOp
 from langgraph.store.memory import InMemoryStore
 
-from hawserdb import testing
-from hawserdb.langgraph import HawserStore
+from hawserdb import Invalid, testing
+from hawserdb.langgraph import HawserStore, shelf
 
 prefixes = (f"store-{n}/below" for n in itertools.count())
 
@@ -110,8 +112,10 @@ def test_says_what_it_cannot_do(store: HawserStore) -> None:
         store.put(("n",), "a", {"text": "rope"}, index=["text"])
     with pytest.warns(UserWarning, match="ignores the query"):
         assert [item.key for item in store.search(("n",), query="knot")] == ["a"]
-    with pytest.raises(NotImplementedError, match="TTL"):
-        store.batch([PutOp(("n",), "b", {}, ttl=5)])
+    for ttl in (-1, math.nan, math.inf, "5"):
+        with pytest.raises(Invalid, match="ttl is a number of minutes"):
+            store.batch([PutOp(("n",), "b", {}), PutOp(("m",), "b", {}, ttl=ttl)])  # type: ignore[arg-type]
+    assert store.get(("n",), "b") is None
     with pytest.raises(InvalidNamespaceError):
         store.batch([SearchOp(("",))])
 
@@ -157,3 +161,67 @@ def test_a_batch_reads_before_it_writes(store: HawserStore) -> None:
         assert (await store.aget(("n",), "a")).value == {"n": 3}  # type: ignore[union-attr]
 
     asyncio.run(run())
+
+
+def embed(texts: Any) -> list[list[float]]:
+    """Return vectors of any length that depend only on their texts."""
+    return [[3 * numbers.random() - 1 for _ in range(384)] for numbers in map(random.Random, texts)]
+
+
+def test_finds_by_meaning_what_the_store_in_memory_finds(store: HawserStore) -> None:
+    """One namespace is large enough to be remembered, and another process changes it between two searches."""
+    index: Any = {"embed": embed, "dims": 384, "fields": ["title", "parts[*]"]}
+    writer, reader = (HawserStore(store.hawser, prefix=store._prefix, index=index) for _ in range(2))
+    reference = InMemoryStore(index=index)
+    for turn in range(2):
+        values = [{"title": f"title {n} {turn}", "parts": [f"a {n}", f"b {n}"], "even": n % 2 == 0} for n in range(20)]
+        for one in (writer, reference):
+            one.batch([PutOp(("docs", "large" if n > 2 else "small"), str(n), value) for n, value in enumerate(values)])
+            one.put(("docs", "small"), "hidden", {"title": "a 7"}, index=False)
+            one.put(("docs", "small"), "other", {"title": "a 7", "text": "knot"}, index=["text"])
+            one.delete(("docs", "large"), str(10 + turn))
+        for query, more in itertools.product(
+            ("a 7", "knot", "title 4 0"), ({"limit": 99}, {"offset": 2}, {"filter": {"even": True}})
+        ):
+            mine, theirs = (one.search(("docs",), query=query, **more) for one in (reader, reference))  # type: ignore[arg-type]
+            assert [(item.key, item.value) for item in mine] == [(item.key, item.value) for item in theirs]
+            assert [item.score for item in mine] == pytest.approx([item.score for item in theirs], abs=1e-6)
+
+
+def test_tells_of_embeddings_that_do_not_fit(store: HawserStore) -> None:
+    def with_model(model: Any) -> HawserStore:
+        return HawserStore(store.hawser, prefix=store._prefix, index={"embed": model, "dims": 2})
+
+    with pytest.raises(Invalid, match="0 vectors for 1 texts"):
+        with_model(lambda _: []).put(("n",), "a", {})
+    with pytest.raises(Invalid, match="NaN"):
+        with_model(lambda _: [[math.nan, 1]]).put(("n",), "a", {})
+    with_model(embed).put(("n",), "old", {})
+    zeros = with_model(lambda _: [[0, 0]])
+    zeros.put(("n",), "new", {})
+    with pytest.warns(UserWarning, match="another length"):
+        assert [(item.key, item.score) for item in zeros.search(("n",), query="knot")] == [("new", 0), ("old", None)]
+
+
+def test_expired_items_are_not_shown_and_few_reads_save(store: HawserStore, monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = [1e9]
+    monkeypatch.setattr(shelf, "time", lambda: clock[0])
+    long = ("订单" * 40,)  # only labels spell it, and each save has to keep them
+    store.put(long, "read", {}, ttl=10)
+    store.put(long, "left", {}, ttl=10)
+    store.put(("short",), "left", {}, ttl=10)
+    store.put(("for ever",), "kept", {})
+    clock[0] += 590
+    for _ in range(5):
+        clock[0] += 1
+        assert store.get(long, "read")
+        assert store.get(long, "left", refresh_ttl=False)
+    assert store.hawser.agent(store._name(long)).show().head == 3
+    clock[0] += 599
+    assert store.get(long, "left") is None
+    assert [item.key for item in store.search((), refresh_ttl=False)] == ["kept", "read"]
+    assert store.list_namespaces() == [("for ever",), long]
+    short = store.hawser.agent(store._name(("short",)))
+    short.save(short.load())  # without labels, as TypeScript saves
+    assert (store.sweep_ttl(), store.sweep_ttl()) == (2, 0)
+    assert store.list_namespaces() == [("for ever",), long]

@@ -6,106 +6,92 @@
 from __future__ import annotations
 
 import copy
-import datetime
 import hashlib
+import heapq
+import itertools
 import json
+import logging
 import math
 import threading
 import warnings
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import Future
+from typing import Any, NamedTuple
 
 from langgraph.store.base import (
     BaseStore,
     GetOp,
+    IndexConfig,
     InvalidNamespaceError,
     Item,
     ListNamespacesOp,
-    MatchCondition,
     Op,
     PutOp,
     Result,
     SearchItem,
     SearchOp,
+    TTLConfig,
 )
+from langgraph.store.base.embed import ensure_embeddings
 
 from .._label import labels_of, text_in
 from .._recent import Recent
 from .._segment import savable, segment_of, text_of
-from .._state import encode
-from ..agent import Agent, Unchanged
 from ..aio import _call
 from ..client import Hawser, client_of
-from ..errors import Conflict, Invalid, NotFound
+from ..errors import HawserError, Invalid
 from ..several import load_all
-from .line import MOST_CONFLICTS
+from ..version import Version
+from .items import fits, matches, plain, tame
+from .meaning import Vector, pack, score, texts_of, unit
+from .shelf import EXPIRES, Shelf, Stored, is_expired, is_stale, may_have_expired
 
-BATCH = 100  # namespaces that are read together
+BATCH, SMALL = 100, 64 << 10  # namespaces of up to so many bytes are read together; larger ones are remembered
 LONGEST, LONGEST_STEM = 512, 400  # bytes of an agent's name, and of its part before a hash
 HASHED = "%-"  # begins the last segment of a name that cannot spell its namespace; segment_of makes it of no text
 PATH = "namespace"  # the labels that spell such a namespace
+SWEEP = 5  # minutes between two sweeps
+
+log = logging.getLogger("hawserdb")
 
 
-class Shelf:
-    """The items of one namespace: the state of one agent."""
+class Found(NamedTuple):
+    """An item, and where it is."""
 
-    def __init__(self, agent: Agent) -> None:
-        self._agent = agent
-        self._agent._is_frequent = True
-        self.size = 0
-        """Bytes of the items."""
-        self._items: dict[str, Any] = {}  # of the version that the handle is at
-        self._turn = threading.RLock()
-
-    def read(self) -> dict[str, Any]:
-        """Return all items by their keys. They are not to be changed."""
-        with self._turn:
-            try:
-                self._items, self.size = self._agent._load(lambda s, _: (json.loads(s), len(s)), unless=self._agent.head)
-            except Unchanged:
-                pass
-            except NotFound:
-                self._items = {}
-            return self._items
-
-    def write(self, values: Mapping[str, Any], labels: Mapping[str, str]) -> None:
-        """Set and remove items, whoever else does so meanwhile."""
-        values = json.loads(encode(_tame(values))[0])  # nobody else has it, and all of it is JSON
-        with self._turn:
-            for attempt in range(MOST_CONFLICTS):
-                items = dict(self.read())
-                now = datetime.datetime.now(datetime.timezone.utc).isoformat()
-                for key, value in values.items():
-                    old = items.pop(key, None)  # the newest stand last, so that a delta is short
-                    if value is not None:
-                        items[key] = {"value": value, "created_at": old["created_at"] if old else now, "updated_at": now}
-                try:
-                    if items:
-                        self.size = self._agent.save(items, labels=labels).size
-                    elif self._agent.head:
-                        self._agent.delete()
-                except (Conflict, NotFound):
-                    if attempt == MOST_CONFLICTS - 1:
-                        raise
-                else:
-                    self._items = items
-                    return
+    name: str
+    namespace: tuple[str, ...]
+    key: str
+    item: Stored
 
 
 class HawserStore(BaseStore):
     """Keeps the memory of LangGraph in Hawser, for sync and async graphs.
 
     A namespace is an agent: the items of ``("users", "42")`` are the state of
-    ``langgraph-store/users/42``, as JSON. It is for up to some 10,000 items in a namespace.
-    There is no search by meaning: a ``query`` or an ``index`` has no effect, and causes a warning.
+    ``langgraph-store/users/42``, as JSON. It is for up to some 10,000 items in a namespace, or
+    2,000 vectors of 1,536 numbers. ``index`` and ``ttl`` are the settings of LangGraph's own stores,
+    except that ``omit_expired`` is on by default. A search by meaning compares the query with every vector.
     """
 
-    def __init__(self, hawser: Hawser | None = None, *, prefix: str = "langgraph-store") -> None:
+    supports_ttl = True
+
+    def __init__(
+        self,
+        hawser: Hawser | None = None,
+        *,
+        prefix: str = "langgraph-store",
+        index: IndexConfig | None = None,
+        ttl: TTLConfig | None = None,
+    ) -> None:
         if not prefix:
             raise Invalid('the prefix is empty: name one, such as "langgraph-store"')
         self.hawser = client_of(hawser)
+        self.index_config, self.ttl_config = index, ttl
+        self.embeddings = ensure_embeddings(index.get("embed")) if index else None
         self._prefix = prefix
+        self._omits = (ttl or {}).get("omit_expired", True)
         self._shelves = Recent(lambda name: Shelf(self.hawser.agent(name)))
+        self._sweeper: tuple[threading.Thread, Future[None]] | None = None
 
     def _name(self, namespace: tuple[str, ...]) -> str:
         """Return the name of a namespace's agent. It ends in a hash if it would be too long."""
@@ -123,135 +109,200 @@ class HawserStore(BaseStore):
             name += "/" + segment
         return name
 
+    def _labels(self, name: str, namespace: tuple[str, ...]) -> dict[str, str]:
+        """Return the labels that spell a namespace, if its name does not."""
+        labels: dict[str, str] = {}
+        if f"/{HASHED}" in name[len(self._prefix) :] and not (labels := labels_of(PATH, _path(namespace))):
+            raise InvalidNamespaceError("the namespace has more than 4,096 bytes when it is percent-encoded: shorten it")
+        return labels
+
     def batch(self, ops: Iterable[Op]) -> list[Result]:
         """Do what LangGraph asks for: first all that reads, then all that writes, one save for each namespace."""
-        results: list[Result] = []
-        puts: dict[str, tuple[tuple[str, ...], dict[str, Any]]] = {}  # by name: a bad namespace fails before any write
-        for op in ops:
-            if isinstance(op, GetOp):
-                found = self._shelves[self._name(op.namespace)].read().get(_tame(op.key))
-                results.append(_item(Item, op.namespace, op.key, found) if found else None)
-            elif isinstance(op, SearchOp):
-                results.append(self._search(op))
-            elif isinstance(op, ListNamespacesOp):
-                results.append(self._list(op))
-            elif isinstance(op, PutOp):
-                if op.ttl is not None:
-                    raise NotImplementedError("HawserStore has no TTL for items: leave out ttl")
-                if op.index:
-                    _warn("put() ignores index")
-                puts.setdefault(self._name(op.namespace), (op.namespace, {}))[1][op.key] = op.value
-                results.append(None)
-            else:
-                raise TypeError(f"the store knows no operation {type(op).__name__}")
-        for name, (namespace, values) in puts.items():
-            labels: dict[str, str] = {}
-            if f"/{HASHED}" in name[len(self._prefix) :] and not (labels := labels_of(PATH, _path(namespace))):
-                raise InvalidNamespaceError("the namespace has more than 4,096 bytes when it is percent-encoded: shorten it")
-            self._shelves[name].write(values, labels)
-        return results
+        ops = list(ops)
+        if not self.embeddings:
+            return self._batch(ops, {}, {})
+        texts, queries = self._to_embed(ops)
+        vectors = self.embeddings.embed_documents(texts) if texts else []
+        return self._batch(ops, _by_text(texts, vectors), {query: self.embeddings.embed_query(query) for query in queries})
 
     async def abatch(self, ops: Iterable[Op]) -> list[Result]:
         """Do what :meth:`batch` does."""
-        return await _call(self.batch, list(ops))
+        ops = list(ops)
+        if not self.embeddings:
+            return await _call(self._batch, ops, {}, {})
+        texts, queries = self._to_embed(ops)
+        vectors = await self.embeddings.aembed_documents(texts) if texts else []
+        asked = {query: await self.embeddings.aembed_query(query) for query in queries}
+        return await _call(self._batch, ops, _by_text(texts, vectors), asked)
 
-    def _namespaces(self, prefix: tuple[str, ...] = ()) -> dict[str, tuple[str, ...]]:
-        """Return the namespaces below a prefix that have items, by the names of their agents."""
-        found, wanted = {}, tuple(_tame(prefix))
+    def _to_embed(self, ops: Sequence[Op]) -> tuple[list[str], set[str]]:
+        """Return the texts of new items, and the queries."""
+        texts = dict.fromkeys(text for op in ops if isinstance(op, PutOp) for text in self._texts(op))
+        return list(texts), {op.query for op in ops if isinstance(op, SearchOp) and op.query}
+
+    def _texts(self, op: PutOp) -> list[str]:
+        return texts_of(op._replace(value=plain(op.value)), self.index_config) if self.index_config else []
+
+    def _batch(self, ops: Sequence[Op], vectors: Mapping[str, Vector], queries: Mapping[str, Vector]) -> list[Result]:
+        results: list[Result] = []
+        puts: dict[str, tuple[dict[str, Stored | None], dict[str, str]]] = {}  # by name: a bad item fails before any write
+        for op in ops:
+            if isinstance(op, GetOp):
+                results.append(self._get(op))
+            elif isinstance(op, SearchOp):
+                results.append(self._search(op, queries))
+            elif isinstance(op, ListNamespacesOp):
+                results.append(self._list(op))
+            elif isinstance(op, PutOp):
+                name = self._name(op.namespace)
+                puts.setdefault(name, ({}, self._labels(name, op.namespace)))[0][tame(str(op.key))] = self._stored(op, vectors)
+                results.append(None)
+            else:
+                raise TypeError(f"the store knows no operation {type(op).__name__}")
+        for name, (items, labels) in puts.items():
+            self._shelves[name].write(items, labels)
+        return results
+
+    def _stored(self, op: PutOp, vectors: Mapping[str, Vector]) -> Stored | None:
+        """Return what is kept of an item, None for a deleted one."""
+        if op.value is None:
+            return None
+        item = {"value": plain(op.value)}
+        if op.index and not self.index_config:
+            _warn("put() ignores index")
+        if texts := self._texts(op):
+            item["vectors"] = [pack(vectors[text]) for text in dict.fromkeys(texts)]
+        if op.ttl is not None:
+            if not (isinstance(op.ttl, (int, float)) and 0 <= 60 * op.ttl < math.inf):
+                raise Invalid(f"ttl is a number of minutes from 0 on, or None, not {op.ttl!r}")
+            item["ttl"] = op.ttl
+        return item
+
+    def _get(self, op: GetOp) -> Item | None:
+        name, key = self._name(op.namespace), tame(str(op.key))
+        item = self._shelves[name].read().get(key)
+        if not item or (self._omits and is_expired(item)):
+            return None
+        if op.refresh_ttl:
+            self._refresh([Found(name, op.namespace, key, item)])
+        return Item(namespace=op.namespace, key=op.key, **_shown(item))
+
+    def _refresh(self, read: Sequence[Found]) -> None:
+        """Begin the TTL of items anew, with one save for each namespace."""
+        stale = [one for one in read if is_stale(one.item)]
+        for name, namespace in {one.name: one.namespace for one in stale}.items():
+            self._shelves[name].refresh([one.key for one in stale if one.name == name], self._labels(name, namespace))
+
+    def _namespaces(self, prefix: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Version]]:
+        """Yield the namespaces below a prefix that have items, with their newest versions."""
+        wanted = tuple(tame(prefix))
         for agent in self.hawser.agents(self._stem(prefix[:-1] if _path(prefix).endswith(" ") else prefix)):
             if agent.version:
                 path = text_in(agent.version.labels, PATH) or agent.name[len(self._prefix) + 1 :]
-                found[agent.name] = tuple(map(text_of, path.split("/"))) if path else ()
-        return {name: namespace for name, namespace in found.items() if namespace[: len(prefix)] == wanted}
+                namespace = tuple(map(text_of, path.split("/"))) if path else ()
+                if namespace[: len(prefix)] == wanted:
+                    yield namespace, agent.version
 
-    def _search(self, op: SearchOp) -> list[SearchItem]:
-        """Return the items below a prefix that match, the newest first."""
-        if op.query:
+    def _items(self, namespaces: Iterable[tuple[tuple[str, ...], Version]]) -> Iterator[Found]:
+        """Yield the items of namespaces that a read may return."""
+        every = {version.agent: (namespace, version.size) for namespace, version in namespaces}
+        small = [(name, 0) for name, (_, size) in every.items() if size <= SMALL]
+        loaded = (load_all(self.hawser, small[i : i + BATCH]) for i in range(0, len(small), BATCH))
+        for name, items in itertools.chain(
+            ((name, json.loads(state)) for some in loaded for name, _, state in some),
+            ((name, self._shelves[name].read()) for name, (_, size) in every.items() if size > SMALL),
+        ):
+            yield from (
+                Found(name, every[name][0], key, item) for key, item in items.items() if not (self._omits and is_expired(item))
+            )
+
+    def _search(self, op: SearchOp, queries: Mapping[str, Vector]) -> list[SearchItem]:
+        """Return the items below a prefix that match: the nearest to the query first, then the newest."""
+        query = unit(queries[op.query]) if op.query and op.query in queries else None
+        if op.query and query is None:
             _warn("search() ignores the query, and returns the newest items that match the filter")
-        names = self._namespaces(op.namespace_prefix)
-        wanted = [(name, 0) for name in names]
-        found = [
-            (item["updated_at"], names[name], key, item)
-            for i in range(0, len(wanted), BATCH)
-            for name, _, state in load_all(self.hawser, wanted[i : i + BATCH])
-            for key, item in json.loads(state).items()
-            if _matches(item["value"], op.filter or {})
-        ]
-        found.sort(key=lambda entry: entry[0], reverse=True)
-        return [_item(SearchItem, namespace, key, item) for _, namespace, key, item in found[op.offset : op.offset + op.limit]]
+
+        def scored() -> Iterator[tuple[float | None, Found]]:
+            for one in self._items(self._namespaces(op.namespace_prefix)):
+                if matches(one.item["value"], op.filter or {}):
+                    nearness = score(query, one.item.get("vectors", ())) if query else None
+                    if query and nearness is None and "vectors" in one.item:
+                        warnings.warn("HawserStore has items with vectors of another length: put them again", stacklevel=1)
+                    yield nearness, one
+
+        best = heapq.nlargest(op.offset + op.limit, scored(), lambda s: (-2 if s[0] is None else s[0], s[1].item["updated_at"]))
+        if op.refresh_ttl:
+            self._refresh([one for _, one in best[op.offset :]])
+        return [SearchItem(one.namespace, one.key, score=nearness, **_shown(one.item)) for nearness, one in best[op.offset :]]
 
     def _list(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
         """Return the namespaces that match, cut to a depth."""
         conditions = op.match_conditions or ()
         for condition in conditions:
             _segments(condition.path)
-        every = self._namespaces().values()
-        found = {namespace[: op.max_depth] for namespace in every if all(_fits(c, namespace) for c in conditions)}
-        return sorted(found)[op.offset : op.offset + op.limit]
+        every = [(namespace, version) for namespace, version in self._namespaces() if all(fits(c, namespace) for c in conditions)]
+        unsure = {
+            namespace: version for namespace, version in every if EXPIRES in version.labels and may_have_expired(version.labels)
+        }
+        found = [namespace for namespace, _ in every if namespace not in unsure] + [
+            one.namespace for one in self._items(unsure.items())
+        ]
+        return sorted({namespace[: op.max_depth] for namespace in found})[op.offset : op.offset + op.limit]
+
+    def sweep_ttl(self) -> int:
+        """Delete the expired items, and return their number."""
+        due = [(version.agent, namespace) for namespace, version in self._namespaces() if may_have_expired(version.labels)]
+        return sum(self._shelves[name].sweep(self._labels(name, namespace)) for name, namespace in due)
+
+    def start_ttl_sweeper(self, sweep_interval_minutes: float | None = None) -> Future[None]:
+        """Call :meth:`sweep_ttl` on a thread, by default every five minutes, until the returned future is cancelled."""
+        minutes = sweep_interval_minutes or (self.ttl_config or {}).get("sweep_interval_minutes") or SWEEP
+        if self._sweeper and not self._sweeper[1].done():
+            return self._sweeper[1]
+        future, stopped = Future[None](), threading.Event()
+        future.add_done_callback(lambda _: stopped.set())
+
+        def sweep() -> None:
+            while not stopped.wait(60 * minutes):
+                try:
+                    self.sweep_ttl()
+                except HawserError as error:
+                    log.warning("expired items below %r are left for the next sweep: %s", self._prefix, error)
+
+        self._sweeper = threading.Thread(target=sweep, name="hawserdb sweeper", daemon=True), future
+        self._sweeper[0].start()
+        return future
+
+    def stop_ttl_sweeper(self, timeout: float | None = None) -> bool:
+        """Stop the sweeper, and report whether it has ended within ``timeout`` seconds."""
+        if not self._sweeper:
+            return True
+        thread, future = self._sweeper
+        future.cancel()
+        thread.join(timeout)
+        return not thread.is_alive()
 
 
 def _warn(what: str) -> None:
-    warnings.warn(f"HawserStore has no search by meaning: {what}", stacklevel=2)
+    warnings.warn(f"HawserStore has no search by meaning without its index setting: {what}", stacklevel=2)
+
+
+def _by_text(texts: Sequence[str], vectors: Sequence[Vector]) -> dict[str, Vector]:
+    if len(texts) != len(vectors):
+        raise Invalid(f"index['embed'] has returned {len(vectors)} vectors for {len(texts)} texts")
+    return dict(zip(texts, vectors, strict=True))
 
 
 def _segments(namespace: tuple[str, ...]) -> list[str]:
     """Return the parts of a namespace as segments of a name. An empty part would name the namespace above it."""
     if isinstance(namespace, str) or not all(isinstance(part, str) and part for part in namespace):
         raise InvalidNamespaceError(f"a namespace is a tuple of texts that are not empty, not {namespace!r}")
-    return [segment_of(_tame(part)) for part in namespace]
+    return [segment_of(tame(part)) for part in namespace]
 
 
 def _path(namespace: tuple[str, ...]) -> str:
     return "/".join(_segments(namespace))
 
 
-def _tame(value: Any) -> Any:
-    """Return a value that JSON can hold: NaN becomes None, and half of a character U+FFFD."""
-    if isinstance(value, str):
-        return value if value.isascii() else value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
-    if isinstance(value, Mapping):
-        return {_key(key): _tame(item) for key, item in value.items()}
-    if isinstance(value, (list, tuple)):
-        return [_tame(item) for item in value]
-    return None if isinstance(value, float) and not math.isfinite(value) else value
-
-
-def _key(key: Any) -> Any:
-    """Return a key as text if it is a number, a truth value or None, as the json module does."""
-    return json.dumps(key) if key is None or isinstance(key, (int, float)) else _tame(key)
-
-
-def _item(kind: Callable[..., Any], namespace: tuple[str, ...], key: str, found: Mapping[str, Any]) -> Any:
-    return kind(namespace=namespace, key=key, **copy.deepcopy(found))
-
-
-def _fits(condition: MatchCondition, namespace: tuple[str, ...]) -> bool:
-    """Report whether a namespace begins or ends as it should. ``*`` stands for any part."""
-    path = _tame(condition.path)
-    part = namespace[: len(path)] if condition.match_type == "prefix" else namespace[max(len(namespace) - len(path), 0) :]
-    return len(part) == len(path) and all(wanted in ("*", found) for wanted, found in zip(path, part, strict=True))
-
-
-_OPERATORS: dict[str, Callable[[Any, Any], bool]] = {
-    "$eq": lambda value, other: value == other,
-    "$ne": lambda value, other: value != other,
-    "$gt": lambda value, other: value > other,
-    "$gte": lambda value, other: value >= other,
-    "$lt": lambda value, other: value < other,
-    "$lte": lambda value, other: value <= other,
-}
-
-
-def _matches(value: Any, wanted: Any) -> bool:
-    """Report whether a value is as a filter wants it: equal, in the parts that it names, or compared by operators."""
-    if not isinstance(wanted, Mapping):
-        return bool(value == wanted)
-    if not any(key.startswith("$") for key in wanted):
-        return isinstance(value, Mapping) and all(_matches(value.get(key), other) for key, other in wanted.items())
-    unknown = wanted.keys() - _OPERATORS.keys()
-    if unknown:
-        raise ValueError(f"the filter has an unknown operator {min(unknown)}; there are {', '.join(_OPERATORS)}")
-    try:
-        return all(_OPERATORS[key](value, other) for key, other in wanted.items())
-    except TypeError:  # text and numbers have no order
-        return False
+def _shown(item: Stored) -> dict[str, Any]:
+    return {"value": copy.deepcopy(item["value"]), "created_at": item["created_at"], "updated_at": item["updated_at"]}

@@ -1,0 +1,51 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Search by meaning. An item keeps its vectors with length 1, as base64 of little-endian float32."""
+
+from __future__ import annotations
+
+import base64
+import math
+import operator
+import struct
+from collections.abc import Callable, Sequence
+
+from langgraph.store.base import IndexConfig, PutOp
+from langgraph.store.base.embed import get_text_at_path
+
+from ..errors import Invalid
+
+Vector = Sequence[float]
+
+_dot: Callable[[Vector, Vector], float] = getattr(math, "sumprod", lambda a, b: sum(map(operator.mul, a, b)))  # Python 3.12
+
+
+def texts_of(op: PutOp, config: IndexConfig) -> list[str]:
+    """Return the texts by which an item is found."""
+    if op.value is None or op.index is False:
+        return []
+    default = config.get("fields") or config.get("text_fields") or ["$"]  # SqliteStore says text_fields
+    paths = default if op.index is None else op.index
+    return [
+        text for path in (paths if isinstance(paths, (list, tuple)) else [paths]) for text in get_text_at_path(op.value, str(path))
+    ]
+
+
+def unit(vector: Vector) -> list[float]:
+    """Return a vector with length 1, or with zeros only."""
+    length = math.hypot(*vector)
+    if not math.isfinite(length):
+        raise Invalid("the embedding has NaN or infinity: check the function in index['embed']")
+    return [number / (length or 1) for number in vector]
+
+
+def pack(vector: Vector) -> str:
+    """Return a vector as an item keeps it."""
+    return base64.b64encode(struct.pack(f"<{len(vector)}f", *unit(vector))).decode()
+
+
+def score(query: Vector, vectors: Sequence[str]) -> float | None:
+    """Return the best cosine of a query of length 1 with an item's vectors, None if no vector has its dimensions."""
+    form = struct.Struct(f"<{len(query)}f")
+    return max((_dot(query, form.unpack(data)) for data in map(base64.b64decode, vectors) if len(data) == form.size), default=None)

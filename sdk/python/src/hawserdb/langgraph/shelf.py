@@ -1,0 +1,117 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The items of one namespace of the memory: the state of one agent.
+
+An item has ``value``, ``created_at`` and ``updated_at``, as in TypeScript. It may also have
+``vectors``, and ``ttl`` in minutes with ``expires`` in seconds since 1970.
+"""
+
+from __future__ import annotations
+
+import datetime
+import json
+import math
+import threading
+from collections.abc import Callable, Collection, Mapping
+from time import time
+from typing import Any
+
+from .._state import JSON
+from ..agent import Agent, Unchanged
+from ..errors import Conflict, NotFound
+from .line import MOST_CONFLICTS
+
+EXPIRES = "expires"  # the label with the time at which the first item expires; TypeScript drops it
+SLACK = 1.01  # a refresh gives a little more than the TTL, so that most reads save nothing
+
+Stored = dict[str, Any]
+
+
+def is_expired(item: Stored) -> bool:
+    """Report whether the TTL of an item is over."""
+    return bool(item.get("expires", math.inf) <= time())
+
+
+def is_stale(item: Stored) -> bool:
+    """Report whether an item has less than its TTL left."""
+    return "ttl" in item and item["expires"] < time() + 60 * item["ttl"]
+
+
+def may_have_expired(labels: Mapping[str, str]) -> bool:
+    """Report whether the version with these labels may have expired items."""
+    return float(labels.get(EXPIRES, 0)) <= time()
+
+
+class Shelf:
+    """Reads and changes the items of a namespace, whoever else does so meanwhile. ``labels`` go with each save."""
+
+    def __init__(self, agent: Agent) -> None:
+        self._agent = agent
+        self._agent._is_frequent = True
+        self.size = 0
+        """Bytes of the items."""
+        self._items: dict[str, Stored] = {}  # of the version that the handle is at
+        self._turn = threading.RLock()
+
+    def read(self) -> dict[str, Stored]:
+        """Return all items by their keys. They are not to be changed."""
+        with self._turn:
+            try:
+                self._items, self.size = self._agent._load(lambda s, _: (json.loads(s), len(s)), unless=self._agent.head)
+            except Unchanged:
+                pass
+            except NotFound:
+                self._items = {}
+            return self._items
+
+    def write(self, new: Mapping[str, Stored | None], labels: Mapping[str, str]) -> None:
+        """Set items, which have no times yet, and remove those that are None."""
+
+        def edit(items: dict[str, Stored]) -> int:
+            now = datetime.datetime.now(datetime.timezone.utc).isoformat()
+            for key, item in new.items():
+                old = items.pop(key, None)  # the newest stand last, so that a delta is short
+                if item is not None:
+                    expiry = {"expires": time() + 60 * item["ttl"]} if "ttl" in item else {}
+                    created = old["created_at"] if old and not is_expired(old) else now
+                    items[key] = {**item, **expiry, "created_at": created, "updated_at": now}
+            return len(new)
+
+        self._change(edit, labels)
+
+    def refresh(self, keys: Collection[str], labels: Mapping[str, str]) -> None:
+        """Begin the TTL of items anew."""
+
+        def edit(items: dict[str, Stored]) -> int:
+            stale = [key for key in keys if is_stale(items.get(key, {}))]
+            items.update({key: {**items[key], "expires": time() + 60 * items[key]["ttl"] * SLACK} for key in stale})
+            return len(stale)
+
+        self._change(edit, labels)
+
+    def sweep(self, labels: Mapping[str, str]) -> int:
+        """Remove the expired items, and return their number."""
+        return self._change(lambda items: len([items.pop(key) for key in list(items) if is_expired(items[key])]), labels)
+
+    def _change(self, edit: Callable[[dict[str, Stored]], int], labels: Mapping[str, str]) -> int:
+        """Save what ``edit`` does to the newest items. It returns how many it has changed."""
+        with self._turn:
+            for attempt in range(1, MOST_CONFLICTS + 1):
+                items = dict(self.read())
+                if not (changed := edit(items)):
+                    break
+                try:
+                    if items:
+                        first = min(item.get("expires", math.inf) for item in items.values())
+                        data = json.dumps(items, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
+                        self.size = self._agent._save_encoded(data, JSON, labels={**labels, EXPIRES: str(first)}).size
+                    elif self._agent.head:
+                        self._agent.delete()
+                except (Conflict, NotFound):
+                    if attempt == MOST_CONFLICTS:
+                        raise
+                else:
+                    self._items = items
+                    break
+            return changed
