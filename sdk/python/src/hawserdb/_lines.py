@@ -141,13 +141,17 @@ class Lines:
                     self._lines, self.size = lines, len(data)
                     return
 
-    def delete(self) -> None:
-        """Delete the agent, with all that its versions say."""
+    def delete(self, is_wanted: Callable[[list[bytes]], bool] = lambda _: True) -> bool:
+        """Delete the agent, with all that its versions say, if ``is_wanted`` agrees to its lines. Report whether it has agreed."""
         with self.turn:
             self._refresh()
-            while self._agent.head:
+            while is_wanted(self._lines):
                 try:
-                    self._agent.delete()
+                    if self._agent.head:
+                        self._agent.delete()
                 except (Conflict, NotFound):
                     self._refresh()
-            self._lines, self.size = [], 0
+                else:
+                    self._lines, self.size = [], 0
+                    return True
+            return False

@@ -28,7 +28,7 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
     openai, adk = (runpy.run_path(str(ROOT / f"sdk/python/examples/{name}_session.py")) for name in ("openai", "adk"))
     names: dict[str, Any] = {"agent": agents.Agent(name="counter", model=openai["Counter"]())}
     blocks = re.findall(r"```python\n(.*?)```", (ROOT / "docs/sessions.md").read_text(), re.DOTALL)
-    assert len(blocks) == 4
+    assert len(blocks) == 5
     for block in blocks:
         if "google.adk" in block:
             names["agent"] = LlmAgent(name="counter", model=adk["Counter"]())
@@ -38,3 +38,7 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch)
     assert names["result"].final_output == "You have asked 1 times."
     assert names["options"].session_store
     assert names["runner"].session_service
+    assert [(record.conversation_id, record.title) for record in names["records"]] == [
+        ("chat-8", "Another answer"),
+        ("chat-7", None),
+    ]

@@ -1,0 +1,182 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Pydantic AI's store of conversations.
+
+A conversation is an agent. Its state has one line of JSON for each entry, parents first, and the
+record as its last line. The labels repeat the record, so that a list reads no messages.
+"""
+
+from __future__ import annotations
+
+import contextvars
+import dataclasses
+import itertools
+import json
+from collections.abc import Callable, Iterator, Sequence
+
+from pydantic import TypeAdapter
+from pydantic_ai.conversation_store import (
+    ConversationConflict,
+    ConversationDetails,
+    ConversationEntry,
+    ConversationRecord,
+    ConversationStore,
+)
+from pydantic_ai.messages import ModelMessagesTypeAdapter
+
+from .._label import labels_of, text_in
+from .._lines import Lines, line_of, name_of
+from .._recent import Recent
+from ..aio import _call
+from ..client import Hawser, client_of
+from ..errors import Invalid
+
+RECORD = TypeAdapter(ConversationRecord)
+LABEL = "conversation"
+
+# Pydantic AI asks for entries by their ids alone, always after it has read their conversation's record in the same task.
+_last_read: contextvars.ContextVar[str | None] = contextvars.ContextVar("hawserdb conversation", default=None)
+
+
+class HawserConversationStore(ConversationStore):
+    """Keeps the conversations of Pydantic AI as the agents ``conversations/<conversation_id>``.
+
+    A fork gets its own copy of the entries that it keeps, under the same ids. So ``delete`` removes
+    all messages of a conversation, and leaves its forks whole.
+    """
+
+    def __init__(self, hawser: Hawser | None = None, *, prefix: str = "conversations") -> None:
+        if not prefix:
+            raise Invalid('the prefix is empty: name one, such as "conversations"')
+        self._db, self._prefix = client_of(hawser), prefix
+        self._open = Recent(lambda name: Lines(self._db.agent(name), begins_empty=True))
+
+    def _lines(self, conversation_id: str) -> Lines:
+        return self._open[name_of(self._prefix, conversation_id)]
+
+    async def read_record(self, conversation_id: str) -> ConversationRecord | None:
+        """Return the record of a conversation, None if there is none."""
+        _last_read.set(conversation_id)
+        return await _call(lambda: _record_in(self._lines(conversation_id).read()))
+
+    async def read_records(self, *, scope: str | None = None, limit: int | None = None) -> Sequence[ConversationRecord]:
+        """Return the records of a scope, or all, the last saved first."""
+        found = await _call(lambda: [record for record in self._records() if scope in (None, record.scope)])
+        return sorted(found, key=lambda record: record.updated_at, reverse=True)[:limit]
+
+    def _records(self) -> Iterator[ConversationRecord]:
+        for agent in self._db.agents(self._prefix):
+            if not agent.version or not agent.version.size or agent.name.count("/") != self._prefix.count("/") + 1:
+                continue
+            text = text_in(agent.version.labels, LABEL)  # empty if the record is too long for labels
+            if record := _record_in([text.encode()] if text else self._open[agent.name].read()):
+                yield record
+
+    async def read_entry(self, entry_id: str) -> ConversationEntry:
+        """Return an entry. Unless this task has just read its conversation, all conversations are searched for it."""
+        return (await self.read_history(entry_id, limit=1))[0]
+
+    async def read_history(self, head_id: str | None, *, limit: int | None = None) -> list[ConversationEntry]:
+        """Return the entries up to ``head_id``, or the last ``limit`` of them."""
+        if head_id is None or limit == 0:
+            return []
+        return await _call(lambda: list(map(_entry_in, self._history(head_id, limit))))
+
+    def _history(self, head_id: str, limit: int | None = None) -> list[bytes]:
+        """Return the lines of a history from any conversation that has it, or raise KeyError."""
+        likely = _last_read.get()
+        others = (record.conversation_id for record in self._records())
+        for conversation_id in itertools.chain([] if likely is None else [likely], others):
+            if found := list(itertools.islice(_back_from(head_id, self._lines(conversation_id).read() or []), limit)):
+                return found[::-1]
+        raise KeyError(head_id)
+
+    async def write_record(
+        self, record: ConversationRecord, *, new_entries: Sequence[ConversationEntry] = (), expected_revision: str | None
+    ) -> None:
+        """Save a record with its new entries in one step, if the stored record has ``expected_revision``."""
+        parent = new_entries[0].parent_id if new_entries else record.head_id
+        added = [_entry_line(entry) for entry in new_entries]
+
+        def edit(stored: ConversationRecord | None, entries: list[bytes]) -> ConversationRecord | None:
+            if (stored.revision if stored else None) != expected_revision:
+                return None
+            if parent is not None and not any(_back_from(parent, entries)):  # a fork
+                try:
+                    entries += [line for line in self._history(parent) if line not in entries]
+                except KeyError:
+                    return None
+            entries += added
+            return dataclasses.replace(record, title=stored.title, metadata=stored.metadata) if stored else record
+
+        await _call(self._change, record.conversation_id, edit)
+
+    async def write_details(
+        self,
+        conversation_id: str,
+        details: ConversationDetails,
+        *,
+        expected_revision: str,
+        expected: ConversationDetails | None = None,
+    ) -> ConversationRecord:
+        """Change the title or the metadata, if the stored record has ``expected_revision`` and the ``expected`` values."""
+        wanted = {"revision": expected_revision, **(expected or {})}
+
+        def edit(stored: ConversationRecord | None, _: list[bytes]) -> ConversationRecord | None:
+            if stored and all(getattr(stored, key) == value for key, value in wanted.items()):
+                return dataclasses.replace(stored, **details)
+            return None
+
+        return await _call(self._change, conversation_id, edit)
+
+    def _change(
+        self, conversation_id: str, edit: Callable[[ConversationRecord | None, list[bytes]], ConversationRecord | None]
+    ) -> ConversationRecord:
+        """Save the record that ``edit`` returns, with the entries that it has appended. None is a conflict."""
+        text = ""
+
+        def change(lines: list[bytes]) -> list[bytes] | None:
+            nonlocal text
+            entries = lines[:-1]
+            record = edit(_record_in(lines), entries)
+            text = json.dumps(RECORD.dump_python(record, mode="json"), separators=(",", ":")) if record else ""
+            return [*entries, text.encode()] if record else None
+
+        self._lines(conversation_id).change(change, lambda: labels_of(LABEL, text))
+        if not text:
+            raise ConversationConflict(conversation_id)
+        return RECORD.validate_python(json.loads(text))
+
+    async def delete_record(self, conversation_id: str, *, expected_revision: str) -> None:
+        """Delete a conversation with all of its messages, if its record has ``expected_revision``."""
+
+        def is_expected(lines: list[bytes]) -> bool:
+            return (stored := _record_in(lines)) is not None and stored.revision == expected_revision
+
+        if not await _call(lambda: self._lines(conversation_id).delete(is_expected)):
+            raise ConversationConflict(conversation_id)
+
+
+def _record_in(lines: list[bytes] | None) -> ConversationRecord | None:
+    return RECORD.validate_python(json.loads(lines[-1])) if lines else None
+
+
+def _entry_line(entry: ConversationEntry) -> bytes:
+    [message] = ModelMessagesTypeAdapter.dump_python([entry.message], mode="json")
+    return line_of({"id": entry.id, "parent_id": entry.parent_id, "message": message})
+
+
+def _entry_in(line: bytes) -> ConversationEntry:
+    found = json.loads(line)
+    [message] = ModelMessagesTypeAdapter.validate_python([found["message"]])
+    return ConversationEntry(id=found["id"], parent_id=found["parent_id"], message=message)
+
+
+def _back_from(head_id: str, lines: list[bytes]) -> Iterator[bytes]:
+    """Yield the lines of an entry and of its ancestors, the newest first."""
+    wanted = head_id
+    for line in reversed(lines):
+        if line.startswith(b'{"id":%s,' % line_of(wanted)):
+            yield line
+            wanted = json.loads(line)["parent_id"]
