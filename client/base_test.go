@@ -15,227 +15,241 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/fakecluster"
 	"github.com/hawserdb/hawser/internal/delta"
 	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/scripted"
 )
 
 // Restoring the head again fetches only what is new, and a copy that does not
 // fit any more does no harm.
 func TestRestore_FromABase(t *testing.T) {
-	cluster, c := start(t, 1)
-	writer, reader := c.Agent("a"), dial(t, cluster).Agent("a")
-	state := text(50_000)
-	var answers recorder[fakecluster.Messages]
-	restore := func() {
-		t.Helper()
-		cp, err := reader.Restore(t.Context())
-		if err != nil || !bytes.Equal(cp.State, state) {
-			t.Fatalf("restored %d bytes: %v", len(cp.State), err)
-		}
-	}
-	save(t, writer, state)
-	restore()
-	cluster.SetFault(fakecluster.Always("Restore", func(_ context.Context, call fakecluster.Call) (any, error) {
-		resp, err := call.Execute()
-		if err == nil {
-			answers.add(resp.(fakecluster.Messages))
-		}
-		return resp, err
-	}))
-	wantDeltas := func(n int) {
-		t.Helper()
-		for _, messages := range answers.take() {
-			m := messages[0].(*hawserv1.RestoreResponse)
-			if m.GetKeyframe() != nil || len(m.GetDeltas()) != n {
-				t.Errorf("keyframe: %v, %d deltas, want %d", m.GetKeyframe() != nil, len(m.GetDeltas()), n)
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		writer, reader := c.Agent("a"), dial(t, cluster).Agent("a")
+		state := text(50_000)
+		var answers recorder[scripted.Messages]
+		restore := func() {
+			t.Helper()
+			cp, err := reader.Restore(t.Context())
+			if err != nil || !bytes.Equal(cp.State, state) {
+				t.Fatalf("restored %d bytes: %v", len(cp.State), err)
 			}
 		}
-	}
-	restore()
-	wantDeltas(0)
-	for range 3 {
-		state = append(slices.Clone(state), "and on"...)
 		save(t, writer, state)
-	}
-	restore()
-	wantDeltas(3)
-	state = noise(20_000)
-	save(t, writer, state) // a keyframe
-	restore()
-	if m := answers.take()[0][0].(*hawserv1.RestoreResponse); m.GetKeyframe() == nil {
-		t.Error("a base that is not on the path was used")
-	}
+		restore()
+		cluster.SetFault(scripted.Always("Restore", func(_ context.Context, call scripted.Call) (any, error) {
+			resp, err := call.Execute()
+			if err == nil {
+				answers.add(resp.(scripted.Messages))
+			}
+			return resp, err
+		}))
+		wantDeltas := func(n int) {
+			t.Helper()
+			for _, messages := range answers.take() {
+				m := messages[0].(*hawserv1.RestoreResponse)
+				if m.GetKeyframe() != nil || len(m.GetDeltas()) != n {
+					t.Errorf("keyframe: %v, %d deltas, want %d", m.GetKeyframe() != nil, len(m.GetDeltas()), n)
+				}
+			}
+		}
+		restore()
+		wantDeltas(0)
+		for range 3 {
+			state = append(slices.Clone(state), "and on"...)
+			save(t, writer, state)
+		}
+		restore()
+		wantDeltas(3)
+		state = noise(20_000)
+		save(t, writer, state) // a keyframe
+		restore()
+		if m := answers.take()[0][0].(*hawserv1.RestoreResponse); m.GetKeyframe() == nil {
+			t.Error("a base that is not on the path was used")
+		}
+	})
 }
 
 // A client without copies restores a history from version to version: each answer has only what is
 // new. A version of another agent, or a later one, is no base.
 func TestRestore_FromAVersionOfTheCaller(t *testing.T) {
-	cluster, c := start(t, 1)
-	writer := c.Agent("a")
-	var states [][]byte
-	for i := range 5 {
-		states = append(states, append(text(20_000), bytes.Repeat([]byte("and on"), i)...))
-		save(t, writer, states[i])
-	}
-	save(t, c.Agent("b"), text(20_000))
-	reader := dialWith(t, cluster, client.Config{MaxCachedBytes: -1})
-	keyframes := 0
-	cluster.SetFault(fakecluster.Always("Restore", func(_ context.Context, call fakecluster.Call) (any, error) {
-		resp, err := call.Execute()
-		if err == nil && resp.(fakecluster.Messages)[0].(*hawserv1.RestoreResponse).GetKeyframe() != nil {
-			keyframes++
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		writer := c.Agent("a")
+		var states [][]byte
+		for i := range 5 {
+			states = append(states, append(text(20_000), bytes.Repeat([]byte("and on"), i)...))
+			save(t, writer, states[i])
 		}
-		return resp, err
-	}))
-	restore := func(agent string, number uint64, base client.Checkpoint, want []byte, wantKeyframes int) client.Checkpoint {
-		t.Helper()
-		keyframes = 0
-		cp, err := reader.Agent(agent).Restore(t.Context(), client.AtVersion(number), client.FromBase(base))
-		if err != nil || !bytes.Equal(cp.State, want) || keyframes != wantKeyframes {
-			t.Fatalf("restored %d bytes with %d keyframes: %v", len(cp.State), keyframes, err)
+		save(t, c.Agent("b"), text(20_000))
+		reader := dialWith(t, cluster, client.Config{MaxCachedBytes: -1})
+		keyframes := 0
+		cluster.SetFault(scripted.Always("Restore", func(_ context.Context, call scripted.Call) (any, error) {
+			resp, err := call.Execute()
+			if err == nil && resp.(scripted.Messages)[0].(*hawserv1.RestoreResponse).GetKeyframe() != nil {
+				keyframes++
+			}
+			return resp, err
+		}))
+		restore := func(agent string, number uint64, base client.Checkpoint, want []byte, wantKeyframes int) client.Checkpoint {
+			t.Helper()
+			keyframes = 0
+			cp, err := reader.Agent(agent).Restore(t.Context(), client.AtVersion(number), client.FromBase(base))
+			if err != nil || !bytes.Equal(cp.State, want) || keyframes != wantKeyframes {
+				t.Fatalf("restored %d bytes with %d keyframes: %v", len(cp.State), keyframes, err)
+			}
+			return cp
 		}
-		return cp
-	}
-	first := restore("a", 1, client.Checkpoint{}, states[0], 1)
-	third := restore("a", 3, first, states[2], 0)
-	last := restore("a", 5, third, states[4], 0)
-	restore("a", 4, last, states[3], 1)
-	restore("b", 1, first, text(20_000), 1)
+		first := restore("a", 1, client.Checkpoint{}, states[0], 1)
+		third := restore("a", 3, first, states[2], 0)
+		last := restore("a", 5, third, states[4], 0)
+		restore("a", 4, last, states[3], 1)
+		restore("b", 1, first, text(20_000), 1)
+	})
 }
 
 // Claim: for somebody who has a version, the client passes on what differs, without the state. It
 // restores the state if the version is a later one, or of another agent, or not what it should be, or if what the node sends does not fit.
 func TestRestore_DifferencesForSomebodyElse(t *testing.T) {
-	cluster, c := start(t, 1)
-	writer, states := c.Agent("a"), [][]byte{text(100_000)}
-	for i := range 5 {
-		save(t, writer, states[i])
-		states = append(states, append([]byte(fmt.Sprint(i)), states[i]...))
-	}
-	versions := make([]hawser.Version, 6)
-	for i := 1; i < 6; i++ {
-		var err error
-		if versions[i], err = writer.ShowVersion(t.Context(), uint64(i)); err != nil {
-			t.Fatal(err)
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		writer, states := c.Agent("a"), [][]byte{text(100_000)}
+		for i := range 5 {
+			save(t, writer, states[i])
+			states = append(states, append([]byte(fmt.Sprint(i)), states[i]...))
 		}
-	}
-	for _, cached := range []int64{0, -1} { // a copy of the newest one changes nothing
-		reader := dialWith(t, cluster, client.Config{MaxCachedBytes: cached}).Agent("a")
-		restore := func(number uint64, from hawser.Version, wantDelta bool) {
-			t.Helper()
-			cp, err := reader.Restore(t.Context(), client.AtVersion(number), client.DeltaFrom(from))
-			if err != nil || (cp.Delta != nil) != wantDelta || (cp.State == nil) != wantDelta || cp.Version.Number != number {
-				t.Fatalf("version %d from %d: %d bytes of state, %d of a delta, %v", number, from.Number, len(cp.State), len(cp.Delta), err)
+		versions := make([]hawser.Version, 6)
+		for i := 1; i < 6; i++ {
+			var err error
+			if versions[i], err = writer.ShowVersion(t.Context(), uint64(i)); err != nil {
+				t.Fatal(err)
 			}
-			state := cp.State
-			if wantDelta {
-				if state, err = delta.Apply(states[from.Number-1], cp.Delta, 1<<20); err != nil || len(cp.Delta) > 100 {
-					t.Fatalf("a delta of %d bytes: %v", len(cp.Delta), err)
+		}
+		for _, cached := range []int64{0, -1} { // a copy of the newest one changes nothing
+			reader := dialWith(t, cluster, client.Config{MaxCachedBytes: cached}).Agent("a")
+			restore := func(number uint64, from hawser.Version, wantDelta bool) {
+				t.Helper()
+				cp, err := reader.Restore(t.Context(), client.AtVersion(number), client.DeltaFrom(from))
+				if err != nil || (cp.Delta != nil) != wantDelta || (cp.State == nil) != wantDelta || cp.Version.Number != number {
+					t.Fatalf("version %d from %d: %d bytes of state, %d of a delta, %v", number, from.Number, len(cp.State), len(cp.Delta), err)
+				}
+				state := cp.State
+				if wantDelta {
+					if state, err = delta.Apply(states[from.Number-1], cp.Delta, 1<<20); err != nil || len(cp.Delta) > 100 {
+						t.Fatalf("a delta of %d bytes: %v", len(cp.Delta), err)
+					}
+				}
+				if !bytes.Equal(state, states[number-1]) {
+					t.Errorf("version %d from %d gives another state", number, from.Number)
 				}
 			}
-			if !bytes.Equal(state, states[number-1]) {
-				t.Errorf("version %d from %d gives another state", number, from.Number)
-			}
+			restore(3, hawser.Version{}, false)
+			restore(5, versions[1], true)
+			restore(5, versions[4], true)
+			restore(5, versions[5], true)
+			restore(2, versions[4], false)
+			other := versions[2]
+			other.SHA256[0]++
+			restore(3, other, false)
+			other = versions[2]
+			other.Size++
+			restore(3, other, false)
+			other = versions[2]
+			other.Agent.Name = "b"
+			restore(3, other, false)
 		}
-		restore(3, hawser.Version{}, false)
-		restore(5, versions[1], true)
-		restore(5, versions[4], true)
-		restore(5, versions[5], true)
-		restore(2, versions[4], false)
-		other := versions[2]
-		other.SHA256[0]++
-		restore(3, other, false)
-		other = versions[2]
-		other.Size++
-		restore(3, other, false)
-		other = versions[2]
-		other.Agent.Name = "b"
-		restore(3, other, false)
-	}
+	})
 }
 
 // A node that sends what does not fit the base is asked for everything.
 func TestRestore_DeltasThatDoNotFit(t *testing.T) {
-	cluster, c := start(t, 1)
-	a := c.Agent("a")
-	state := text(50_000)
-	save(t, a, state)
-	cluster.SetFault(fakecluster.Script("Restore", func(_ context.Context, call fakecluster.Call) (any, error) {
-		resp, err := call.Execute()
-		if err != nil {
-			return nil, err
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		a := c.Agent("a")
+		state := text(50_000)
+		save(t, a, state)
+		cluster.SetFault(scripted.Script("Restore", func(_ context.Context, call scripted.Call) (any, error) {
+			resp, err := call.Execute()
+			if err != nil {
+				return nil, err
+			}
+			delta, _ := record.EncodeDelta(state, text(50_001))
+			m := resp.(scripted.Messages)[0].(*hawserv1.RestoreResponse)
+			m.Deltas = append(m.Deltas, &hawserv1.Payload{
+				Encoding: hawserv1.Encoding_ENCODING_RAW, Data: delta.Data, Crc32C: delta.CRC32C, Size: delta.Size,
+			})
+			return resp, nil
+		}))
+		cp, err := a.Restore(t.Context())
+		if err != nil || !bytes.Equal(cp.State, state) {
+			t.Errorf("restored %d bytes: %v", len(cp.State), err)
 		}
-		delta, _ := record.EncodeDelta(state, text(50_001))
-		m := resp.(fakecluster.Messages)[0].(*hawserv1.RestoreResponse)
-		m.Deltas = append(m.Deltas, &hawserv1.Payload{
-			Encoding: hawserv1.Encoding_ENCODING_RAW, Data: delta.Data, Crc32C: delta.CRC32C, Size: delta.Size,
-		})
-		return resp, nil
-	}))
-	cp, err := a.Restore(t.Context())
-	if err != nil || !bytes.Equal(cp.State, state) {
-		t.Errorf("restored %d bytes: %v", len(cp.State), err)
-	}
+	})
 }
 
 // A client that holds no copy of the version before sends the whole state, and with
 // ReadBase only what differs, whatever the save is conditional on.
 func TestSave_ReadBase(t *testing.T) {
-	cluster, c := start(t, 1)
-	state := text(50_000)
-	save(t, c.Agent("a"), state)
-	var saves recorder[sent]
-	cluster.SetFault(watchSaves(&saves, func(_ context.Context, call fakecluster.Call) (any, error) { return call.Execute() }))
-	number := uint64(1)
-	for name, test := range map[string]struct {
-		options func() []client.SaveOption
-		delta   bool
-	}{
-		"without": {func() []client.SaveOption { return []client.SaveOption{client.ExpectVersion(number)} }, false},
-		"version": {func() []client.SaveOption {
-			return []client.SaveOption{client.ReadBase(), client.ExpectVersion(number)}
-		}, true},
-		"whatever the head is": {func() []client.SaveOption {
-			return []client.SaveOption{client.ReadBase(), client.Overwrite()}
-		}, true},
-	} {
-		state = append(slices.Clone(state), name...)
-		fresh := dial(t, cluster)
-		v, err := fresh.Agent("a").Save(t.Context(), state, test.options()...)
-		number++
-		wantNumber(t, v, err, number)
-		if s := saves.take(); len(s) != 1 || s[0].delta != test.delta {
-			t.Errorf("%s: sent %+v", name, s)
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		state := text(50_000)
+		save(t, c.Agent("a"), state)
+		var saves recorder[sent]
+		cluster.SetFault(watchSaves(&saves, func(_ context.Context, call scripted.Call) (any, error) { return call.Execute() }))
+		number := uint64(1)
+		for name, test := range map[string]struct {
+			options func() []client.SaveOption
+			delta   bool
+		}{
+			"without": {func() []client.SaveOption { return []client.SaveOption{client.ExpectVersion(number)} }, false},
+			"version": {func() []client.SaveOption {
+				return []client.SaveOption{client.ReadBase(), client.ExpectVersion(number)}
+			}, true},
+			"whatever the head is": {func() []client.SaveOption {
+				return []client.SaveOption{client.ReadBase(), client.Overwrite()}
+			}, true},
+		} {
+			state = append(slices.Clone(state), name...)
+			fresh := dial(t, cluster)
+			v, err := fresh.Agent("a").Save(t.Context(), state, test.options()...)
+			number++
+			wantNumber(t, v, err, number)
+			if s := saves.take(); len(s) != 1 || s[0].delta != test.delta {
+				t.Errorf("%s: sent %+v", name, s)
+			}
 		}
-	}
+	})
 }
 
 // Claim: a command that saves a short state over a long history, whatever its head is, gets an answer
 // although the first attempt broke off.
 func TestReadBase_RepeatsOverALongHistory(t *testing.T) {
-	cluster, c := start(t, 1)
-	writer := c.Agent("a")
-	for range hawser.IdempotencyWindow + 10 {
-		save(t, writer, []byte("old"))
-	}
-	cluster.SetFault(fakecluster.Script("Save", fakecluster.Break))
-	v, err := dial(t, cluster).Agent("a").Save(t.Context(), []byte("new"), client.Overwrite(), client.ReadBase())
-	if err != nil || v.Number != hawser.IdempotencyWindow+11 {
-		t.Errorf("version %d: %v", v.Number, err)
-	}
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		writer := c.Agent("a")
+		for range hawser.IdempotencyWindow + 10 {
+			save(t, writer, []byte("old"))
+		}
+		cluster.SetFault(scripted.Script("Save", scripted.Break))
+		v, err := dial(t, cluster).Agent("a").Save(t.Context(), []byte("new"), client.Overwrite(), client.ReadBase())
+		if err != nil || v.Number != hawser.IdempotencyWindow+11 {
+			t.Errorf("version %d: %v", v.Number, err)
+		}
+	})
 }
 
 // Claim: no kind of save sends a state that has another hash than the expected one.
 func TestSave_ExpectSHA256(t *testing.T) {
-	_, c := start(t, 1)
-	a, expect := c.Agent("a"), client.ExpectSHA256(sha256.Sum256([]byte("this")))
-	_, alone := a.Save(t.Context(), []byte("that"), expect)
-	_, together := c.SaveAll(t.Context(), client.SaveOf(a, []byte("that"), expect))
-	if !errors.Is(alone, hawser.ErrInvalid) || !errors.Is(together, hawser.ErrInvalid) {
-		t.Errorf("got %v and %v, want ErrInvalid", alone, together)
-	}
-	if v, err := a.Save(t.Context(), []byte("this"), expect); err != nil || v.Number != 1 {
-		t.Errorf("saved version %d: %v", v.Number, err)
-	}
+	bubble(t, func(t *testing.T) {
+		_, c := start(t, 1)
+		a, expect := c.Agent("a"), client.ExpectSHA256(sha256.Sum256([]byte("this")))
+		_, alone := a.Save(t.Context(), []byte("that"), expect)
+		_, together := c.SaveAll(t.Context(), client.SaveOf(a, []byte("that"), expect))
+		if !errors.Is(alone, hawser.ErrInvalid) || !errors.Is(together, hawser.ErrInvalid) {
+			t.Errorf("got %v and %v, want ErrInvalid", alone, together)
+		}
+		if v, err := a.Save(t.Context(), []byte("this"), expect); err != nil || v.Number != 1 {
+			t.Errorf("saved version %d: %v", v.Number, err)
+		}
+	})
 }

@@ -14,21 +14,21 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/fakecluster"
+	"github.com/hawserdb/hawser/internal/scripted"
 )
 
 // With one endpoint there is nowhere else to go, so a slow answer is waited
 // for; with several it is not.
 func TestRoute_AttemptTimeOnlyWhereThereIsAnother(t *testing.T) {
-	slow := func(ctx context.Context, call fakecluster.Call) (any, error) {
+	slow := func(ctx context.Context, call scripted.Call) (any, error) {
 		select {
 		case <-time.After(3 * time.Second):
 			return call.Execute()
 		case <-ctx.Done():
-			return fakecluster.Hang(ctx, call)
+			return scripted.Hang(ctx, call)
 		}
 	}
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
 		var v visits
 		cluster.SetFault(v.around(slow))
@@ -37,9 +37,9 @@ func TestRoute_AttemptTimeOnlyWhereThereIsAnother(t *testing.T) {
 			t.Errorf("%d attempts at the only node", n)
 		}
 	})
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
-		cluster.SetFault(fakecluster.Script("Save", slow))
+		cluster.SetFault(scripted.Script("Save", slow))
 		if took := elapsed(func() { save(t, c.Agent("a")) }); took < 500*time.Millisecond || took > 600*time.Millisecond {
 			t.Errorf("went on after %v", took)
 		}
@@ -49,15 +49,15 @@ func TestRoute_AttemptTimeOnlyWhereThereIsAnother(t *testing.T) {
 // Attempts get longer, so that an answer that takes longer than the first
 // attempt's time arrives in the end.
 func TestRoute_AttemptTimeGrows(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		save(t, c.Agent("a"))
-		cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
+		cluster.SetFault(func(ctx context.Context, call scripted.Call) (any, error) {
 			select {
 			case <-time.After(1800 * time.Millisecond):
 				return call.Execute()
 			case <-ctx.Done():
-				return fakecluster.Hang(ctx, call)
+				return scripted.Hang(ctx, call)
 			}
 		})
 		if _, err := c.Agent("a").Show(t.Context()); err != nil {
@@ -69,17 +69,17 @@ func TestRoute_AttemptTimeGrows(t *testing.T) {
 // Claim: what a version with a long history has led to takes a node under load more than a second. It is
 // not asked of the next node meanwhile, which would have to begin anew.
 func TestImpact_IsAskedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
 		save(t, a)
 		var seen visits
-		cluster.SetFault(seen.around(func(ctx context.Context, call fakecluster.Call) (any, error) {
+		cluster.SetFault(seen.around(func(ctx context.Context, call scripted.Call) (any, error) {
 			select {
 			case <-time.After(2400 * time.Millisecond):
 				return call.Execute()
 			case <-ctx.Done():
-				return fakecluster.Hang(ctx, call)
+				return scripted.Hang(ctx, call)
 			}
 		}))
 		if _, err := c.Impact(t.Context(), hawser.VersionRef{Agent: a.ID(), Number: 1}); err != nil {
@@ -95,17 +95,17 @@ func TestImpact_IsAskedOnce(t *testing.T) {
 // while connecting, while the answer is awaited, during the backoff.
 func TestCall_CancellationAtEachStage(t *testing.T) {
 	for name, tc := range map[string]struct {
-		arrange func(cluster *fakecluster.Cluster)
+		arrange func(cluster *scripted.Cluster)
 		after   time.Duration
 		unknown bool
 	}{
-		"before":     {func(*fakecluster.Cluster) {}, 0, false},
-		"connecting": {func(c *fakecluster.Cluster) { c.Blackhole(0, true); c.Blackhole(1, true); c.Blackhole(2, true) }, 100 * time.Millisecond, false},
-		"awaiting":   {func(c *fakecluster.Cluster) { c.SetFault(fakecluster.Hang) }, 100 * time.Millisecond, true},
-		"backoff":    {func(c *fakecluster.Cluster) { c.Lead(-1) }, 5 * time.Second, false},
+		"before":     {func(*scripted.Cluster) {}, 0, false},
+		"connecting": {func(c *scripted.Cluster) { c.Blackhole(0, true); c.Blackhole(1, true); c.Blackhole(2, true) }, 100 * time.Millisecond, false},
+		"awaiting":   {func(c *scripted.Cluster) { c.SetFault(scripted.Hang) }, 100 * time.Millisecond, true},
+		"backoff":    {func(c *scripted.Cluster) { c.Lead(-1) }, 5 * time.Second, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
 				tc.arrange(cluster)
 				ctx, cancel := context.WithCancel(t.Context())
@@ -131,7 +131,7 @@ func TestCall_CancellationAtEachStage(t *testing.T) {
 
 // Calls that their callers give up do not turn the others away from the leader.
 func TestRoute_CancellationIsNoFailure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		cluster.Lead(1)
 		a := c.Agent("a")
@@ -139,13 +139,13 @@ func TestRoute_CancellationIsNoFailure(t *testing.T) {
 			save(t, a)
 		}
 		for range 5 {
-			cluster.SetFault(fakecluster.Hang)
+			cluster.SetFault(scripted.Hang)
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(50*time.Millisecond, cancel)
 			_, err := c.Agent("b").Save(ctx, []byte("x"))
 			wantError(t, err, context.Canceled)
 			var v visits
-			cluster.SetFault(v.around(fakecluster.Pass))
+			cluster.SetFault(v.around(scripted.Pass))
 			save(t, a)
 			if at := v.take(); len(at) != 1 || at[0] != 1 {
 				t.Errorf("the next call went to %v, the leader is 1", at)
@@ -156,12 +156,12 @@ func TestRoute_CancellationIsNoFailure(t *testing.T) {
 
 // A call that runs out of time while it is refused says why it was refused.
 func TestCall_TellsTheLastAnswer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
-		overloaded := fakecluster.Refuse(hawser.CodeOverloaded)
-		cluster.SetFault(fakecluster.Script("Save", overloaded, overloaded, fakecluster.Refuse(hawser.CodeDeadline), func(ctx context.Context, call fakecluster.Call) (any, error) {
+		overloaded := scripted.Refuse(hawser.CodeOverloaded)
+		cluster.SetFault(scripted.Script("Save", overloaded, overloaded, scripted.Refuse(hawser.CodeDeadline), func(ctx context.Context, call scripted.Call) (any, error) {
 			<-ctx.Done()
-			return fakecluster.Refuse(hawser.CodeDeadline)(ctx, call)
+			return scripted.Refuse(hawser.CodeDeadline)(ctx, call)
 		}))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -172,9 +172,9 @@ func TestCall_TellsTheLastAnswer(t *testing.T) {
 
 // Close ends what is under way without lying about it.
 func TestClient_Close(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
-		cluster.SetFault(fakecluster.Hang)
+		cluster.SetFault(scripted.Hang)
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			_, err := c.Agent("a").Save(t.Context(), []byte("x"))
@@ -199,7 +199,7 @@ func TestClient_Close(t *testing.T) {
 
 // Ready waits for a leader and says why it gave up.
 func TestClient_Ready(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		cluster.Lead(-1)
 		var err error

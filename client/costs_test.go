@@ -13,15 +13,31 @@ import (
 	"google.golang.org/grpc/stats"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/fakecluster"
 	"github.com/hawserdb/hawser/internal/costs"
+	"github.com/hawserdb/hawser/internal/scripted"
 )
 
 // Claim: saves and restores of short states take no more messages, bytes and allocations, of
-// the client and of gRPC at both ends, than the committed ones.
+// the client and of gRPC at both ends, than the committed ones. Method: a second client repeats the
+// calls of the first and gets the recorded answers, so that the node's work is not counted.
 func TestCosts(t *testing.T) {
-	cluster := fakecluster.Start(1)
-	defer cluster.Stop()
+	bubble(t, func(t *testing.T) {
+		cluster := scripted.Start(t, 1)
+		cluster.CarriesRestores = true
+		answers := make(chan any, 1000)
+		cluster.SetFault(func(_ context.Context, call scripted.Call) (any, error) {
+			answer, err := call.Execute()
+			answers <- answer
+			return answer, err
+		})
+		countCosts(t, cluster)
+		cluster.SetFault(func(context.Context, scripted.Call) (any, error) { return <-answers, nil })
+		costs.Keep(t, "testdata/costs.txt", countCosts(t, cluster))
+	})
+}
+
+func countCosts(t *testing.T, cluster *scripted.Cluster) map[string]int {
+	t.Helper()
 	sent := &traffic{}
 	c, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: append(cluster.DialOptions(), grpc.WithStatsHandler(sent))})
 	if err != nil {
@@ -61,7 +77,7 @@ func TestCosts(t *testing.T) {
 		now[work.name+", messages"] = int(sent.messages.Load()) / (runs + 1) // it runs once more, before
 		now[work.name+", bytes"] = int(sent.bytes.Load()) / (runs + 1)
 	}
-	costs.Keep(t, "testdata/costs.txt", now)
+	return now
 }
 
 // traffic counts the messages of a client's calls, in both directions, and their bytes.

@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/fakecluster"
+	"github.com/hawserdb/hawser/internal/scripted"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -18,38 +18,40 @@ import (
 // from another node, whether the node or the client finds the damage, and also if the
 // client was told of no other node. If every copy is damaged, the version is corrupt.
 func TestRestore_AsksAnotherNode(t *testing.T) {
-	flip := func(_ context.Context, call fakecluster.Call) (any, error) {
+	flip := func(_ context.Context, call scripted.Call) (any, error) {
 		resp, err := call.Execute()
 		if err == nil {
-			resp.(fakecluster.Messages)[0].(*hawserv1.RestoreResponse).Keyframe.Data[0] ^= 1
+			resp.(scripted.Messages)[0].(*hawserv1.RestoreResponse).Keyframe.Data[0] ^= 1
 		}
 		return resp, err
 	}
-	refuse := func(context.Context, fakecluster.Call) (any, error) {
+	refuse := func(context.Context, scripted.Call) (any, error) {
 		return nil, wire.ToStatus(&hawser.Error{Code: hawser.CodeCorrupt, Op: "version", Msg: "damaged"}, wire.Leader{})
 	}
-	for name, damage := range map[string]fakecluster.Fault{"found by the client": flip, "found by the node": refuse} {
+	for name, damage := range map[string]scripted.Fault{"found by the client": flip, "found by the node": refuse} {
 		for where, endpoints := range map[string][]int{"all endpoints": nil, "one endpoint": {0}} {
 			t.Run(name+", "+where, func(t *testing.T) {
-				cluster, c := start(t, 3)
-				save(t, c.Agent("a"))
-				asked := 0
-				damaged := func(node int) bool { return node == asked }
-				cluster.SetFault(fakecluster.Always("Restore", func(ctx context.Context, call fakecluster.Call) (any, error) {
-					if damaged(call.Node) {
-						return damage(ctx, call)
+				bubble(t, func(t *testing.T) {
+					cluster, c := start(t, 3)
+					save(t, c.Agent("a"))
+					asked := 0
+					damaged := func(node int) bool { return node == asked }
+					cluster.SetFault(scripted.Always("Restore", func(ctx context.Context, call scripted.Call) (any, error) {
+						if damaged(call.Node) {
+							return damage(ctx, call)
+						}
+						return call.Execute()
+					}))
+					for asked = range 3 {
+						cp, err := dial(t, cluster, endpoints...).Agent("a").Restore(t.Context())
+						if err != nil || cp.Version.Number != 1 {
+							t.Errorf("damaged on node %d: version %d, %v", asked, cp.Version.Number, err)
+						}
 					}
-					return call.Execute()
-				}))
-				for asked = range 3 {
-					cp, err := dial(t, cluster, endpoints...).Agent("a").Restore(t.Context())
-					if err != nil || cp.Version.Number != 1 {
-						t.Errorf("damaged on node %d: version %d, %v", asked, cp.Version.Number, err)
-					}
-				}
-				damaged = func(int) bool { return true }
-				_, err := dial(t, cluster, endpoints...).Agent("a").Restore(t.Context(), client.AtVersion(1))
-				wantError(t, err, hawser.ErrCorrupt)
+					damaged = func(int) bool { return true }
+					_, err := dial(t, cluster, endpoints...).Agent("a").Restore(t.Context(), client.AtVersion(1))
+					wantError(t, err, hawser.ErrCorrupt)
+				})
 			})
 		}
 	}

@@ -158,19 +158,32 @@ func ExampleClient_Export() {
 			items += len(batch)
 			return nil
 		})
-	fmt.Println("items:", items, err)
+	fmt.Println("has items:", items > 0, err)
 	// Output:
 	// agents: 1
-	// items: 2 <nil>
+	// has items: true <nil>
 }
 
+// An import takes the items of an export, and needs an empty cluster.
 func ExampleClient_Import() {
+	source, stopSource := exampleClient()
+	defer stopSource()
 	c, stop := exampleClient()
 	defer stop()
 	ctx := context.Background()
 
-	items := [][]byte{[]byte("item"), []byte("item")} // of an archive
-	start := client.ImportStart{Archive: hawser.Hash{1}, Generation: 1, Revision: 1, Agents: 1, Versions: 2}
+	_, _ = source.Agent("a").Save(ctx, []byte("state"))
+	var items [][]byte
+	start := client.ImportStart{Archive: hawser.Hash{1}, Versions: 1}
+	_ = source.Export(ctx, "", "",
+		func(s client.ExportStart) error {
+			start.Generation, start.Revision, start.Agents = s.Generation, s.Revision, s.Agents
+			return nil
+		},
+		func(batch [][]byte) error {
+			items = append(items, batch...)
+			return nil
+		})
 	made, err := c.Import(ctx, start, func(yield func([]byte, error) bool) {
 		for _, item := range items {
 			if !yield(item, nil) {
@@ -179,5 +192,5 @@ func ExampleClient_Import() {
 		}
 	})
 	fmt.Println(made.Agents, made.Versions, err)
-	// Output: 1 2 <nil>
+	// Output: 1 1 <nil>
 }

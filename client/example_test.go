@@ -10,22 +10,45 @@ import (
 	"log"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/fakecluster"
+	"github.com/hawserdb/hawser/hawsertest"
 )
 
-// exampleClient returns a client of an in-memory cluster, and what stops both.
-func exampleClient() (*client.Client, func()) {
-	cluster := fakecluster.Start(3)
-	c, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: cluster.DialOptions()})
+// exampleClient returns a client of a new cluster of one node, and what stops both.
+func exampleClient(options ...grpc.DialOption) (*client.Client, func()) {
+	endpoint, stop := hawsertest.StartExample()
+	c, err := client.Dial(client.Config{Endpoints: []string{endpoint}, DialOptions: options})
 	if err != nil {
 		log.Fatal(err)
 	}
 	return c, func() {
 		_ = c.Close()
-		cluster.Stop()
+		stop()
 	}
+}
+
+// loseAnswer returns options with which a client misses the answer to its first save, and a
+// context that ends at that moment.
+func loseAnswer() (context.Context, []grpc.DialOption) {
+	ctx, cancel := context.WithCancel(context.Background())
+	alone := func(context.Context, *grpc.StreamDesc, *grpc.ClientConn, string, grpc.Streamer, ...grpc.CallOption) (grpc.ClientStream, error) {
+		return nil, status.Error(codes.Unimplemented, "send each call alone")
+	}
+	lose := func(call context.Context, method string, req, resp any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+		err := invoke(call, method, req, resp, conn, options...)
+		if method != hawserv1.State_Save_FullMethodName || err != nil || ctx.Err() != nil {
+			return err
+		}
+		cancel()
+		return status.Error(codes.Unavailable, "connection reset by peer")
+	}
+	return ctx, []grpc.DialOption{grpc.WithChainStreamInterceptor(alone), grpc.WithChainUnaryInterceptor(lose)}
 }
 
 func Example() {
@@ -211,21 +234,16 @@ func ExampleSaveJSON() {
 // The answer to a save is lost. It is not known whether it was executed, until
 // somebody asks.
 func ExampleClient_Outcome() {
-	cluster := fakecluster.Start(3)
-	defer cluster.Stop()
-	c, _ := client.Dial(client.Config{
-		Endpoints: cluster.Endpoints(), DialOptions: cluster.DialOptions(), RequestTimeout: 100 * time.Millisecond,
-	})
-	defer func() { _ = c.Close() }()
+	impatient, options := loseAnswer()
+	c, stop := exampleClient(options...)
+	defer stop()
 	ctx := context.Background()
 
-	cluster.SetFault(fakecluster.Always("Save", fakecluster.Swallow)) // executes, never answers
 	a := c.Agent("a")
-	_, err := a.Save(ctx, []byte("state"))
+	_, err := a.Save(impatient, []byte("state"))
 	unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err)
-	fmt.Println(ok, errors.Is(err, context.DeadlineExceeded))
+	fmt.Println(ok, errors.Is(err, context.Canceled))
 
-	cluster.SetFault(nil)
 	out, _ := c.Outcome(ctx, unknown.RequestID)
 	fmt.Println(out.State, out.Version.Number)
 	v, _ := a.Save(ctx, []byte("state"), client.WithRequestID(unknown.RequestID))
@@ -241,17 +259,14 @@ func ExampleCluster_Status() {
 	defer stop()
 	ctx := context.Background()
 
+	_ = c.Ready(ctx)
 	status, _ := c.Cluster().Status(ctx)
-	fmt.Println(status.Ready, status.Leader)
+	fmt.Println(status.Ready, len(status.Members))
 	members, _ := c.Cluster().Members(ctx)
 	for _, m := range members {
-		fmt.Println(m.Name, m.Role, m.Liveness)
+		fmt.Println(m.Name, m.Role, m.Leader)
 	}
-	fmt.Println(c.Cluster().TransferLeadership(ctx, "n2-00000002"))
 	// Output:
-	// true n1-00000001
-	// n1 voter alive
-	// n2 voter alive
-	// n3 voter alive
-	// <nil>
+	// true 1
+	// n1 voter true
 }

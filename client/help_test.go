@@ -11,24 +11,23 @@ import (
 	"runtime"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/fakecluster"
+	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
-// start returns a fake cluster of n nodes and a client of the endpoints named
+// start returns a scripted cluster of n nodes and a client of the endpoints named
 // by index, of all of them by default.
-func start(t *testing.T, n int, endpoints ...int) (*fakecluster.Cluster, *client.Client) {
+func start(t *testing.T, n int, endpoints ...int) (*scripted.Cluster, *client.Client) {
 	t.Helper()
-	cluster := fakecluster.Start(n)
-	t.Cleanup(cluster.Stop)
+	cluster := scripted.Start(t, n)
 	return cluster, dial(t, cluster, endpoints...)
 }
 
-func dial(t *testing.T, cluster *fakecluster.Cluster, endpoints ...int) *client.Client {
+func dial(t *testing.T, cluster *scripted.Cluster, endpoints ...int) *client.Client {
 	t.Helper()
 	all := cluster.Endpoints()
 	chosen := all
@@ -42,7 +41,7 @@ func dial(t *testing.T, cluster *fakecluster.Cluster, endpoints ...int) *client.
 }
 
 // dialWith returns a client with what cfg says beside how to reach the cluster.
-func dialWith(t *testing.T, cluster *fakecluster.Cluster, cfg client.Config) *client.Client {
+func dialWith(t *testing.T, cluster *scripted.Cluster, cfg client.Config) *client.Client {
 	t.Helper()
 	if cfg.Endpoints == nil {
 		cfg.Endpoints = cluster.Endpoints()
@@ -73,16 +72,7 @@ func wantNumber(t *testing.T, v hawser.Version, err error, number uint64) {
 	}
 }
 
-// bubble is synctest.Test for tests that pack states. What packs them is pooled
-// and holds channels, which may not be used outside the bubble they were made
-// in, so the pools are emptied at its end.
-func bubble(t *testing.T, f func(t *testing.T)) {
-	t.Helper()
-	synctest.Test(t, f)
-	for range 2 {
-		runtime.GC()
-	}
-}
+var bubble = simtest.Bubble
 
 // goroutines returns how many goroutines the bubble of its caller has. The
 // runtime's own count is of the whole process, and has those that are about to

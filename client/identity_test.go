@@ -13,17 +13,14 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/fakecluster"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/scripted"
 )
 
 // two returns a cluster of n nodes whose last addresses belong to another one by now, as
 // many as foreign says.
-func two(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster) {
+func two(t *testing.T, n, foreign int) (own, other *scripted.Cluster) {
 	t.Helper()
-	own, other = fakecluster.Start(n), fakecluster.Start(max(foreign, 1))
-	t.Cleanup(own.Stop)
-	t.Cleanup(other.Stop)
+	own, other = scripted.Start(t, n), scripted.Start(t, max(foreign, 1))
 	for i := range foreign {
 		own.GiveAway(n-foreign+i, other, i)
 	}
@@ -34,7 +31,6 @@ func two(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster) {
 // one: nothing is executed there, nobody takes its "not found" for an answer, and the log
 // and the error name the address.
 func TestIdentity_StaysWithItsCluster(t *testing.T) {
-	long.Test(t)
 	bubble(t, func(t *testing.T) {
 		own, other := two(t, 4, 1)
 		var log bytes.Buffer
@@ -71,7 +67,6 @@ func TestIdentity_StaysWithItsCluster(t *testing.T) {
 // An address that is given away while the client is connected is noticed with the next
 // connection, before anything is sent there.
 func TestIdentity_AddressIsGivenAway(t *testing.T) {
-	long.Test(t)
 	bubble(t, func(t *testing.T) {
 		own, other := two(t, 1, 0)
 		c := dial(t, own)
@@ -95,7 +90,6 @@ func TestIdentity_AddressIsGivenAway(t *testing.T) {
 
 // Clients go over to a cluster that continues theirs, and not back.
 func TestIdentity_FollowsItsSuccessor(t *testing.T) {
-	long.Test(t)
 	bubble(t, func(t *testing.T) {
 		own, next := two(t, 2, 0)
 		c := dial(t, own)
@@ -121,7 +115,6 @@ func TestIdentity_FollowsItsSuccessor(t *testing.T) {
 // At the first contact the cluster of most endpoints counts, whichever answers first. A
 // tie is an error that names them all.
 func TestIdentity_FirstContact(t *testing.T) {
-	long.Test(t)
 	for name, test := range map[string]struct {
 		foreign, down int
 		want          error
@@ -157,8 +150,7 @@ func TestIdentity_FirstContact(t *testing.T) {
 
 // Dead addresses in the list cost the first call a moment, and no more.
 func TestIdentity_FewEndpointsAnswer(t *testing.T) {
-	long.Test(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		cluster.StopNode(1)
 		cluster.StopNode(2)

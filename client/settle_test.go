@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/fakecluster"
+	"github.com/hawserdb/hawser/internal/scripted"
 	"github.com/hawserdb/hawser/internal/testseed"
 	"github.com/hawserdb/hawser/internal/wire"
 )
@@ -36,23 +36,23 @@ func TestSave_AfterAnUnknownOutcome(t *testing.T) {
 	)
 	for when, want := range map[late]uint64{never: 2, before: 3, between: 3} {
 		t.Run(fmt.Sprint(when), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
 				a := c.Agent("a")
 				v, err := a.Save(t.Context(), []byte("1"))
 				wantNumber(t, v, err, 1)
 
-				var straggler atomic.Pointer[fakecluster.Call]
-				cluster.SetFault(fakecluster.Always("Save", func(ctx context.Context, call fakecluster.Call) (any, error) {
+				var straggler atomic.Pointer[scripted.Call]
+				cluster.SetFault(scripted.Always("Save", func(ctx context.Context, call scripted.Call) (any, error) {
 					straggler.Store(&call)
 					if when == before {
-						return fakecluster.Swallow(ctx, call)
+						return scripted.Swallow(ctx, call)
 					}
-					return fakecluster.Hang(ctx, call)
+					return scripted.Hang(ctx, call)
 				}))
 				_, err = a.Save(t.Context(), []byte("2"))
 				id := wantUnknown(t, err).RequestID
-				cluster.SetFault(fakecluster.Script("Save", func(_ context.Context, call fakecluster.Call) (any, error) {
+				cluster.SetFault(scripted.Script("Save", func(_ context.Context, call scripted.Call) (any, error) {
 					if when == between {
 						if _, err := straggler.Load().Execute(); err != nil {
 							t.Error(err)
@@ -76,10 +76,10 @@ func TestSave_AfterAnUnknownOutcome(t *testing.T) {
 
 // An unknown outcome does not hide somebody else's write.
 func TestSave_AfterAnUnknownOutcomeStillConflicts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
-		cluster.SetFault(fakecluster.Always("Save", fakecluster.Hang))
+		cluster.SetFault(scripted.Always("Save", scripted.Hang))
 		_, err := a.Save(t.Context(), []byte("1"))
 		wantUnknown(t, err)
 		cluster.SetFault(nil)
@@ -95,12 +95,12 @@ func TestSave_AfterAnUnknownOutcomeStillConflicts(t *testing.T) {
 
 // A delete with an unknown outcome is settled in the same way.
 func TestDelete_UnknownOutcome(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
 		v, err := a.Save(t.Context(), []byte("1"))
 		wantNumber(t, v, err, 1)
-		cluster.SetFault(fakecluster.Always("Delete", fakecluster.Swallow))
+		cluster.SetFault(scripted.Always("Delete", scripted.Swallow))
 		unknown := wantUnknown(t, a.Delete(t.Context()))
 		cluster.SetFault(nil)
 		out, err := c.Outcome(t.Context(), unknown.RequestID)
@@ -118,10 +118,10 @@ func TestDelete_UnknownOutcome(t *testing.T) {
 // If the open outcome cannot be asked for, nothing is sent and nothing is
 // called unknown.
 func TestSave_WhileTheOpenOutcomeCannotBeAsked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
-		cluster.SetFault(fakecluster.Always("Save", fakecluster.Swallow))
+		cluster.SetFault(scripted.Always("Save", scripted.Swallow))
 		_, err := a.Save(t.Context(), []byte("1"))
 		wantUnknown(t, err)
 		cluster.SetFault(nil)
@@ -140,7 +140,7 @@ func TestSave_WhileTheOpenOutcomeCannotBeAsked(t *testing.T) {
 // A repeat of an earlier request stays unknown while nobody can tell, and says
 // so when it is too late to tell.
 func TestSave_RepeatOfAnEarlierRequest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
 		expect := uint64(0)
@@ -169,12 +169,12 @@ func TestSave_RepeatOfAnEarlierRequest(t *testing.T) {
 // executed at most once, and the handle can go on.
 func TestSave_EveryEndIsTrue(t *testing.T) {
 	seed := testseed.Of(t)
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		cluster, c := start(t, 3)
 		var mu sync.Mutex // guards rng and sent
 		var sent hawser.Nonce
-		cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
+		cluster.SetFault(func(ctx context.Context, call scripted.Call) (any, error) {
 			if call.Method != "Save" {
 				return call.Execute()
 			}
@@ -229,13 +229,13 @@ func TestSave_EveryEndIsTrue(t *testing.T) {
 	})
 }
 
-func randomFault(rng *rand.Rand) fakecluster.Fault {
-	faults := []fakecluster.Fault{
-		fakecluster.Pass, fakecluster.Break, fakecluster.BreakAfter, fakecluster.Swallow, fakecluster.Hang,
-		fakecluster.Refuse(hawser.CodeUnavailable), fakecluster.Refuse(hawser.CodeOverloaded),
-		fakecluster.Refuse(hawser.CodeOutcomeUnknown), fakecluster.Refuse(hawser.CodeStorageFull),
-		fakecluster.Redirect(wire.Leader{ID: "n3-00000003", Address: "node3.test:7420"}),
-		func(context.Context, fakecluster.Call) (any, error) {
+func randomFault(rng *rand.Rand) scripted.Fault {
+	faults := []scripted.Fault{
+		scripted.Pass, scripted.Break, scripted.BreakAfter, scripted.Swallow, scripted.Hang,
+		scripted.Refuse(hawser.CodeUnavailable), scripted.Refuse(hawser.CodeOverloaded),
+		scripted.Refuse(hawser.CodeOutcomeUnknown), scripted.Refuse(hawser.CodeStorageFull),
+		scripted.Redirect(wire.Leader{ID: "n3-00000003", Address: "node3.test:7420"}),
+		func(context.Context, scripted.Call) (any, error) {
 			return nil, status.Error(codes.Internal, "stream reset")
 		},
 	}
@@ -245,10 +245,10 @@ func randomFault(rng *rand.Rand) fakecluster.Fault {
 // A late repeat of an old request returns its version and does not move the
 // handle back to it.
 func TestSave_LateRepeatDoesNotMoveTheHandleBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
-		cluster.SetFault(fakecluster.Always("Save", fakecluster.Swallow))
+		cluster.SetFault(scripted.Always("Save", scripted.Swallow))
 		_, err := a.Save(t.Context(), []byte("1"))
 		id := wantUnknown(t, err).RequestID
 		cluster.SetFault(nil)

@@ -8,13 +8,12 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/fakecluster"
+	"github.com/hawserdb/hawser/internal/scripted"
 )
 
 func wantUnknown(t *testing.T, err error) *hawser.UnknownOutcomeError {
@@ -29,23 +28,23 @@ func wantUnknown(t *testing.T, err error) *hawser.UnknownOutcomeError {
 // A write whose answer is lost is repeated under the same id with a rising
 // attempt, at another node, executed once, and its version returned.
 func TestSave_LostAnswerIsRepeatedUnderTheSameID(t *testing.T) {
-	for name, fault := range map[string]fakecluster.Fault{
-		"executed, connection broke":     fakecluster.BreakAfter,
-		"not executed, connection broke": fakecluster.Break,
-		"executed, no answer":            fakecluster.Swallow,
-		"not executed, no answer":        fakecluster.Hang,
-		"node says unknown":              fakecluster.Refuse(hawser.CodeOutcomeUnknown),
-		"node says unavailable":          fakecluster.Refuse(hawser.CodeUnavailable),
-		"node says overloaded":           fakecluster.Refuse(hawser.CodeOverloaded),
-		"node's deadline":                fakecluster.Refuse(hawser.CodeDeadline),
+	for name, fault := range map[string]scripted.Fault{
+		"executed, connection broke":     scripted.BreakAfter,
+		"not executed, connection broke": scripted.Break,
+		"executed, no answer":            scripted.Swallow,
+		"not executed, no answer":        scripted.Hang,
+		"node says unknown":              scripted.Refuse(hawser.CodeOutcomeUnknown),
+		"node says unavailable":          scripted.Refuse(hawser.CodeUnavailable),
+		"node says overloaded":           scripted.Refuse(hawser.CodeOverloaded),
+		"node's deadline":                scripted.Refuse(hawser.CodeDeadline),
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
 				var requests recorder[*hawserv1.RequestID]
 				var visited visits
-				script := fakecluster.Script("Save", fault, fault)
-				cluster.SetFault(visited.around(func(ctx context.Context, call fakecluster.Call) (any, error) {
+				script := scripted.Script("Save", fault, fault)
+				cluster.SetFault(visited.around(func(ctx context.Context, call scripted.Call) (any, error) {
 					requests.add(call.Request.(*hawserv1.SaveRequest).GetRequest())
 					return script(ctx, call)
 				}))
@@ -73,16 +72,16 @@ func TestSave_LostAnswerIsRepeatedUnderTheSameID(t *testing.T) {
 // context's and the unknown outcome, and its id tells the outcome later.
 func TestSave_UnknownOutcome(t *testing.T) {
 	for name, tc := range map[string]struct {
-		fault fakecluster.Fault
+		fault scripted.Fault
 		want  client.OutcomeState
 	}{
-		"executed":     {fakecluster.Swallow, client.OutcomeDone},
-		"not executed": {fakecluster.Hang, client.OutcomeNotDone},
+		"executed":     {scripted.Swallow, client.OutcomeDone},
+		"not executed": {scripted.Hang, client.OutcomeNotDone},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
-				cluster.SetFault(fakecluster.Always("Save", tc.fault))
+				cluster.SetFault(scripted.Always("Save", tc.fault))
 				a := c.Agent("a")
 				var err error
 				took := elapsed(func() { _, err = a.Save(t.Context(), []byte("x")) })
@@ -116,9 +115,9 @@ func TestSave_UnknownOutcome(t *testing.T) {
 // A conflict that a later state of the agent may undo does not end the doubt,
 // and an unknown outcome does not pass for a conflict.
 func TestSave_ConflictThatMayPassAfterALostAnswer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
-		cluster.SetFault(fakecluster.Script("Save", fakecluster.BreakAfter, fakecluster.Refuse(hawser.CodeConflict)))
+		cluster.SetFault(scripted.Script("Save", scripted.BreakAfter, scripted.Refuse(hawser.CodeConflict)))
 		_, err := c.Agent("a").Save(t.Context(), []byte("x"))
 		if !errors.Is(err, hawser.ErrOutcomeUnknown) || errors.Is(err, hawser.ErrConflict) {
 			t.Errorf("error %v", err)
@@ -135,9 +134,9 @@ func TestSave_RefusalAfterALostAnswer(t *testing.T) {
 		hawser.CodeNotFound: false, hawser.CodeKeyframeNeeded: false, hawser.CodeFenced: true, hawser.CodeRequestMismatch: true,
 	} {
 		t.Run(code.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
-				cluster.SetFault(fakecluster.Script("Save", fakecluster.BreakAfter, fakecluster.Refuse(code)))
+				cluster.SetFault(scripted.Script("Save", scripted.BreakAfter, scripted.Refuse(code)))
 				_, err := c.Agent("a").Save(t.Context(), []byte("x"))
 				if errors.Is(err, hawser.ErrOutcomeUnknown) == known {
 					t.Errorf("error %v", err)
@@ -159,20 +158,22 @@ func TestSave_FirstRefusalIsFinal(t *testing.T) {
 			continue // sent again under a new id
 		}
 		t.Run(code.String(), func(t *testing.T) {
-			cluster, c := start(t, 3)
-			var calls atomic.Int64
-			cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
-				calls.Add(1)
-				return fakecluster.Refuse(code)(ctx, call)
+			bubble(t, func(t *testing.T) {
+				cluster, c := start(t, 3)
+				var calls atomic.Int64
+				cluster.SetFault(func(ctx context.Context, call scripted.Call) (any, error) {
+					calls.Add(1)
+					return scripted.Refuse(code)(ctx, call)
+				})
+				_, err := c.Agent("a").Save(t.Context(), []byte("x"))
+				wantError(t, err, &hawser.Error{Code: code})
+				if unknown := errors.Is(err, hawser.ErrOutcomeUnknown); unknown != (code == hawser.CodeInternal) {
+					t.Errorf("unknown: %v, error %v", unknown, err)
+				}
+				if calls.Load() != 1 {
+					t.Errorf("%d attempts", calls.Load())
+				}
 			})
-			_, err := c.Agent("a").Save(t.Context(), []byte("x"))
-			wantError(t, err, &hawser.Error{Code: code})
-			if unknown := errors.Is(err, hawser.ErrOutcomeUnknown); unknown != (code == hawser.CodeInternal) {
-				t.Errorf("unknown: %v, error %v", unknown, err)
-			}
-			if calls.Load() != 1 {
-				t.Errorf("%d attempts", calls.Load())
-			}
 		})
 	}
 }
@@ -181,17 +182,17 @@ func TestSave_FirstRefusalIsFinal(t *testing.T) {
 // could be reached, nobody led, everybody was busy.
 func TestSave_NeverExecutedIsNeverUnknown(t *testing.T) {
 	for name, tc := range map[string]struct {
-		arrange func(cluster *fakecluster.Cluster)
+		arrange func(cluster *scripted.Cluster)
 		want    error
 	}{
-		"all down":        {func(c *fakecluster.Cluster) { c.Stop() }, hawser.ErrUnavailable},
-		"no leader":       {func(c *fakecluster.Cluster) { c.Lead(-1) }, hawser.ErrUnavailable},
-		"no leader found": {func(c *fakecluster.Cluster) { c.SetFault(fakecluster.Refuse(hawser.CodeNotLeader)) }, hawser.ErrUnavailable},
-		"overloaded":      {func(c *fakecluster.Cluster) { c.SetFault(fakecluster.Refuse(hawser.CodeOverloaded)) }, hawser.ErrOverloaded},
-		"unreachable":     {func(c *fakecluster.Cluster) { c.Blackhole(0, true); c.Blackhole(1, true); c.Blackhole(2, true) }, hawser.ErrUnavailable},
+		"all down":        {func(c *scripted.Cluster) { c.Stop() }, hawser.ErrUnavailable},
+		"no leader":       {func(c *scripted.Cluster) { c.Lead(-1) }, hawser.ErrUnavailable},
+		"no leader found": {func(c *scripted.Cluster) { c.SetFault(scripted.Refuse(hawser.CodeNotLeader)) }, hawser.ErrUnavailable},
+		"overloaded":      {func(c *scripted.Cluster) { c.SetFault(scripted.Refuse(hawser.CodeOverloaded)) }, hawser.ErrOverloaded},
+		"unreachable":     {func(c *scripted.Cluster) { c.Blackhole(0, true); c.Blackhole(1, true); c.Blackhole(2, true) }, hawser.ErrUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
 				tc.arrange(cluster)
 				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -210,48 +211,52 @@ func TestSave_NeverExecutedIsNeverUnknown(t *testing.T) {
 
 // A handle of another life of the cluster is refused until it restores.
 func TestSave_WrongGeneration(t *testing.T) {
-	cluster, c := start(t, 1)
-	a := c.Agent("a")
-	v, err := a.Save(t.Context(), []byte("1"))
-	wantNumber(t, v, err, 1)
-	cluster.NewGeneration()
-	for range 2 {
-		_, err = a.Save(t.Context(), []byte("2"))
-		wantError(t, err, hawser.ErrWrongGeneration)
-		if _, err := c.Agent("a").Show(t.Context()); err != nil { // tells the client the new generation
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		a := c.Agent("a")
+		v, err := a.Save(t.Context(), []byte("1"))
+		wantNumber(t, v, err, 1)
+		cluster.NewGeneration()
+		for range 2 {
+			_, err = a.Save(t.Context(), []byte("2"))
+			wantError(t, err, hawser.ErrWrongGeneration)
+			if _, err := c.Agent("a").Show(t.Context()); err != nil { // tells the client the new generation
+				t.Fatal(err)
+			}
+		}
+		if _, err := a.Restore(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-	}
-	if _, err := a.Restore(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	v, err = a.Save(t.Context(), []byte("2"))
-	wantNumber(t, v, err, 2)
+		v, err = a.Save(t.Context(), []byte("2"))
+		wantNumber(t, v, err, 2)
 
-	cluster.NewGeneration() // what rests on no old number goes through
-	v, err = c.Agent("b").Save(t.Context(), []byte("1"))
-	wantNumber(t, v, err, 1)
-	cluster.NewGeneration()
-	v, err = a.Save(t.Context(), []byte("3"), client.Overwrite())
-	wantNumber(t, v, err, 3)
-	cluster.NewGeneration()
-	_, err = a.Save(t.Context(), []byte("4"), client.ExpectVersion(0))
-	wantError(t, err, hawser.ErrConflict)
-	_, err = a.Save(t.Context(), []byte("5"))
-	wantError(t, err, hawser.ErrWrongGeneration)
+		cluster.NewGeneration() // what rests on no old number goes through
+		v, err = c.Agent("b").Save(t.Context(), []byte("1"))
+		wantNumber(t, v, err, 1)
+		cluster.NewGeneration()
+		v, err = a.Save(t.Context(), []byte("3"), client.Overwrite())
+		wantNumber(t, v, err, 3)
+		cluster.NewGeneration()
+		_, err = a.Save(t.Context(), []byte("4"), client.ExpectVersion(0))
+		wantError(t, err, hawser.ErrConflict)
+		_, err = a.Save(t.Context(), []byte("5"))
+		wantError(t, err, hawser.ErrWrongGeneration)
+	})
 }
 
 // A node that answers with another version than was saved is not believed.
 func TestSave_LyingNode(t *testing.T) {
-	cluster, c := start(t, 1)
-	cluster.SetFault(fakecluster.Always("Save", func(_ context.Context, call fakecluster.Call) (any, error) {
-		return &hawserv1.SaveResponse{Version: &hawserv1.Version{Number: 7, Agent: call.Request.(*hawserv1.SaveRequest).GetAgent()}}, nil
-	}))
-	a := c.Agent("a")
-	_, err := a.Save(t.Context(), []byte("x"))
-	wantUnknown(t, err)
-	wantError(t, err, hawser.ErrCorrupt)
-	if a.Head() != 0 {
-		t.Errorf("the handle moved to %d", a.Head())
-	}
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		cluster.SetFault(scripted.Always("Save", func(_ context.Context, call scripted.Call) (any, error) {
+			return &hawserv1.SaveResponse{Version: &hawserv1.Version{Number: 7, Agent: call.Request.(*hawserv1.SaveRequest).GetAgent()}}, nil
+		}))
+		a := c.Agent("a")
+		_, err := a.Save(t.Context(), []byte("x"))
+		wantUnknown(t, err)
+		wantError(t, err, hawser.ErrCorrupt)
+		if a.Head() != 0 {
+			t.Errorf("the handle moved to %d", a.Head())
+		}
+	})
 }

@@ -27,11 +27,14 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
@@ -116,8 +119,15 @@ func PrepareCluster(t testing.TB, n int, options ...Option) *Cluster {
 		c.configs = append(c.configs, cfg)
 		endpoints = append(endpoints, cfg.ClientAddr)
 	}
+	reach := client.Config{Endpoints: endpoints}
+	if n > 0 && c.configs[0].Tuning.Ports != nil {
+		d := dialerOf(c.configs[0])
+		reach.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			return d.DialContext(ctx, "tcp", address)
+		})}
+	}
 	var err error
-	if c.client, err = client.Dial(client.Config{Endpoints: endpoints}); err != nil {
+	if c.client, err = client.Dial(reach); err != nil {
 		t.Fatalf("hawsertest: %v", err)
 	}
 	return c

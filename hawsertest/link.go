@@ -88,7 +88,7 @@ func (p path) state() <-chan struct{} {
 	return nil
 }
 
-func (p path) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (p path) dial(ctx context.Context, d dialer, network, address string) (net.Conn, error) {
 	for cut := p.state(); cut != nil; cut = p.state() {
 		select {
 		case <-cut:
@@ -96,7 +96,6 @@ func (p path) dial(ctx context.Context, network, address string) (net.Conn, erro
 			return nil, &net.OpError{Op: "dial", Net: network, Err: ctx.Err()}
 		}
 	}
-	var d net.Dialer
 	c, err := d.DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
@@ -111,7 +110,7 @@ func (p path) conn(c net.Conn) net.Conn {
 // DialContext makes a connection over the link, as net.Dialer does; http.Transport has a
 // field for it.
 func (l *Link) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	return path{l}.dial(ctx, network, address)
+	return path{l}.dial(ctx, new(net.Dialer), network, address)
 }
 
 // DialOption is for client.Config.DialOptions, and for other gRPC clients.

@@ -86,7 +86,7 @@ func (n *network) join(i int, cfg cluster.Config) cluster.Network {
 	for _, address := range []string{cfg.PeerAddr, cfg.GossipAddr} {
 		n.ports[portOf(address)] = i
 	}
-	return &side{network: n, node: i}
+	return &side{network: n, node: i, dialer: dialerOf(cfg)}
 }
 
 func portOf(address string) string {
@@ -98,7 +98,21 @@ func portOf(address string) string {
 type side struct {
 	*network
 
-	node int
+	node   int
+	dialer dialer
+}
+
+// dialer opens connections, as a *net.Dialer does.
+type dialer interface {
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// dialerOf returns what reaches the ports of a node. Simulated ports bring their own dialer.
+func dialerOf(cfg cluster.Config) dialer {
+	if d, ok := cfg.Tuning.Ports.(dialer); ok {
+		return d
+	}
+	return new(net.Dialer)
 }
 
 // to is the way to an address.
@@ -114,7 +128,7 @@ func (s *side) to(address string) path {
 
 // DialContext implements cluster.Network.
 func (s *side) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	return s.to(address).dial(ctx, network, address)
+	return s.to(address).dial(ctx, s.dialer, network, address)
 }
 
 // Delivers implements cluster.Network.

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package fakecluster
+package scripted
 
 import (
 	"context"
@@ -47,9 +47,7 @@ type Fault func(ctx context.Context, c Call) (any, error)
 func (c *Cluster) SetFault(fault Fault) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, n := range c.nodes {
-		n.fault = fault
-	}
+	c.fault = fault
 }
 
 // Pass is no fault.
@@ -105,6 +103,11 @@ func CutRequests(n int) Fault {
 		}
 		return Break(ctx, c)
 	}
+}
+
+// Answer answers with a message and executes nothing.
+func Answer(response any) Fault {
+	return func(context.Context, Call) (any, error) { return response, nil }
 }
 
 // Refuse answers with an error of Hawser's own and executes nothing.

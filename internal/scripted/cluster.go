@@ -1,14 +1,15 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package fakecluster is an in-memory cluster for the tests of the client: any
-// number of nodes that share one state and answer over in-memory connections,
-// with faults that a test scripts call by call.
+// Package scripted puts a script between a client under test and one real node in memory.
 //
-// It follows the API's rules for conditions and request ids, replicates
-// nothing, and counts how often each request was executed. It is safe for
-// concurrent use.
-package fakecluster
+// The client sees any number of nodes. Each passes its calls to the real node, which alone knows
+// the rules, unless a [Fault] answers instead. The test says which node leads or is down, and the
+// headers of the answers say the same. No call takes virtual time. Streams are answered whole, so
+// watches do not work.
+//
+// A Cluster is safe for concurrent use.
+package scripted
 
 import (
 	"context"
@@ -16,12 +17,10 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
-	"time"
+	"testing"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -29,24 +28,25 @@ import (
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
-// Cluster is a set of nodes with one state. Make one with [Start].
+// Cluster is a set of addresses in front of one real node. Make one with [Start].
 type Cluster struct {
-	// ID is the cluster's, Continues that of the one whose place it has taken, if any.
-	// Both may be changed while no client has a connection.
+	// ID is the id of the cluster. Continues is that of the cluster whose place it has taken,
+	// if any, and may be changed while no client has a connection.
 	ID, Continues wire.ClusterID
-	// IgnoresLabels has it list all versions, as nodes of 4d792ae do. It may be changed
-	// while no call is under way.
-	IgnoresLabels bool
+	// CarriesRestores lets a short restore share the stream of other calls although a fault is set.
+	// Otherwise the client must repeat it alone, so that a fault meets each restore once.
+	CarriesRestores bool
 
-	mu         sync.Mutex // guards all below
-	nodes      []*node
-	leader     int // -1 for none
-	term       uint64
-	generation uint64
-	revision   uint64
-	agents     map[hawser.AgentID]*chain
-	executions map[hawser.Nonce]int
-	policies   map[string]*hawserv1.RetentionRules // by prefix, of one namespace
+	real *grpc.ClientConn
+
+	mu     sync.Mutex // guards all below
+	nodes  []*node
+	leader int // -1 for none
+	term   uint64
+	// generations is what clients see added to the generation of the real node.
+	generations uint64
+	executions  map[hawser.Nonce]int
+	fault       Fault
 }
 
 // node is one address.
@@ -61,29 +61,23 @@ type node struct {
 	server    *grpc.Server
 	exchanges *exchange.Server
 	blackhole bool
-	fault     Fault
 }
 
 const buffer = 256 << 10
 
-// Start returns a running cluster of n nodes at the addresses of
-// [Cluster.Endpoints], led by the first.
-func Start(n int) *Cluster {
-	c := &Cluster{
-		ID: wire.ClusterID{byte(started.Add(1) >> 8), byte(started.Load()), 15: 1}, term: 1, generation: 1700000000, agents: map[hawser.AgentID]*chain{},
-		executions: map[hawser.Nonce]int{}, policies: map[string]*hawserv1.RetentionRules{},
-	}
+// Start returns a running cluster of n nodes at the addresses of [Cluster.Endpoints], led by the
+// first. It ends with the test.
+func Start(t testing.TB, n int) *Cluster {
+	t.Helper()
+	c := &Cluster{term: 1, executions: map[hawser.Nonce]int{}}
+	c.real, c.ID = startReal(t)
 	for i := range n {
 		c.nodes = append(c.nodes, &node{cluster: c, index: i, advertised: address(i)})
-	}
-	for i := range n {
 		c.StartNode(i)
 	}
+	t.Cleanup(c.Stop)
 	return c
 }
-
-// started counts the clusters of the process.
-var started atomic.Uint32
 
 func address(i int) string { return fmt.Sprintf("node%d.test:7420", i+1) }
 
@@ -134,14 +128,9 @@ func (c *Cluster) StartNode(i int) {
 	defer c.mu.Unlock()
 	n := c.nodes[i]
 	listener := bufconn.Listen(buffer)
-	server := grpc.NewServer(grpc.MaxRecvMsgSize(hawser.MaxStateSize+64<<10),
-		grpc.UnaryInterceptor(n.intercept), grpc.StreamInterceptor(n.interceptStream))
-	n.exchanges = exchange.NewServer(everything{}, n.intercept)
-	hawserv1.RegisterStateServer(server, &state{node: n})
-	hawserv1.RegisterStateServer(n.exchanges, &state{node: n})
+	server := grpc.NewServer(grpc.UnknownServiceHandler(n.serveAlone))
+	n.exchanges = n.newExchange()
 	hawserv1.RegisterCallsServer(server, n.exchanges)
-	hawserv1.RegisterClusterServer(server, &membership{node: n})
-	hawserv1.RegisterArchiveServer(server, &archive{node: n})
 	n.listener, n.server = listener, server
 	go func() { _ = server.Serve(listener) }() // ends with the server
 }
@@ -210,7 +199,7 @@ func (c *Cluster) Blackhole(i int, hang bool) {
 func (c *Cluster) NewGeneration() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.generation++
+	c.generations++
 }
 
 // Executions returns how often the request with this nonce was executed.
@@ -229,25 +218,4 @@ func (c *Cluster) MaxExecutions() int {
 		most = max(most, n)
 	}
 	return most
-}
-
-// headerLocked is what n answers with.
-func (n *node) headerLocked() *hawserv1.Header {
-	c := n.cluster
-	h := &hawserv1.Header{
-		Generation: c.generation, Revision: c.revision, Term: c.term, Node: nodeID(n.index),
-		MachineTime: timestamppb.New(machineTime(c.revision)), ClusterId: c.ID[:],
-	}
-	if !c.Continues.IsZero() {
-		h.Continues = c.Continues[:]
-	}
-	if c.leader >= 0 {
-		h.Leader, h.LeaderAddress = nodeID(c.leader), c.nodes[c.leader].advertised
-	}
-	return h
-}
-
-// machineTime runs a second a revision.
-func machineTime(revision uint64) time.Time {
-	return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(revision) * time.Second)
 }

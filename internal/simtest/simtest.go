@@ -1,0 +1,99 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package simtest runs tests with real nodes in virtual time, on a simulated loopback. Such a
+// test waits for nothing, and a busy machine cannot make it miss a deadline.
+//
+//	func TestSomething(t *testing.T) {
+//		simtest.Run(t, func(t *testing.T) {
+//			c := simtest.StartCluster(t, 3)
+//			...
+//		})
+//	}
+//
+// Virtual time stands still while a goroutine waits for a real socket, a process or a mutex. So a
+// test reaches its nodes through [Dial], and holds no mutex while it sleeps.
+package simtest
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simnet"
+	"github.com/hawserdb/hawser/internal/virtual"
+)
+
+// loopback is the network of the bubble that runs, nil if none does.
+var loopback atomic.Pointer[simnet.Host]
+
+// Bubble runs f in a bubble of testing/synctest. It panics in a parallel test: the process pools
+// compressors with channels, which only the bubble that made them may use.
+func Bubble(t *testing.T, f func(t *testing.T)) {
+	t.Helper()
+	t.Setenv("SIMTEST", "bubble") // panics in a parallel test
+	virtual.Time = true
+	defer func() {
+		loopback.Store(nil)
+		virtual.Time = false
+		runtime.GC() // the second collection empties the pools
+		runtime.GC()
+	}()
+	today := time.Now()
+	synctest.Test(t, func(t *testing.T) {
+		// A bubble begins in 2000. Raft's metrics belong to the process, and would step through all years since.
+		time.Sleep(time.Until(today.Truncate(time.Second)))
+		loopback.Store(simnet.New(0).Host(netip.AddrFrom4([4]byte{127, 0, 0, 1})))
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist does not join its probes
+		f(t)
+	})
+}
+
+// Run is [Bubble], except under the race detector, which can crash in a bubble. There f runs in
+// parallel with other tests, in real time and on real sockets.
+func Run(t *testing.T, f func(t *testing.T)) {
+	t.Helper()
+	if !raceDetector {
+		Bubble(t, f)
+		return
+	}
+	t.Parallel()
+	f(t)
+}
+
+// StartCluster is hawsertest.StartCluster on the network of the bubble, if one runs.
+func StartCluster(t testing.TB, n int, options ...hawsertest.Option) *hawsertest.Cluster {
+	t.Helper()
+	return hawsertest.StartCluster(t, n, append(options, Ports)...)
+}
+
+// Ports gives a node the network of the bubble, if one runs.
+func Ports(cfg *cluster.Config) {
+	if host := loopback.Load(); host != nil {
+		cfg.Tuning.Ports = host
+	}
+}
+
+// Dial connects on the network of the bubble, or on the machine's if no bubble runs.
+func Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if host := loopback.Load(); host != nil {
+		return host.DialContext(ctx, network, address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+// DialOptions make a client use [Dial].
+func DialOptions() []grpc.DialOption {
+	return []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+		return Dial(ctx, "tcp", address)
+	})}
+}
