@@ -68,33 +68,33 @@ func (m *Machine) Apply(entries []Entry) ([]Applied, error) {
 }
 
 func (m *Machine) apply(s *store, entries []Entry) ([]Applied, error) {
-	published := m.published.Load()
-	meta, marks := published.meta, published.marks
-	before := meta
+	before := m.published.Load()
+	p := *before
 	out := make([]Applied, len(entries))
 	batch := s.db.NewBatch()
-	tx := table.NewTx(s.db, m.recent, batch, m.state)
+	tx := table.NewTx(s.db, m.recent, batch, p.state)
 	tx.MaxLevel = m.opts.MaxLevel
 	for i, e := range entries {
 		out[i] = Applied{Index: e.Index, Term: e.Term}
-		if e.Index <= meta.Index {
+		if e.Index <= p.Index {
 			continue
 		}
-		if err := applyEntry(tx, e, &out[i], &meta, &marks); err != nil {
+		if err := applyEntry(tx, e, &out[i], &p.Meta, &p.Marks); err != nil {
 			_ = batch.Close() // nothing was committed; the error is the one to report
 			return nil, fmt.Errorf("log entry %d of term %d: %w", e.Index, e.Term, err)
 		}
-		meta.Index, meta.Term = e.Index, e.Term
+		p.Index, p.Term = e.Index, e.Term
 	}
-	if meta.Index == before.Index {
+	if p.Index == before.Index {
 		return out, batch.Close()
 	}
-	putState(batch, &tx.State, progress{meta, marks}, meta.ConfigurationIndex != before.ConfigurationIndex)
+	p.state = tx.State
+	p.put(batch, before)
 	if err := batch.Commit(); err != nil {
 		return nil, err
 	}
-	m.state, m.recent = tx.State, tx.Keep()
-	m.publish(meta, marks)
+	m.recent = tx.Keep()
+	m.publish(&p)
 	return out, nil
 }
 

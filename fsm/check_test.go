@@ -43,10 +43,23 @@ func CheckStore(t *testing.T, m *Machine) {
 	k.checkMessages()
 	k.checkCuts()
 	k.checkEffects()
-	k.equal(v.State.Events, k.events, "events")
+	k.checkEvents()
 	k.equal(k.countedPurges, k.purges, "purges")
 	k.checkUsages()
 	k.checkRecent(m)
+}
+
+// checkEvents counts the events, whose revisions ascend.
+func (k *checker) checkEvents() {
+	k.t.Helper()
+	events, last := uint64(0), k.v.State.Trimmed
+	err := table.ScanEvents(k.v.Snap, last, func(l table.Logged, _ []hawser.Event) bool {
+		k.equal(l.Revision > last, true, "events of revision %d after %d", l.Revision, last)
+		events, last = events+l.Events, l.Revision
+		return true
+	})
+	k.equal(err, nil, "error of events")
+	k.equal(k.v.State.Events, events, "events")
 }
 
 // checkRecent compares the agents that the machine would use with those that are stored.
@@ -54,7 +67,7 @@ func (k *checker) checkRecent(m *Machine) {
 	k.t.Helper()
 	m.applying.Lock()
 	defer m.applying.Unlock()
-	tx := table.NewTx(m.store.db, m.recent, nil, m.state)
+	tx := table.NewTx(m.store.db, m.recent, nil, m.published.Load().state)
 	for id, stored := range k.agents {
 		a, err := tx.Agent(id)
 		if err != nil {
@@ -103,7 +116,6 @@ type checker struct {
 	uploads   map[[16]byte]storedUpload
 	parts     map[[16]byte]map[uint32][]byte
 	derived   map[string]bool
-	events    uint64
 	leases    map[hawser.LeaseID]claim.LeaseRecord
 	resources map[hawser.Resource]claim.ResourceRecord
 	held      map[hawser.LeaseID]map[hawser.Resource]claim.HoldRecord
@@ -193,10 +205,7 @@ func (k *checker) value(key, value []byte) (err error) {
 	case key[0] == table.PrefixErasure:
 		k.erasures = append(k.erasures, table.Place{Segment: binary.BigEndian.Uint64(key[1:]), Position: binary.BigEndian.Uint32(key[9:])})
 	case key[0] == table.PrefixEvent:
-		var events []hawser.Event
 		revision := binary.BigEndian.Uint64(key[1:])
-		events, err = parseEvents(nil, revision, value)
-		k.events += uint64(len(events))
 		k.equal(revision > k.v.State.Trimmed && revision <= k.v.State.Revision, true, "events of revision %d", revision)
 	case key[0] == table.PrefixGarbage:
 		id, _ := table.SplitAgentKey(key)
@@ -347,16 +356,22 @@ func (k *checker) checkAgents() {
 func (k *checker) checkSegments() {
 	k.t.Helper()
 	refs := map[table.Place]uint64{}
+	refer := func(rec *table.VersionRecord) {
+		refs[rec.Place()]++
+		if k.segments[rec.Segment] == nil && k.v.State.Level >= table.Level3 { // a lone keyframe
+			k.segments[rec.Segment] = &storedSegment{entries: []storedEntry{{refs: 1, bytes: rec.Stored}}}
+		}
+	}
 	for _, chain := range k.chains {
 		for _, rec := range chain {
 			if rec.State != hawser.VersionGone {
-				refs[rec.Place()]++
+				refer(rec)
 			}
 		}
 	}
 	for _, s := range k.txn.staged {
 		if s.Version != nil {
-			refs[s.Version.Place()]++
+			refer(s.Version)
 		}
 	}
 	for _, s := range k.segments {

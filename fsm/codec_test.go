@@ -196,9 +196,9 @@ func TestBatch_RoundTrip(t *testing.T) {
 
 // State and log entries of builds that were never released say so.
 func TestFormats_OfEarlierBuilds(t *testing.T) {
-	_, stateErr := parseState([]byte{1, 1, 0}, MaxLevel)
-	_, eventless := parseState([]byte{2, 1, 0}, MaxLevel)
-	_, txnless := parseState([]byte{3, 1, 0}, MaxLevel)
+	stateErr := checkFormat([]byte{1, 1, 0}, MaxLevel)
+	eventless := checkFormat([]byte{2, 1, 0}, MaxLevel)
+	txnless := checkFormat([]byte{3, 1, 0}, MaxLevel)
 	_, batchErr := DecodeBatch([]byte{1, 0})
 	_, lastBatchErr := DecodeBatch([]byte{3, 0})
 	for _, err := range []error{stateErr, eventless, txnless, batchErr, lastBatchErr} {
@@ -269,7 +269,8 @@ func FuzzStored(f *testing.F) {
 	f.Add(table.Encode(nil, &a))
 	f.Add(table.Encode(nil, sampleChain))
 	f.Add(table.Encode(nil, &s))
-	f.Add(table.Encode(nil, &progress{m, Marks{Applied: Mark{9, 1 << 60}, Audited: Mark{7, 3}}}))
+	f.Add(table.Encode(nil, &progress{Meta: m, Marks: Marks{Applied: Mark{9, 1 << 60}, Audited: Mark{7, 3}}}))
+	f.Add(table.Encode(nil, &progress{Meta: m, state: table.State{Level: table.Level3, Revision: 9}}))
 	f.Add(table.Encode(nil, &table.FloorRecord{Number: 300, Epoch: 2}))
 	f.Add(table.Encode(nil, &sampleResource))
 	f.Add(table.Encode(nil, &sampleLeaseRecord))

@@ -37,7 +37,7 @@ func TestCosts(t *testing.T) {
 		}
 		number++
 		binary.BigEndian.PutUint64(save.Request.Nonce[:], number)
-		return command(number, int64(number), save)
+		return command(1+number, int64(number), save)
 	}
 	apply := func(e fsm.Entry) {
 		out, err := m.Apply([]fsm.Entry{e})
@@ -48,6 +48,7 @@ func TestCosts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	apply(command(1, 1, &fsm.RaiseLevel{Level: fsm.MaxLevel}))
 	for range 200 { // numbers, and what is kept of versions, have the usual length
 		apply(entry(whole))
 	}

@@ -10,6 +10,7 @@ import (
 	"errors"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
 )
 
 // digestStep is how many keys are hashed between two looks at the context.
@@ -29,7 +30,6 @@ func (m *Machine) Digest(ctx context.Context) (hawser.Hash, error) {
 
 // Digest is [Machine.Digest] of the view's moment.
 func (v *View) Digest(ctx context.Context) (hawser.Hash, error) {
-	applied, configuration, _ := metaKeys()
 	it, err := v.Snap.Iter([]byte{0}, []byte{0xff})
 	if err != nil {
 		return hawser.Hash{}, err
@@ -40,11 +40,14 @@ func (v *View) Digest(ctx context.Context) (hawser.Hash, error) {
 		if n%digestStep == 0 && ctx.Err() != nil {
 			return hawser.Hash{}, errors.Join(context.Cause(ctx), it.Close())
 		}
-		key := it.Key()
-		if string(key) == string(applied) || string(key) == string(configuration) {
+		key, value := it.Key(), it.Value()
+		switch string(key) {
+		case appliedKey, configurationKey:
 			continue
+		case stateKey:
+			value = table.Encode(nil, &v.State)
 		}
-		for _, part := range [...][]byte{key, it.Value()} {
+		for _, part := range [...][]byte{key, value} {
 			binary.BigEndian.PutUint64(length[:], uint64(len(part)))
 			h.Write(length[:])
 			h.Write(part)

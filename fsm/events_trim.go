@@ -4,8 +4,6 @@
 package fsm
 
 import (
-	"encoding/binary"
-	"errors"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -38,8 +36,7 @@ func (t *TrimEvents) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	for _, l := range revisions {
-		tx.Key = table.EventKey(tx.Key[:0], l.Revision)
-		tx.Delete(tx.Key)
+		tx.DropEvents(l)
 		removed += l.Events
 	}
 	if len(revisions) == maxTrim {
@@ -56,60 +53,34 @@ func (t *TrimEvents) Apply(tx *table.Tx) (table.Result, error) {
 // loggedBelow returns the oldest revisions below before that have events,
 // maxTrim at most, as the batch has left them so far.
 func loggedBelow(tx *table.Tx, before uint64) ([]table.Logged, error) {
-	it, err := tx.Source.Iter(table.EventKey(nil, tx.State.Trimmed+1), table.EventKey(nil, before))
-	if err != nil {
-		return nil, err
-	}
 	var revisions []table.Logged
-	for err == nil && len(revisions) < maxTrim && it.Next() {
-		var l table.Logged
-		if l, _, err = loggedAt(it.Key(), it.Value()); err == nil {
+	err := table.ScanEvents(tx.Source, tx.State.Trimmed, func(l table.Logged, _ []hawser.Event) bool {
+		if l.Revision < before {
 			revisions = append(revisions, l)
 		}
-	}
-	if err := errors.Join(err, it.Close()); err != nil {
-		return nil, err
-	}
+		return l.Revision < before && len(revisions) < maxTrim
+	})
+	tx.WriteEvents()
 	for _, l := range tx.Logged { // they follow all that the source has
 		if l.Revision > tx.State.Trimmed && l.Revision < before && len(revisions) < maxTrim {
 			revisions = append(revisions, l)
 		}
 	}
-	return revisions, nil
-}
-
-func loggedAt(key, value []byte) (l table.Logged, time int64, err error) {
-	f := table.Decoder(value)
-	f.Format()
-	f.Int63(&time)
-	n := f.Count(table.MinEvent)
-	if f.Bad() || len(key) != 9 {
-		return l, 0, table.Damaged("events", table.ErrMalformed)
-	}
-	return table.Logged{Revision: binary.BigEndian.Uint64(key[1:]), Events: uint64(n)}, time, nil
+	return revisions, err
 }
 
 // EventsToTrim returns what [TrimEvents] needs to keep only the newest so many
 // events, and none from before a time, as far as one command gets; 0 when there
 // is nothing to remove.
 func (v *View) EventsToTrim(keep uint64, before time.Time) (hawser.Revision, error) {
-	it, err := v.Snap.Iter(table.EventKey(nil, v.State.Trimmed+1), []byte{table.PrefixEvent + 1})
-	if err != nil {
-		return 0, err
-	}
 	var trim uint64
-	left := v.State.Events
-	for n := 0; n < maxTrim && it.Next(); n++ {
-		l, at, malformed := loggedAt(it.Key(), it.Value())
-		if malformed != nil {
-			err = malformed
-			break
+	left, revisions := v.State.Events, 0
+	err := table.ScanEvents(v.Snap, v.State.Trimmed, func(l table.Logged, events []hawser.Event) bool {
+		if left <= keep && !events[0].Time.Before(before) {
+			return false
 		}
-		if left <= keep && at >= before.UnixNano() {
-			break
-		}
-		left -= min(left, l.Events)
-		trim = l.Revision + 1
-	}
-	return hawser.Revision(trim), errors.Join(err, it.Close())
+		left, trim, revisions = left-min(left, l.Events), l.Revision+1, revisions+1
+		return revisions < maxTrim
+	})
+	return hawser.Revision(trim), err
 }

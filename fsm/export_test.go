@@ -36,7 +36,9 @@ func CountKeys(t *testing.T, m *Machine) map[byte]int {
 func PretendStaged(m *Machine, bytes uint64) {
 	m.applying.Lock()
 	defer m.applying.Unlock()
-	m.state.Staged = bytes
+	p := *m.published.Load()
+	p.state.Staged = bytes
+	m.published.Store(&p)
 }
 
 // PretendTally makes the machine believe that a namespace has so many open

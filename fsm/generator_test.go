@@ -208,7 +208,7 @@ func (g *generator) prune(id hawser.AgentID, a *modelAgent) *history.Prune {
 	return p
 }
 
-// remove raises the feature level first, once.
+// remove first raises the feature level to 2, and later to the newest.
 func (g *generator) remove(id hawser.AgentID, a *modelAgent) []fsm.Command {
 	r := &history.Remove{Agent: id}
 	for n := 1 + g.number(a); len(r.Numbers) < 1+g.rng.IntN(3); n += 1 + g.rng.Uint64N(3) {
@@ -217,6 +217,9 @@ func (g *generator) remove(id hawser.AgentID, a *modelAgent) []fsm.Command {
 	if !g.raised {
 		g.raised = true
 		return []fsm.Command{&fsm.RaiseLevel{Level: table.Level2}, r}
+	}
+	if g.rng.IntN(3) == 0 {
+		return []fsm.Command{&fsm.RaiseLevel{Level: fsm.MaxLevel}, r}
 	}
 	return []fsm.Command{r}
 }
@@ -276,9 +279,9 @@ func (g *generator) replace(id hawser.AgentID, a *modelAgent) []fsm.Command {
 		return []fsm.Command{&history.Replace{Segment: g.rng.Uint64N(9), Stamp: 1 << 40, Content: record.EncodeKeyframe(nil)}}
 	}
 	at := path.Places[len(path.Places)-1]
-	info, ok, err := v.Segment(at.Segment)
-	if err != nil || !ok {
-		g.t.Fatal(ok, err)
+	info, _, err := v.Segment(at.Segment) // a lone keyframe has none
+	if err != nil {
+		g.t.Fatal(err)
 	}
 	r := &history.Replace{Segment: at.Segment, Position: at.Position, Stamp: info.Stamp + uint64(g.rng.IntN(10)/9)}
 	parts := g.stage(&r.Content, record.EncodeKeyframe(a.numbers[number-1].state))

@@ -187,7 +187,7 @@ func TestImport_IsWhatWasExported(t *testing.T) {
 			return
 		}
 		g.m, g.index, g.sent, g.raised = i.m, i.index, nil, false
-		g.model.generation, g.model.revision = uint64(info.Generation), uint64(info.Revision)
+		g.model.generation, g.model.revision, g.model.level = uint64(info.Generation), uint64(info.Revision), info.Level
 		g.run(400, 300)
 		g.model.check(g.m)
 		fsm.CheckStore(t, g.m)

@@ -44,27 +44,19 @@ type Machine struct {
 	opts Options
 	home *engine.Home
 
-	// applying serialises Apply, Swap and Close; it guards state, recent and home.
+	// applying serialises Apply, Swap and Close; it guards recent and home.
 	applying sync.Mutex
-	state    table.State
 	recent   *table.Recent
 
 	// mu guards which store is in use; the store itself counts who uses it.
 	mu    sync.RWMutex
 	store *store
 
-	// published is the state after the last applied batch, for all readers.
-	published atomic.Pointer[published]
+	// published is the state after the last applied batch, for all readers. It is never modified.
+	published atomic.Pointer[progress]
 	waiters   waiters
 	// failed is the error that stopped the machine.
 	failed atomic.Pointer[error]
-}
-
-// published changes as one. It is never modified.
-type published struct {
-	info  Info
-	meta  Meta
-	marks Marks
 }
 
 // errClosed is the error of a closed machine.
@@ -84,55 +76,29 @@ func Open(dir string, opts Options) (*Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, meta, marks, err := load(db, opts.MaxLevel)
+	p, err := load(db, opts.MaxLevel)
 	if err != nil {
 		return nil, errors.Join(err, db.Discard())
 	}
-	m := &Machine{opts: opts, home: home, state: s, recent: table.NewRecent(opts.AgentBytes), store: newStore(db)}
-	m.publish(meta, marks)
+	m := &Machine{opts: opts, home: home, recent: table.NewRecent(opts.AgentBytes), store: newStore(db)}
+	m.publish(&p)
 	return m, nil
 }
 
-// load reads a state and how far it has come, those of a new machine if there are
-// none.
-func load(src table.Source, maxLevel uint32) (table.State, Meta, Marks, error) {
-	appliedKey, configurationKey, stateKey := metaKeys()
-	values := make([][]byte, 0, 3)
-	for _, key := range [...][]byte{stateKey, appliedKey, configurationKey} {
-		v, _, err := src.Get(key)
-		if err != nil {
-			return table.State{}, Meta{}, Marks{}, err
-		}
-		values = append(values, v)
-	}
-	if values[0] == nil && values[1] == nil {
-		return table.State{Level: firstLevel}, Meta{}, Marks{}, nil
-	}
-	s, err := parseState(values[0], maxLevel)
-	if err != nil {
-		return table.State{}, Meta{}, Marks{}, halt.Wrap(halt.Damaged, "state of the machine", err)
-	}
-	meta, marks, err := parseMeta(values[1], values[2])
-	if err != nil {
-		return table.State{}, Meta{}, Marks{}, table.Damaged("applied index of the machine", err)
-	}
-	return s, meta, marks, nil
-}
-
-func (m *Machine) publish(meta Meta, marks Marks) {
-	m.published.Store(&published{info: infoOf(&m.state), meta: meta, marks: marks})
-	m.waiters.reached(meta.Index)
+func (m *Machine) publish(p *progress) {
+	m.published.Store(p)
+	m.waiters.reached(p.Index)
 }
 
 // Applied returns index and term of the last entry that Apply took, which
 // need not be durable.
 func (m *Machine) Applied() (index, term uint64) {
 	p := m.published.Load()
-	return p.meta.Index, p.meta.Term
+	return p.Index, p.Term
 }
 
 // Info returns what the machine knows of the cluster, as of the last applied batch.
-func (m *Machine) Info() Info { return m.published.Load().info }
+func (m *Machine) Info() Info { return infoOf(&m.published.Load().state) }
 
 // Meta returns how far the machine has come, which need not be durable. The
 // configuration must not be modified.
@@ -140,7 +106,7 @@ func (m *Machine) Meta() (Meta, error) {
 	if err := m.stopped(); err != nil {
 		return Meta{}, err
 	}
-	return m.published.Load().meta, nil
+	return m.published.Load().Meta, nil
 }
 
 // Marks returns the replica digests that go with [Machine.Meta].
@@ -148,7 +114,7 @@ func (m *Machine) Marks() (Marks, error) {
 	if err := m.stopped(); err != nil {
 		return Marks{}, err
 	}
-	return m.published.Load().marks, nil
+	return m.published.Load().Marks, nil
 }
 
 // Durable returns how far a machine would have come that is opened after a
@@ -159,13 +125,12 @@ func (m *Machine) Durable() (Meta, error) {
 		return Meta{}, err
 	}
 	defer m.done(s)
-	applied, configuration, _ := metaKeys()
-	values, err := s.db.Durable(applied, configuration)
+	values, err := s.db.Durable([]byte(appliedKey), []byte(configurationKey))
 	if err != nil {
 		return Meta{}, err
 	}
-	meta, _, err := parseMeta(values[0], values[1])
-	return meta, halt.Wrap(halt.Damaged, "applied index of the machine", err)
+	p, err := parseProgress(values[0], values[1])
+	return p.Meta, err
 }
 
 // Disk returns what notes the writes of the machine. Whoever writes to the same disk notes
@@ -239,8 +204,4 @@ func (m *Machine) stop(err error) error {
 func (m *Machine) String() string {
 	index, term := m.Applied()
 	return fmt.Sprintf("machine at index %d of term %d", index, term)
-}
-
-func metaKeys() (applied, configuration, state []byte) {
-	return []byte("mapplied"), []byte("mconfiguration"), []byte("mstate")
 }

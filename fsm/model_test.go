@@ -55,7 +55,10 @@ type modelAgent struct {
 	fenced bool
 }
 
-type modelGrave struct{ live, floor, head uint64 }
+type modelGrave struct {
+	live, floor, head uint64
+	level             uint32 // at the delete
+}
 
 type modelNumber struct {
 	kind   hawser.RequestKind
@@ -175,11 +178,11 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 		if code == hawser.CodeNotFound && c.Purge && c.Fence == 0 { // it was deleted before
 			code, number, repeated, a.grave = hawser.CodeOK, a.head(), false, nil
 		} else if !repeated {
-			if !c.Keep || m.level < table.Level3 {
+			if !c.Keep || len(a.grave) > 0 && a.grave[0].level < table.Level3 {
 				a.grave = nil
 			}
 			if c.Keep {
-				a.grave = append(a.grave[max(0, len(a.grave)-7):], modelGrave{a.live, a.floor, a.head()})
+				a.grave = append(a.grave[max(0, len(a.grave)-7):], modelGrave{a.live, a.floor, a.head(), m.level})
 			}
 			number = m.add(a, modelNumber{kind: hawser.RequestDelete, nonce: c.Request.Nonce, expect: &c.Request.Seen, gone: true})
 			a.live, a.floor = 0, number
@@ -239,7 +242,7 @@ func (m *model) undelete(id hawser.AgentID) (hawser.Code, uint64) {
 		return hawser.CodeNotFound, 0
 	case was == nil:
 		return hawser.CodeOK, a.live
-	case m.level < table.Level3 && (a.live != 0 || a.head() != was[0].head+1):
+	case was[0].level < table.Level3 && (a.live != 0 || a.head() != was[0].head+1):
 		return hawser.CodeRefused, 0
 	case m.locked(id):
 		return hawser.CodeTxnLocked, 0

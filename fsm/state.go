@@ -4,34 +4,35 @@
 package fsm
 
 import (
+	"encoding/binary"
 	"fmt"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/engine"
+	"github.com/hawserdb/hawser/internal/halt"
 )
 
 // firstLevel is the feature level of a new machine.
 const firstLevel = 1
 
-// parseState reads a state, which may be of a later version of Hawser: then
-// the error is *halt.Error{Level}.
-func parseState(b []byte, maxLevel uint32) (s table.State, err error) {
-	f := table.Decoder(b)
+// checkFormat returns *halt.Error{Level} for a stored state of another version of Hawser.
+func checkFormat(state []byte, maxLevel uint32) error {
+	f := table.Decoder(state)
 	var format byte
+	var level uint32
 	f.Byte(&format)
-	f.Uint32(&s.Level)
+	f.Uint32(&level)
 	switch {
 	case f.Bad():
-		return table.State{}, table.ErrMalformed
-	case s.Level > maxLevel:
-		return table.State{}, levelError(fmt.Errorf("the state is of feature level %d, this binary knows levels up to %d", s.Level, maxLevel))
+		return table.Damaged("state of the machine", table.ErrMalformed)
+	case level > maxLevel:
+		return levelError(fmt.Errorf("the state is of feature level %d, this binary knows levels up to %d", level, maxLevel))
 	case format > 0 && format < table.StoredFormat:
-		return table.State{}, earlierBuild("the state")
+		return earlierBuild("the state")
 	}
-	err = table.Decode(b, &s)
-	return s, err
+	return nil
 }
 
 // Info describes the cluster as a whole.
@@ -79,10 +80,15 @@ type Meta struct {
 	ConfigurationIndex uint64
 }
 
-// progress is how far a machine has come.
+// The keys of the machine's own records. From [table.Level3] on the state follows the progress in
+// appliedKey, and stateKey holds only format and level, by which older binaries refuse the store.
+const appliedKey, configurationKey, stateKey = "mapplied", "mconfiguration", "mstate"
+
+// progress is how far a machine has come, and its state.
 type progress struct {
 	Meta
 	Marks
+	state table.State
 }
 
 // Fields implements [table.Record]. The configuration is stored by itself.
@@ -92,30 +98,55 @@ func (p *progress) Fields(f *table.Fields) {
 	p.Applied.Fields(f)
 	p.Audited.Fields(f)
 	f.Check(p.ConfigurationIndex <= p.Index && p.Applied.Index <= p.Index && p.Audited.Index <= p.Applied.Index)
+	if f.More(p.state.Level >= table.Level3) {
+		p.state.Fields(f)
+		f.Check(p.state.Level >= table.Level3)
+	}
 }
 
-// parseMeta reads the two stored values; nil is a machine that applied nothing.
-func parseMeta(applied, configuration []byte) (Meta, Marks, error) {
-	var p progress
+// parseProgress reads the two stored values; nil is a machine that applied nothing.
+func parseProgress(applied, configuration []byte) (p progress, err error) {
 	if applied == nil {
-		return p.Meta, p.Marks, nil
+		return p, nil
 	}
-	err := table.Decode(applied, &p)
-	if err == nil && (p.ConfigurationIndex == 0) != (configuration == nil) {
-		err = table.ErrMalformed
+	if err := table.Decode(applied, &p); err != nil || (p.ConfigurationIndex == 0) != (configuration == nil) {
+		return p, table.Damaged("applied index of the machine", table.ErrMalformed)
 	}
 	p.Configuration = configuration
-	return p.Meta, p.Marks, err
+	return p, nil
 }
 
-// putState writes the state, and how far it has come. Neither is of an entry, so they go
+// load reads a state and how far it has come, those of a new machine if there are none.
+func load(src table.Source, maxLevel uint32) (p progress, err error) {
+	var values [3][]byte
+	for i, key := range [...]string{stateKey, appliedKey, configurationKey} {
+		if values[i], _, err = src.Get([]byte(key)); err != nil {
+			return p, err
+		}
+	}
+	if values[0] == nil && values[1] == nil {
+		return progress{state: table.State{Level: firstLevel}}, nil
+	}
+	if err := checkFormat(values[0], maxLevel); err != nil {
+		return p, err
+	}
+	if p, err = parseProgress(values[1], values[2]); err == nil && p.state.Level == 0 {
+		err = halt.Wrap(halt.Damaged, "state of the machine", table.Decode(values[0], &p.state))
+	}
+	return p, err
+}
+
+// put writes what differs from the stored progress. None of it is of an entry, so it goes
 // past the sum for the replica digest, in which each entry has its state.
-func putState(batch *engine.Batch, s *table.State, p progress, newConfiguration bool) {
-	applied, configuration, stateKey := metaKeys()
-	value := table.Encode(make([]byte, 0, 256), s)
-	batch.Set(stateKey, value)
-	batch.Set(applied, table.Encode(value[:0], &p))
-	if newConfiguration {
-		batch.Set(configuration, p.Configuration)
+func (p *progress) put(batch *engine.Batch, stored *progress) {
+	value := table.Encode(make([]byte, 0, 256), p)
+	batch.Set([]byte(appliedKey), value)
+	if p.state.Level < table.Level3 {
+		batch.Set([]byte(stateKey), table.Encode(value[:0], &p.state))
+	} else if p.state.Level != stored.state.Level {
+		batch.Set([]byte(stateKey), binary.AppendUvarint(append(value[:0], table.StoredFormat), uint64(p.state.Level)))
+	}
+	if p.ConfigurationIndex != stored.ConfigurationIndex {
+		batch.Set([]byte(configurationKey), p.Configuration)
 	}
 }

@@ -17,7 +17,9 @@ func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
 	none := [16]byte{}
-	next := m.state
+	before := m.published.Load()
+	p := *before
+	next := &p.state
 	switch {
 	case next.Cluster == none:
 		return errors.New("the state is of no cluster: no node has led yet")
@@ -33,13 +35,11 @@ func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
 		return err
 	}
 	defer m.done(s)
-	now := m.published.Load()
 	batch := s.db.NewBatch()
-	putState(batch, &next, progress{now.meta, now.marks}, false)
+	p.put(batch, before)
 	if err := batch.Commit(); err != nil {
 		return m.stop(err)
 	}
-	m.state = next
-	m.publish(now.meta, now.marks)
+	m.publish(&p)
 	return s.db.Flush()
 }

@@ -30,23 +30,23 @@ func (m *Machine) Checkpoint(dir string) (Meta, error) {
 // ReadMeta returns how far the state in dir has come, which [Machine.Checkpoint]
 // made and nobody has open. It changes nothing. Errors are *halt.Error values.
 func ReadMeta(dir string, opts Options) (Meta, error) {
-	meta, _, err := read(dir, opts)
-	return meta, err
+	p, err := read(dir, opts)
+	return p.Meta, err
 }
 
 // ReadMarks is [ReadMeta] for the replica digests.
 func ReadMarks(dir string, opts Options) (Marks, error) {
-	_, marks, err := read(dir, opts)
-	return marks, err
+	p, err := read(dir, opts)
+	return p.Marks, err
 }
 
-func read(dir string, opts Options) (Meta, Marks, error) {
+func read(dir string, opts Options) (progress, error) {
 	db, err := engine.Open(dir, engine.Options{Logger: opts.Logger, FS: opts.FS, Keys: opts.Keys, ErrorIfMissing: true, ReadOnly: true, CacheBytes: 1 << 20})
 	if err != nil {
-		return Meta{}, Marks{}, err
+		return progress{}, err
 	}
-	_, meta, marks, err := load(db, max(opts.MaxLevel, MaxLevel))
-	return meta, marks, errors.Join(err, db.Discard())
+	p, err := load(db, max(opts.MaxLevel, MaxLevel))
+	return p, errors.Join(err, db.Discard())
 }
 
 // Swap replaces the whole state by the one in dir, a checkpoint on the same
@@ -66,7 +66,7 @@ func (m *Machine) Swap(dir string, meta Meta) error {
 	if m.store == nil { // changed under applying only
 		return errClosed
 	}
-	if have := m.published.Load().meta.Index; meta.Index < have {
+	if have := m.published.Load().Index; meta.Index < have {
 		return fmt.Errorf("swap to index %d: the machine has applied %d and never goes back", meta.Index, have)
 	}
 	meta.Configuration = append([]byte{}, meta.Configuration...)
@@ -74,7 +74,7 @@ func (m *Machine) Swap(dir string, meta Meta) error {
 	if err != nil {
 		return fmt.Errorf("swap: %w", err)
 	}
-	s, marks, err := m.adopt(db, meta)
+	p, err := m.adopt(db, meta)
 	if err != nil {
 		return errors.Join(fmt.Errorf("swap: %w", err), db.Discard(), m.home.Unstage())
 	}
@@ -82,40 +82,38 @@ func (m *Machine) Swap(dir string, meta Meta) error {
 		// Whether the pointer is durable is unknown: only a restart can tell.
 		return m.stop(halt.Wrap(halt.Engine, "state directory", err))
 	}
-	m.use(newStore(db), s, meta, marks)
+	m.use(newStore(db), p)
 	return nil
 }
 
 // adopt checks a staged state and writes meta into it, durably. Its marks stay.
-func (m *Machine) adopt(db *engine.DB, meta Meta) (table.State, Marks, error) {
-	s, _, marks, err := load(db, m.opts.MaxLevel)
+func (m *Machine) adopt(db *engine.DB, meta Meta) (*progress, error) {
+	p, err := load(db, m.opts.MaxLevel)
 	if err != nil {
-		return table.State{}, Marks{}, err
+		return nil, err
 	}
-	none := [16]byte{}
-	if m.state.Cluster != none && s.Cluster != none && m.state.Cluster != s.Cluster {
-		return table.State{}, Marks{}, fmt.Errorf("the state is of cluster %x, this machine's of cluster %x", s.Cluster, m.state.Cluster)
+	none, own := [16]byte{}, m.Info().ClusterID
+	if own != none && p.state.Cluster != none && own != p.state.Cluster {
+		return nil, fmt.Errorf("the state is of cluster %x, this machine's of cluster %x", p.state.Cluster, own)
 	}
+	p.Meta = meta
 	batch := db.NewBatch()
-	if meta.ConfigurationIndex == 0 {
-		_, configuration, _ := metaKeys()
-		batch.Delete(configuration)
-	}
-	putState(batch, &s, progress{meta, marks}, meta.ConfigurationIndex != 0)
+	batch.Delete([]byte(configurationKey))
+	p.put(batch, &progress{})
 	if err := batch.Commit(); err != nil {
-		return table.State{}, Marks{}, err
+		return nil, err
 	}
-	return s, marks, db.Flush()
+	return &p, db.Flush()
 }
 
 // use makes next the store in use and retires the one before.
-func (m *Machine) use(next *store, s table.State, meta Meta, marks Marks) {
-	m.state, m.recent = s, table.NewRecent(m.opts.AgentBytes)
+func (m *Machine) use(next *store, p *progress) {
+	m.recent = table.NewRecent(m.opts.AgentBytes)
 	m.mu.Lock()
 	old := m.store
 	m.store = next
 	m.mu.Unlock()
-	m.publish(meta, marks)
+	m.publish(p)
 	old.retired.Store(true)
 	m.done(old)
 }

@@ -310,6 +310,11 @@ func repairFrom(t *testing.T, m, sound *fsm.Machine, id hawser.AgentID) {
 		t.Fatal(err)
 	}
 	defer v.Close()
+	version, err := v.Version(id, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	head := hawser.VersionRef{Agent: id, Number: version.Number}
 	for i, sum := range want {
 		if sum == have[i] {
 			continue
@@ -318,7 +323,7 @@ func repairFrom(t *testing.T, m, sound *fsm.Machine, id hawser.AgentID) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := history.Repair{Segment: sum.Segment, Position: sum.Position, Stamp: stamp + 1, Content: content}
+		r := history.Repair{Version: head, Segment: sum.Segment, Position: sum.Position, Stamp: stamp + 1, Content: content}
 		if err := m.Repair(r); !errors.Is(err, hawser.ErrConflict) {
 			t.Fatalf("repair of a segment with another stamp: %v", err)
 		}

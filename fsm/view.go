@@ -52,15 +52,12 @@ func (m *Machine) View() (*View, error) {
 
 // stateOf returns what the machine knew of the cluster at the moment of a snapshot.
 func stateOf(snap *engine.Snapshot, maxLevel uint32) (table.State, error) {
-	_, _, stateKey := metaKeys()
-	value, ok, err := snap.Get(stateKey)
-	if err != nil {
-		return table.State{}, err
+	var p progress
+	value, _, err := snap.Get([]byte(appliedKey))
+	if err == nil && (table.Decode(value, &p) != nil || p.state.Level == 0) {
+		p, err = load(snap, maxLevel)
 	}
-	if !ok {
-		return table.State{Level: firstLevel}, nil
-	}
-	return parseState(value, maxLevel)
+	return p.state, err
 }
 
 // Close releases the view. It may be called again.

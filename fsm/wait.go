@@ -12,13 +12,13 @@ import (
 // Wait returns when the machine has applied the entry at index, or a later
 // one. It returns the cause of ctx, or the error that stopped the machine.
 func (m *Machine) Wait(ctx context.Context, index uint64) error {
-	if m.published.Load().meta.Index >= index {
+	if m.published.Load().Index >= index {
 		return nil
 	}
 	w := &waiter{index: index, done: make(chan error, 1)}
 	m.waiters.add(w)
 	// What was applied or failed in between has not seen the waiter.
-	if m.published.Load().meta.Index >= index {
+	if m.published.Load().Index >= index {
 		m.waiters.drop(w)
 		return nil
 	}

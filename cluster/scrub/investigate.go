@@ -199,7 +199,7 @@ func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, r
 		if i < len(own.Sums) && own.Sums[i] == want {
 			continue
 		}
-		if err := s.fetch(ctx, node, want); err != nil {
+		if err := s.fetch(ctx, node, version, want); err != nil {
 			// Mostly the segment has changed, or the node went away: ask again.
 			s.cfg.Logger.Warn("a content could not be repaired yet", "version", version, "node", node, "error", err)
 			return
@@ -228,12 +228,12 @@ func (s *Scrubber) repair(ctx context.Context, version hawser.VersionRef, own, r
 }
 
 // fetch fetches one content from a node and puts it in place.
-func (s *Scrubber) fetch(ctx context.Context, node string, want history.Sum) error {
+func (s *Scrubber) fetch(ctx context.Context, node string, version hawser.VersionRef, want history.Sum) error {
 	content, stamp, err := s.cfg.Peers.Content(ctx, node, want.Segment, want.Position)
 	if err != nil {
 		return err
 	}
-	r := history.Repair{Segment: want.Segment, Stamp: stamp, Position: want.Position, Content: content}
+	r := history.Repair{Version: version, Segment: want.Segment, Stamp: stamp, Position: want.Position, Content: content}
 	if err := s.cfg.Repair(r); err != nil {
 		return err
 	}

@@ -244,5 +244,5 @@ func (c Txns) discard(t *table.Txn, id hawser.AgentID) error {
 	if err != nil || rec == nil {
 		return err
 	}
-	return c.Release(rec.Place())
+	return c.Release(rec)
 }

@@ -13,6 +13,10 @@
 // Contents without a reference are removed from the tip down, in the batch that took the last
 // reference; an empty segment is removed too, and with it its reference to the parent.
 //
+// From feature level 3 on, a lone keyframe has no record of its segment: the version that stored it says
+// where it is and how long. The record is written when a delta follows or something else refers to it.
+// The content itself implies nothing, because a damaged content must not change what a replica decides.
+//
 // A content before the oldest place in use cannot be removed by itself, because later contents are
 // rebuilt from it. The leader then builds a keyframe for that place, and [Replace] puts it there. No
 // place changes, and so no record of a version. The stamp of a segment tells whether a content was

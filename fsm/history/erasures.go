@@ -65,7 +65,7 @@ func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, er
 
 // erasure finds the run around a place, if it can go.
 func (v *View) erasure(at table.Place, removed hawser.VersionRef) (e Erasure, ok bool, err error) {
-	s, err := v.segment(at)
+	s, err := v.segment(at, 0)
 	if err != nil || s.entry(at.Position).refs > 0 {
 		return e, false, err
 	}

@@ -86,13 +86,15 @@ func (x *exporter) needs(ctx context.Context, id hawser.AgentID, a table.AgentRe
 
 // read fills in what the record of a segment says.
 func (x *exporter) read(number uint64, n *needed) error {
-	key := segmentKey(nil, number)
+	key, at := segmentKey(nil, number), table.Place{Segment: number, Position: n.last}
+	var rec segmentRecord
 	if !x.records.Seek(key) || !bytes.Equal(x.records.Key(), key) {
-		return damagedPlace(table.Place{Segment: number, Position: n.last})
+		rec = lone(x.v.State.Level, at, 0)
+	} else if table.Decode(x.records.Value(), &rec) != nil {
+		return damagedPlace(at)
 	}
-	rec, err := table.Parse[segmentRecord](x.records.Value())
-	if err != nil || rec.entry(n.last) == nil {
-		return damagedPlace(table.Place{Segment: number, Position: n.last})
+	if rec.entry(n.last) == nil {
+		return damagedPlace(at)
 	}
 	n.first, n.parent, n.shared = rec.first, rec.parent, rec.shared
 	return nil

@@ -86,7 +86,7 @@ func (q *Fork) Apply(tx *table.Tx) (table.Result, error) {
 // shared one are shared too.
 func (c Histories) share(at table.Place) error {
 	for at.Segment != 0 {
-		s, _, err := c.place(at)
+		s, err := c.place(at)
 		if err != nil || s.shared {
 			return err
 		}
@@ -103,11 +103,16 @@ func (c Histories) Again(id hawser.AgentID, number uint64) (rec *table.VersionRe
 	if err != nil || refusal != nil {
 		return nil, refusal, err
 	}
+	s, err := c.placeOf(origin)
+	if err != nil {
+		return nil, nil, err
+	}
+	s.refer(origin.Position)
 	return &table.VersionRecord{
 		SHA: origin.SHA, Size: origin.Size, Segment: origin.Segment, Position: origin.Position,
 		ContentType: origin.ContentType, Schema: origin.Schema, Labels: origin.Labels,
 		Origin: hawser.VersionRef{Agent: id, Number: origin.Number},
-	}, nil, c.refer(origin.Place())
+	}, nil, nil
 }
 
 // restorable returns a version that can be restored, number 0 for the head.

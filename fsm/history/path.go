@@ -38,7 +38,7 @@ func (v *View) Path(id hawser.AgentID, number uint64) (hawser.Version, Path, err
 	if rec.State != hawser.VersionLive {
 		return hawser.Version{}, Path{}, badVersion(id, rec)
 	}
-	way, s, err := v.way(rec.Place())
+	way, s, err := v.way(rec)
 	if err != nil {
 		return hawser.Version{}, Path{}, err
 	}
@@ -46,10 +46,14 @@ func (v *View) Path(id hawser.AgentID, number uint64) (hawser.Version, Path, err
 	return rec.Version(id), path, nil
 }
 
-// segment returns the segment of a place that must be there.
-func (v *View) segment(at table.Place) (segmentRecord, error) {
-	rec, ok, err := readSegment(v.Snap, segmentKey(nil, at.Segment))
-	if err == nil && (!ok || rec.entry(at.Position) == nil) {
+// segment returns the segment of a place that must be there. Stored is the length of a lone keyframe,
+// 0 if the caller does not need it.
+func (v *View) segment(at table.Place, stored uint64) (segmentRecord, error) {
+	rec, err := readSegment(v.Snap, at.Segment)
+	if rec.entries == nil {
+		rec = lone(v.State.Level, at, stored)
+	}
+	if err == nil && rec.entry(at.Position) == nil {
 		err = damagedPlace(at)
 	}
 	return rec, err
@@ -128,10 +132,10 @@ type SegmentEntry struct {
 	Bytes uint64
 }
 
-// Segment describes a segment, and reports whether there is one.
+// Segment describes a segment, and reports whether it has a record. A lone keyframe has none.
 func (v *View) Segment(segment uint64) (SegmentInfo, bool, error) {
-	rec, ok, err := readSegment(v.Snap, segmentKey(nil, segment))
-	if err != nil || !ok {
+	rec, err := readSegment(v.Snap, segment)
+	if err != nil || rec.entries == nil {
 		return SegmentInfo{}, false, err
 	}
 	info := SegmentInfo{

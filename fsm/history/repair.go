@@ -34,7 +34,7 @@ func (v *View) Sums(id hawser.AgentID, number uint64) (hawser.Version, []Sum, er
 	if err != nil {
 		return hawser.Version{}, nil, err
 	}
-	way, _, err := v.way(rec.Place())
+	way, _, err := v.way(rec)
 	if err != nil {
 		return hawser.Version{}, nil, err
 	}
@@ -48,7 +48,7 @@ func (v *View) Sums(id hawser.AgentID, number uint64) (hawser.Version, []Sum, er
 }
 
 func (v *View) sum(at table.Place) (Sum, error) {
-	s, err := v.segment(at)
+	s, err := v.segment(at, 0)
 	if err != nil {
 		return Sum{}, err
 	}
@@ -81,21 +81,27 @@ func (s *Sum) add(raw []byte) {
 
 // ContentAt returns what is stored in a place, and the stamp of its segment.
 // Data that are inline are checked, those in parts left out. Errors match
-// hawser.ErrNotFound and hawser.ErrCorrupt.
+// hawser.ErrNotFound and hawser.ErrCorrupt, which is also the answer where a lone keyframe has gone.
 func (v *View) ContentAt(segment uint64, position uint32) (c record.Content, stamp uint64, err error) {
-	s, ok, err := readSegment(v.Snap, segmentKey(nil, segment))
-	if err == nil && (!ok || s.entry(position) == nil) {
+	at := table.Place{Segment: segment, Position: position}
+	s, err := readSegment(v.Snap, segment)
+	if s.entries == nil {
+		s = lone(v.State.Level, at, 0)
+	}
+	if err == nil && s.entry(position) == nil {
 		err = &hawser.Error{Code: hawser.CodeNotFound, Op: "content", Msg: fmt.Sprintf("there is no position %d of segment %d", position, segment)}
 	}
 	if err != nil {
 		return record.Content{}, 0, err
 	}
-	c, err = v.content(table.Place{Segment: segment, Position: position})
+	c, err = v.content(at)
 	return c, s.stamp, err
 }
 
 // Repair is a content as another replica has it.
 type Repair struct {
+	// Version needs the content.
+	Version hawser.VersionRef
 	Segment uint64
 	// Stamp is the segment's where Content was read.
 	Stamp    uint64
@@ -122,8 +128,14 @@ func (r *Repair) PutPart(src table.Source, index uint32, data []byte) (key, valu
 }
 
 func (r *Repair) check(src table.Source) error {
-	s, ok, err := readSegment(src, segmentKey(nil, r.Segment))
-	if err == nil && (!ok || s.stamp != r.Stamp || !s.holds(r.Position, r.Content)) {
+	s, err := readSegment(src, r.Segment)
+	if err == nil && s.entries == nil { // only its version tells that a lone keyframe is still there
+		var rec *table.VersionRecord
+		if rec, err = table.ReadVersion(src, new([]byte), r.Version.Agent, r.Version.Number); rec != nil && rec.Segment == r.Segment {
+			s = lone(table.Level3, rec.Place(), rec.Stored)
+		}
+	}
+	if err == nil && (s.stamp != r.Stamp || !s.holds(r.Position, r.Content)) {
 		err = &hawser.Error{Code: hawser.CodeConflict, Op: "repair", Msg: fmt.Sprintf("segment %d has changed meanwhile", r.Segment)}
 	}
 	return err

@@ -95,5 +95,5 @@ func (c Histories) replace(s *segment, position uint32, content Stored) error {
 	parent := s.parent
 	s.first, s.parent, s.base, s.Changed = position, table.Place{}, record.Chain{}, true
 	s.stamp++
-	return c.Release(parent)
+	return c.release(parent)
 }

@@ -219,9 +219,7 @@ func (c Histories) storeDelta(a *table.Agent, base *Base, content Stored) (at ta
 	if head.Position == s.tip() {
 		return c.extend(s, content), nil, nil
 	}
-	if err := c.refer(head.Place()); err != nil {
-		return table.Place{}, nil, err
-	}
+	s.refer(head.Position)
 	return c.newSegment(head.Place(), s.chain(head.Position), content), nil, nil
 }
 
@@ -245,7 +243,7 @@ func (c Histories) fits(a *table.Agent, base *Base, content Stored) (head *table
 	case head.State != hawser.VersionLive:
 		return nil, nil, keyframeNeeded(a.ID, fmt.Sprintf("version %d is %s", a.Live, head.State)), nil
 	}
-	if s, _, err = c.place(head.Place()); err != nil {
+	if s, err = c.placeOf(head); err != nil {
 		return nil, nil, nil, err
 	}
 	chain := s.chain(head.Position)
@@ -329,7 +327,7 @@ func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced b
 
 // ChainOf sums up how a version that is there is stored.
 func (c Histories) ChainOf(rec *table.VersionRecord) (record.Chain, error) {
-	s, _, err := c.place(rec.Place())
+	s, err := c.placeOf(rec)
 	if err != nil {
 		return record.Chain{}, err
 	}
@@ -362,7 +360,7 @@ func (c Histories) take(a *table.Agent, rec *table.VersionRecord) error {
 func (c Histories) dropVersion(a *table.Agent, rec *table.VersionRecord) error {
 	if rec.State != hawser.VersionGone {
 		c.dropDerived(a.ID, rec)
-		if err := c.Release(rec.Place()); err != nil {
+		if err := c.Release(rec); err != nil {
 			return err
 		}
 	}

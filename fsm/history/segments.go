@@ -151,40 +151,56 @@ func (s *segment) AppendKey(dst []byte) []byte { return segmentKey(dst, s.number
 // IsThere implements [table.Keyed].
 func (s *segment) IsThere() bool { return len(s.entries) > 0 }
 
-// segment returns a segment as the batch has left it so far, nil when there is
-// none.
+// segment returns a segment as the batch has left it so far, nil when it has no record.
 func (c Histories) segment(number uint64) (*segment, error) {
 	s, err := segments.Get(c.Tx, number)
-	if err != nil || !s.IsThere() {
+	if err != nil || !s.IsThere() || s.Implied {
 		return nil, err
 	}
 	return s, nil
 }
 
-func readSegment(src table.Source, key []byte) (segmentRecord, bool, error) {
-	value, ok, err := src.Get(key)
-	if err != nil || !ok {
-		return segmentRecord{}, false, err
+// lone returns the segment of a place that has no record: a keyframe of so many bytes, which only
+// the version that stored it refers to. The segment is empty where there can be no lone keyframe.
+func lone(level uint32, at table.Place, bytes uint64) segmentRecord {
+	if level < table.Level3 || at.Position != 0 {
+		return segmentRecord{}
 	}
-	rec, err := table.Parse[segmentRecord](value)
-	if err != nil {
-		return segmentRecord{}, false, table.Damaged(fmt.Sprintf("segment %x", key[1:]), err)
-	}
-	return *rec, true, nil
+	return segmentRecord{entries: []segmentEntry{{refs: 1, bytes: bytes}}}
 }
 
-// place returns the segment and the entry of a place that must be there.
-func (c Histories) place(at table.Place) (*segment, *segmentEntry, error) {
-	s, err := c.segment(at.Segment)
+// readSegment returns the record of a segment, one without entries if there is none.
+func readSegment(src table.Source, number uint64) (rec segmentRecord, err error) {
+	value, ok, err := src.Get(segmentKey(nil, number))
+	if err == nil && ok && table.Decode(value, &rec) != nil {
+		err = table.Damaged(fmt.Sprintf("segment %d", number), table.ErrMalformed)
+	}
+	return rec, err
+}
+
+// place returns the segment of a place that must be there and is no lone keyframe.
+func (c Histories) place(at table.Place) (*segment, error) {
+	s, err := segments.Get(c.Tx, at.Segment)
+	if err == nil && s.entry(at.Position) == nil {
+		err = damagedPlace(at)
+	}
+	return s, err
+}
+
+// placeOf returns the segment of a version that is there.
+func (c Histories) placeOf(rec *table.VersionRecord) (*segment, error) {
+	s, err := segments.Get(c.Tx, rec.Segment)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if s != nil {
-		if e := s.entry(at.Position); e != nil {
-			return s, e, nil
-		}
+	if !s.IsThere() {
+		s.segmentRecord = lone(c.State.Level, rec.Place(), rec.Stored)
+		s.Imply()
 	}
-	return nil, nil, damagedPlace(at)
+	if s.entry(rec.Position) == nil {
+		return nil, damagedPlace(rec.Place())
+	}
+	return s, nil
 }
 
 func damagedPlace(at table.Place) error {
@@ -196,7 +212,7 @@ func damagedPlace(at table.Place) error {
 func (c Histories) newSegment(parent table.Place, base record.Chain, content Stored) table.Place {
 	c.State.Segments++
 	s := &segment{segmentRecord: segmentRecord{parent: parent, base: base}, number: c.State.Segments}
-	s.Changed = true
+	s.Changed, s.Implied = true, c.State.Level >= table.Level3 && parent.Segment == 0 && content.upload == nil
 	s.one[0] = content.entry()
 	s.entries = s.one[:]
 	segments.Add(c.Tx, s.number, s)
@@ -208,7 +224,7 @@ func (c Histories) newSegment(parent table.Place, base record.Chain, content Sto
 // extend stores the content after the tip of s, with one reference.
 func (c Histories) extend(s *segment, content Stored) table.Place {
 	s.entries = append(s.entries, content.entry())
-	s.Changed = true
+	s.Changed, s.Implied = true, false
 	at := table.Place{Segment: s.number, Position: s.tip()}
 	c.putContent(at, content)
 	return at
@@ -235,25 +251,29 @@ func (c Histories) dropContent(at table.Place, e *segmentEntry) {
 	}
 }
 
-// refer adds a reference to a place.
-func (c Histories) refer(at table.Place) error {
-	s, e, err := c.place(at)
-	if err != nil {
-		return err
-	}
-	e.refs++
-	s.Changed = true
-	return nil
+// refer adds a reference to a position.
+func (s *segment) refer(position uint32) {
+	s.entry(position).refs++
+	s.Changed, s.Implied = true, false
 }
 
-// Release takes a reference from a place. Contents without a reference are removed from the tip
+// Release takes the reference of a version from its content.
+func (c Histories) Release(rec *table.VersionRecord) error {
+	if _, err := c.placeOf(rec); err != nil {
+		return err
+	}
+	return c.release(rec.Place())
+}
+
+// release takes a reference from a place. Contents without a reference are removed from the tip
 // down. An empty segment is removed too, and with it its reference to the parent.
-func (c Histories) Release(at table.Place) error {
+func (c Histories) release(at table.Place) error {
 	for at.Segment != 0 {
-		s, e, err := c.place(at)
+		s, err := c.place(at)
 		if err != nil {
 			return err
 		}
+		e := s.entry(at.Position)
 		if e.refs == 0 {
 			return damagedPlace(at)
 		}

@@ -121,7 +121,7 @@ func (b *rebuilder) verifyNext(recs []*table.VersionRecord) (bytes int64, err er
 		if next.Place() == rec.Place() {
 			continue
 		}
-		way, _, err := b.v.way(next.Place())
+		way, _, err := b.v.way(next)
 		if err != nil {
 			return 0, err
 		}
@@ -137,7 +137,7 @@ func (b *rebuilder) verifyNext(recs []*table.VersionRecord) (bytes int64, err er
 // version after it does not start from it. Errors that match hawser.ErrCorrupt
 // are about the bytes.
 func (b *rebuilder) verify(rec *table.VersionRecord, keep bool) (bytes int64, err error) {
-	way, _, err := b.v.way(rec.Place())
+	way, _, err := b.v.way(rec)
 	if err != nil {
 		return 0, err
 	}
@@ -269,11 +269,11 @@ func (v *View) loadPart(upload [16]byte, index uint32) ([]byte, error) {
 	return part, err
 }
 
-// way returns the places of what is rebuilt at a place, keyframe first, and the segment of
-// that place.
-func (v *View) way(at table.Place) (way []table.Place, segment segmentRecord, err error) {
+// way returns the places that a version is rebuilt from, keyframe first, and the version's segment.
+func (v *View) way(rec *table.VersionRecord) (way []table.Place, segment segmentRecord, err error) {
+	at := rec.Place()
 	for from := at; from.Segment != 0; {
-		s, err := v.segment(from)
+		s, err := v.segment(from, rec.Stored)
 		if err != nil {
 			return nil, s, err
 		}

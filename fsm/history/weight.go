@@ -110,7 +110,7 @@ func (v *View) lowest(id hawser.AgentID, from, to uint64, reads int) (order []ca
 // rewrite weighs what is before a version, and reports whether that is dead
 // and worth anything.
 func (v *View) rewrite(id hawser.AgentID, low candidate) (Rewrite, bool, error) {
-	s, err := v.segment(low.at)
+	s, err := v.segment(low.at, 0)
 	if err != nil {
 		return Rewrite{}, false, err
 	}
@@ -137,7 +137,7 @@ func (v *View) rewrite(id hawser.AgentID, low candidate) (Rewrite, bool, error) 
 // weightAbove returns the bytes that the machine frees with the only reference to a place.
 func (v *View) weightAbove(at table.Place) (bytes int64, err error) {
 	for at.Segment != 0 {
-		s, err := v.segment(at)
+		s, err := v.segment(at, 0)
 		if err != nil {
 			return 0, err
 		}

@@ -5,12 +5,20 @@ package table
 
 import (
 	"encoding/binary"
+	"errors"
 
 	"github.com/hawserdb/hawser"
 )
 
-// Logged is a revision of the batch at hand and how many events it made.
-type Logged struct{ Revision, Events uint64 }
+// sharedEventBytes is the length at which a value takes no events of further revisions. It is frozen at [Level3].
+const sharedEventBytes = 16 << 10
+
+// Logged is a revision and how many events it made.
+type Logged struct {
+	Revision, Events uint64
+	// isKey is set for the last revision of a stored value.
+	isKey bool
+}
 
 // Emit notes what the command that is being applied has made happen. The
 // command raises the revision.
@@ -18,8 +26,9 @@ func (tx *Tx) Emit(e hawser.Event) {
 	tx.events = append(tx.events, e)
 }
 
-// LogEvents writes the events of the command that was just applied, and
-// returns them: nil for none.
+// LogEvents stores the events of the command that was just applied, and returns them: nil for none.
+// From [Level3] on the revisions of an entry share one value under the key of the last revision:
+// an [EventsRecord] for each, followed by its revision unless it is the last.
 func (tx *Tx) LogEvents() []hawser.Event {
 	events := tx.events
 	if len(events) == 0 {
@@ -29,12 +38,68 @@ func (tx *Tx) LogEvents() []hawser.Event {
 	for i := range events {
 		events[i].Revision, events[i].Time = hawser.Revision(tx.State.Revision), Unix(tx.State.Time)
 	}
-	tx.Key = EventKey(tx.Key[:0], tx.State.Revision)
-	tx.Value = Encode(tx.Value[:0], &EventsRecord{tx.State.Time, events})
-	tx.batch.Set(tx.Key, tx.Value)
+	value := tx.recent.events
+	if len(value) > 0 {
+		value = binary.AppendUvarint(value, tx.Logged[len(tx.Logged)-1].Revision)
+	}
+	tx.Key, tx.recent.events = EventKey(tx.Key[:0], tx.State.Revision), Encode(value, &EventsRecord{tx.State.Time, events})
+	tx.batch.note(writeSet, tx.Key, tx.recent.events[len(value):])
 	tx.State.Events += uint64(len(events))
-	tx.Logged = append(tx.Logged, Logged{tx.State.Revision, uint64(len(events))})
+	tx.Logged = append(tx.Logged, Logged{Revision: tx.State.Revision, Events: uint64(len(events))})
+	if tx.State.Level < Level3 || len(tx.recent.events) >= sharedEventBytes {
+		tx.WriteEvents()
+	}
 	return events
+}
+
+// WriteEvents writes the value that LogEvents has gathered.
+func (tx *Tx) WriteEvents() {
+	if len(tx.recent.events) == 0 {
+		return
+	}
+	last := &tx.Logged[len(tx.Logged)-1]
+	last.isKey, tx.Key = true, EventKey(tx.Key[:0], last.Revision)
+	tx.batch.Batch.Set(tx.Key, tx.recent.events)
+	tx.recent.events = tx.recent.events[:0]
+}
+
+// DropEvents removes the events of the oldest revision. Their bytes go with the last revision of their value.
+func (tx *Tx) DropEvents(l Logged) {
+	tx.Key = EventKey(tx.Key[:0], l.Revision)
+	if tx.batch.note(writeDelete, tx.Key); l.isKey {
+		tx.batch.Batch.Delete(tx.Key)
+	}
+}
+
+// ScanEvents calls yield with the stored events of each revision above after, oldest first, until it
+// returns false. After is at least [State.Trimmed]. Yield must not keep the slice.
+func ScanEvents(src Source, after uint64, yield func(Logged, []hawser.Event) bool) error {
+	it, err := src.Iter(append(EventKey(nil, after), 0), []byte{PrefixEvent + 1})
+	if err != nil {
+		return err
+	}
+	var r EventsRecord
+	for more := true; more && it.Next(); {
+		key, f := Decoder(it.Key()[1:]), Decoder(it.Value())
+		for l := (Logged{}); more && !l.isKey; {
+			clear(r.Events)
+			r.Fields(&f)
+			if l.isKey = !f.More(false); l.isKey {
+				key.Fixed64(&l.Revision)
+			} else {
+				f.Uint(&l.Revision)
+			}
+			if f.Bad() || l.isKey && key.End() != nil {
+				return errors.Join(it.Close(), Damaged("events", ErrMalformed))
+			}
+			for i := range r.Events {
+				r.Events[i].Revision, r.Events[i].Time = hawser.Revision(l.Revision), Unix(r.Time)
+			}
+			l.Events = uint64(len(r.Events))
+			more = l.Revision <= after || yield(l, r.Events)
+		}
+	}
+	return it.Close()
 }
 
 // EventKey is the key of the events of a revision.
@@ -52,7 +117,7 @@ type EventsRecord struct {
 func (r *EventsRecord) Fields(f *Fields) {
 	f.Format()
 	f.Int63(&r.Time)
-	for i := range Items(f, MinEvent, &r.Events) {
+	for i := range Items(f, minEvent, &r.Events) {
 		eventFields(f, &r.Events[i])
 	}
 	f.Check(len(r.Events) > 0)
@@ -72,5 +137,5 @@ func eventFields(f *Fields, e *hawser.Event) {
 	}
 }
 
-// MinEvent is the fewest bytes that an event takes.
-const MinEvent = 12
+// minEvent is the fewest bytes that an event takes.
+const minEvent = 12

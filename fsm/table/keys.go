@@ -19,7 +19,7 @@ import (
 //	c ns 0 name 0 ^number    one record a number of the chain, newest first
 //	d ns 0 name 0 number ns 0 name 0 number
 //	                         the second version was computed from the first
-//	e revision               events of a revision
+//	e revision               events of a revision, and of those before it in its entry
 //	f ns                     floors: where new agents of the namespace start
 //	g ns 0 name              agent with deleted versions left to reclaim
 //	h kind ns 0 name         resource that is held or waited for
@@ -49,7 +49,7 @@ import (
 //	q ns 0 name 0 revision   undecided transactions of an agent, in order
 //	r                        number of retention policies
 //	r ns 0 prefix            retention policy
-//	s segment                segment: what is in it, and who refers to it
+//	s segment                segment: what is in it, and who refers to it; none for a lone keyframe
 //	s segment position       content
 //	t ns 0 name              agent without a live version: its counters
 //	u upload                 upload that belongs to no content yet

@@ -16,9 +16,14 @@ import (
 type Row struct {
 	// Changed is set with every change of the row, which has it written after the entry.
 	Changed bool
-	// stored is set when the engine or the batch has it.
+	// Implied is set while the row is not written, because another record says all of it.
+	Implied bool
+	// stored is set when the engine or the batch has it, or implies it.
 	stored bool
 }
+
+// Imply notes that the row was filled in from the record that implies it.
+func (r *Row) Imply() { r.Implied, r.stored = true, true }
 
 func (r *Row) row() *Row { return r }
 
@@ -141,9 +146,16 @@ func (r *Rows[K, R]) finish(tx *Tx) {
 			tx.fields = Fields{b: tx.Value[:0]}
 			x.row.Fields(&tx.fields)
 			tx.Value = tx.fields.b
+		}
+		switch {
+		case there && row.Implied:
+			tx.batch.note(writeSet, tx.Key, tx.Value)
+		case there:
 			tx.batch.Set(tx.Key, tx.Value)
 			tx.recent.values.change(tx.Key, tx.Value)
-		} else if row.stored {
+		case row.stored && row.Implied:
+			tx.batch.note(writeDelete, tx.Key)
+		case row.stored:
 			tx.batch.Delete(tx.Key)
 			tx.recent.values.change(tx.Key, nil)
 		}
@@ -190,6 +202,8 @@ type Recent struct {
 	// values has rows and versions that were read, by their key, and follows when they are
 	// changed: there is room for more of them than in the maps.
 	values packed
+	// events is the value that [Tx.LogEvents] is gathering.
+	events []byte
 }
 
 // NewRecent returns a Recent that keeps so many bytes of agents, 0 for the usual 128 MiB, and

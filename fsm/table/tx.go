@@ -93,6 +93,7 @@ func (tx *Tx) Finish() error {
 	for _, rows := range tx.rows {
 		rows.finish(tx)
 	}
+	tx.WriteEvents()
 	return nil
 }
 

@@ -56,6 +56,8 @@ func (w *writes) DeleteRange(from, to []byte) {
 	w.Batch.DeleteRange(from, to)
 }
 
+// note adds a write to the sum. Implied rows and the events of each revision are noted as if they had
+// keys of their own, so that the digest does not depend on the layout.
 func (w *writes) note(kind byte, key []byte, value ...[]byte) {
 	w.hash.Reset()
 	var head [9]byte
