@@ -186,11 +186,12 @@ func (c *core) startMember() {
 
 // applied tells what the machine has applied.
 func (c *core) applied(applied []fsm.Applied) {
+	// What a caller may rely on in its next call comes before its answer, and all else afterwards.
 	c.node.guard.OnApplied(applied)
-	c.leases.OnApplied(applied) // before those who wait for a result learn of it
+	c.leases.OnApplied(applied)
 	c.health.OnApplied(applied)
-	c.hub.OnApplied(applied)
 	c.proposer.OnApplied(applied)
+	c.hub.OnApplied(applied)
 	c.scrubber.OnApplied(applied)
 	c.auditor.OnApplied(applied)
 	if c.leads() {

@@ -10,6 +10,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/propose"
+	"github.com/hawserdb/hawser/fsm"
 )
 
 // Halt makes n stop itself, as a part of it that failed would.
@@ -48,3 +50,14 @@ func WithoutLeader(n *Node) []condition.Finding {
 
 // CheckCertificate is checkCertificate.
 func (c Config) CheckCertificate(now time.Time) error { return c.checkCertificate(now) }
+
+// Submit proposes a command at n, which leads.
+func Submit(ctx context.Context, n *Node, c fsm.Command) (fsm.Result, error) {
+	return n.core.Load().proposer.Submit(ctx, c)
+}
+
+// Proposed is what n has proposed.
+func Proposed(n *Node) propose.Stats { return n.core.Load().proposer.Stats() }
+
+// FeatureLevel is that of n's machine.
+func FeatureLevel(n *Node) uint32 { return n.machine.Info().Level }

@@ -301,7 +301,7 @@ func (n *Node) serve(ports listeners) error {
 	n.peers = serveGRPC(n.peersServer(), n.port.RPC())
 	n.connections = limitClients(ports.client, n.part("clients"))
 	n.trail = n.startTrail()
-	n.clients = serveGRPC(n.clientServer(calls.observe, secure...), n.connections, n.inside)
+	n.clients = serveGRPC(n.clientServer(calls, secure...), n.connections, n.inside)
 	if n.certificate != nil {
 		ports.http = eitherTLS{ports.http, n.certificate, n.certificate.config(n.cfg.TLSClientRequired, "http/1.1")}
 	}

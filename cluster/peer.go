@@ -4,14 +4,10 @@
 package cluster
 
 import (
-	"time"
-
 	"google.golang.org/grpc"
 
-	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/service"
-	"github.com/hawserdb/hawser/cluster/trail"
 	"github.com/hawserdb/hawser/internal/peerpb"
 )
 
@@ -25,12 +21,13 @@ type peerServer struct {
 // peersServer returns the server of the peer port. Calls of clients that other
 // nodes forward arrive there too.
 func (n *Node) peersServer() *grpc.Server {
+	path := &service.Path{Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer, Forwarded: true}
 	server := grpc.NewServer(append(n.port.ServerOptions(),
 		grpc.InTapHandle(service.Tap),
 		grpc.StaticStreamWindowSize(streamWindow),
 		grpc.StaticConnWindowSize(connWindow),
-		grpc.ChainUnaryInterceptor(n.tracer.Serve, n.guard.FindForwarded, n.service.Unary(n.log, ignoreCall), n.guard.Unary, service.Forwarded, trail.Forwarded),
-		grpc.ChainStreamInterceptor(n.tracer.ServeStream, n.guard.FindForwardedStream, n.service.Stream(n.log, ignoreCall), n.guard.Stream, service.ForwardedStream, trail.ForwardedStream))...)
+		grpc.ChainUnaryInterceptor(path.Unary),
+		grpc.ChainStreamInterceptor(path.Stream))...)
 	peerpb.RegisterPeerServer(server, &peerServer{node: n})
 	hawserv1.RegisterStateServer(server, n.service)
 	hawserv1.RegisterClusterServer(server, n.service)
@@ -44,5 +41,3 @@ func (n *Node) peersServer() *grpc.Server {
 	hawserv1.RegisterAccessServer(server, n.service)
 	return server
 }
-
-func ignoreCall(string, hawser.Code, time.Duration) {}

@@ -96,19 +96,11 @@ func (n *Node) clientTLS() ([]grpc.ServerOption, error) {
 
 // clientServer returns the server of the client port. It has goroutines from
 // the start, which end only when it served and was stopped.
-func (n *Node) clientServer(observe service.Observer, secure ...grpc.ServerOption) *grpc.Server {
+func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *grpc.Server {
 	admitted := &admission{limit: maxCalls, shortLimit: maxShortCalls, arrival: maxArrival}
-	limits := quota.New(n.machine)
-	unary := []grpc.UnaryServerInterceptor{
-		admitted.unary, n.tracer.Serve, n.guard.Find, n.service.Unary(n.log, observe), n.trail.Unary, n.guard.Unary, limits.Unary,
-	}
-	stream := []grpc.StreamServerInterceptor{
-		admitted.stream, n.tracer.ServeStream, n.guard.FindStream, n.service.Stream(n.log, observe), n.trail.Stream, n.guard.Stream,
-		admitted.shares(), limits.Stream,
-	}
-	if n.cfg.AwaitArchive {
-		awaitUnary, awaitStream := n.service.AwaitArchive()
-		unary, stream = append(unary, awaitUnary), append(stream, awaitStream)
+	path := &service.Path{
+		Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer,
+		Limits: quota.New(n.machine), Trail: n.trail, Observe: calls.observe, AwaitArchive: n.cfg.AwaitArchive,
 	}
 	server := grpc.NewServer(append([]grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxMessage),
@@ -122,11 +114,10 @@ func (n *Node) clientServer(observe service.Observer, secure ...grpc.ServerOptio
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 30 * time.Second, Timeout: 10 * time.Second}),
 		grpc.InTapHandle(admitted.tap),
-		grpc.ChainUnaryInterceptor(unary...),
-		grpc.ChainStreamInterceptor(stream...),
+		grpc.ChainUnaryInterceptor(admitted.unary, path.Unary),
+		grpc.ChainStreamInterceptor(admitted.stream, path.Stream, admitted.shares()),
 	}, secure...)...)
-	// A call in an exchange passes all interceptors but the first, whose part admitted has.
-	n.exchanges = exchange.NewServer(admitted, unary[1:]...)
+	n.exchanges = exchange.NewServer(admitted, path.Unary)
 	all := registrars{server, n.exchanges}
 	hawserv1.RegisterStateServer(all, n.service)
 	hawserv1.RegisterClusterServer(all, n.service)

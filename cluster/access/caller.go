@@ -139,35 +139,17 @@ func hostOf(addr net.Addr) string {
 	return host
 }
 
-// Find is the interceptor of the port for clients that finds out who calls.
-func (g *Guard) Find(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	found, ok := g.again(ctx)
-	if !ok {
-		found = g.identify(ctx, false)
+// Identify returns a context that says who makes a call. At the port of other nodes, fromPeer,
+// their own calls have no caller.
+func (g *Guard) Identify(ctx context.Context, method string, fromPeer bool) context.Context {
+	if fromPeer {
+		if _, handedOn := wire.BehalfOf(ctx); !handedOn || !strings.HasPrefix(method, ofClients) {
+			return ctx
+		}
+	} else if found, ok := g.again(ctx); ok {
+		return found
 	}
-	return handler(found, req)
-}
-
-// FindStream is Find for streaming calls.
-func (g *Guard) FindStream(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	return handler(srv, wire.Within(g.identify(stream.Context(), false), stream))
-}
-
-// FindForwarded is Find for the port of other nodes, whose own calls have no caller.
-func (g *Guard) FindForwarded(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	return handler(g.identifyForwarded(ctx, info.FullMethod), req)
-}
-
-// FindForwardedStream is FindForwarded for streaming calls.
-func (g *Guard) FindForwardedStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	return handler(srv, wire.Within(g.identifyForwarded(stream.Context(), info.FullMethod), stream))
-}
-
-func (g *Guard) identifyForwarded(ctx context.Context, method string) context.Context {
-	if _, handedOn := wire.BehalfOf(ctx); !handedOn || !strings.HasPrefix(method, ofClients) {
-		return ctx
-	}
-	return g.identify(ctx, true)
+	return g.identify(ctx, fromPeer)
 }
 
 // ofClients begins the names of the methods that clients may call.

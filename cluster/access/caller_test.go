@@ -36,15 +36,10 @@ func TestGuard_CallsInAStream(t *testing.T) {
 		{"of another identity", []access.Token{{Hash: hash, Identity: "desk"}}, "desk"},
 	} {
 		know(tt.tokens...)
-		_, err := g.Find(stream, nil, nil, func(ctx context.Context, _ any) (any, error) {
-			c := callerOf(ctx)
-			if c == callerOf(stream) || c.Identity != tt.want || Owner(ctx) != tt.want || (c.fault == "") != (tt.want != "") || len(c.authorization) != 1 {
-				t.Errorf("%s: the caller is %+v, owner %q", tt.name, c, Owner(ctx))
-			}
-			return nil, nil
-		})
-		if err != nil {
-			t.Error(err)
+		ctx := g.Identify(stream, "", false)
+		c := callerOf(ctx)
+		if c == callerOf(stream) || c.Identity != tt.want || Owner(ctx) != tt.want || (c.fault == "") != (tt.want != "") || len(c.authorization) != 1 {
+			t.Errorf("%s: the caller is %+v, owner %q", tt.name, c, Owner(ctx))
 		}
 	}
 }

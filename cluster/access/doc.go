@@ -3,9 +3,9 @@
 
 // Package access decides who may do what, on every node and before any handler.
 //
-// A [Guard] has four parts in a call. [Guard.Find] finds out who calls: by a token, by a
+// A [Guard] has four parts in a call. [Guard.Identify] finds out who calls: by a token, by a
 // certificate, or, for a call that another node or the HTTP API hands on, by what that says of the
-// caller. [Guard.Unary] and [Guard.Stream] compare what the request names with the rules: each
+// caller. [Guard.Admit] and [Guard.Stream] compare what the request names with the rules: each
 // agent of it by itself, as [Table] says. [Guard.Submit] does so again at the leader before a command
 // is proposed, with what only the state tells: whose a lease is, who takes part in a transaction.
 // Answers lose the names of agents that the caller may not read, and lists have only [Guard.Parts].

@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/access"
@@ -216,26 +214,35 @@ func unsure(row *Row, decided error) error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Op: row.Action, Msg: msg}
 }
 
-// Unary is the interceptor that decides about a call. It comes after [Guard.Find].
-func (g *Guard) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+// Admit decides about a call, after [Guard.Identify]. The answer of a call that it admits must
+// pass [Guard.Answer].
+func (g *Guard) Admit(ctx context.Context, method string, req any) (Admitted, error) {
 	c := callerOf(ctx)
 	if c == nil {
-		return handler(ctx, req)
+		return Admitted{}, nil
 	}
-	p, err := g.admit(ctx, c, info.FullMethod, req)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := handler(ctx, req)
-	if !p.enforced {
+	p, err := g.admit(ctx, c, method, req)
+	return Admitted{c, p}, err
+}
+
+// Admitted is a caller, and the rules that have admitted its call.
+type Admitted struct {
+	caller *caller
+	policy *policy
+}
+
+// Answer returns what the caller may see of the answer to its call.
+func (g *Guard) Answer(a Admitted, resp any, err error) (any, error) {
+	c := a.caller
+	if c == nil || !a.policy.enforced {
 		return resp, err
 	}
-	if now := g.current.Load(); now != p && c.row.Role == words.Read { // a read may have waited for the newest state
-		if err := now.decide(c, c.row, req, g.cfg.Now()); err != nil {
+	if now := g.current.Load(); now != a.policy && c.row.Role == words.Read { // a read may have waited for the newest state
+		if err := now.decide(c, c.row, c.request, g.cfg.Now()); err != nil {
 			return nil, err
 		}
 	}
-	return p.answer(c, resp, err)
+	return a.policy.answer(c, resp, err)
 }
 
 // Submit judges a command before the leader proposes it: by the newest rules, and by what only the

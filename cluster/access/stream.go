@@ -24,17 +24,17 @@ type guarded struct {
 	begun  bool
 }
 
-// Stream is [Guard.Unary] for streaming calls.
-func (g *Guard) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+// Stream is [Guard.Admit] and [Guard.Answer] for each message of a streaming call.
+func (g *Guard) Stream(stream grpc.ServerStream, method string, handle func(grpc.ServerStream) error) error {
 	c := callerOf(stream.Context())
 	if c == nil {
-		return handler(srv, stream)
+		return handle(stream)
 	}
 	ctx, end := context.WithCancelCause(stream.Context())
 	defer end(nil)
-	s := &guarded{ServerStream: wire.Within(ctx, stream), guard: g, caller: c, method: info.FullMethod, end: end}
+	s := &guarded{ServerStream: wire.Within(ctx, stream), guard: g, caller: c, method: method, end: end}
 	defer g.forget(s)
-	err := handler(srv, s)
+	err := handle(s)
 	if refusal := s.refusal(); refusal != nil {
 		return refusal
 	}

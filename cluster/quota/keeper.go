@@ -44,6 +44,9 @@ func New(m Machine) *Keeper { return &Keeper{machine: m} }
 
 // of returns the meters for a call, none where there are no limits.
 func (k *Keeper) of(ctx context.Context, method string, req any) ([]*meter, error) {
+	if k == nil {
+		return nil, nil
+	}
 	stamp := k.machine.Info().Limits
 	if stamp == 0 || strings.HasPrefix(method, "/"+hawserv1.Cluster_ServiceDesc.ServiceName+"/") {
 		return nil, nil
@@ -114,46 +117,41 @@ func size(message any) int {
 	return proto.Size(m)
 }
 
-// Unary is the interceptor for calls.
-func (k *Keeper) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	meters, err := k.of(ctx, info.FullMethod, req)
-	if err != nil || len(meters) == 0 {
-		if err != nil {
-			return nil, err
-		}
-		return handler(ctx, req)
+// Taken is a call that the limits of its caller have counted.
+type Taken struct{ meters []*meter }
+
+// Take counts a call, or refuses it. A nil Keeper has no limits.
+func (k *Keeper) Take(ctx context.Context, method string, req any) (Taken, error) {
+	meters, err := k.of(ctx, method, req)
+	if len(meters) == 0 {
+		return Taken{}, err
 	}
-	return measure(ctx, meters, req, handler)
+	return Taken{meters}, take(meters, size(req))
 }
 
-// measure makes a call that all meters count.
-func measure(ctx context.Context, meters []*meter, req any, handler grpc.UnaryHandler) (any, error) {
-	if err := take(meters, size(req)); err != nil {
-		return nil, err
+// Answer counts the answer to the call.
+func (t Taken) Answer(resp any) {
+	if len(t.meters) > 0 {
+		charge(t.meters, size(resp))
 	}
-	resp, err := handler(ctx, req)
-	switch {
-	case err != nil:
-	case resp == nil: // it is repeated alone, as a stream: see package exchange
-		giveBack(meters)
-	default:
-		charge(meters, size(resp))
-	}
-	return resp, err
 }
 
-// Stream is the interceptor for streams, whose first message says what they are about.
-func (k *Keeper) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	if k.machine.Info().Limits == 0 {
-		return handler(srv, stream)
+// Undo has the call not count, because the client repeats it in another way.
+func (t Taken) Undo() { giveBack(t.meters) }
+
+// Stream makes a streaming call within the limits. Its first message says what it is about. A
+// stream that carries calls is free, because each call in it is counted.
+func (k *Keeper) Stream(stream grpc.ServerStream, method string, handle func(grpc.ServerStream) error) error {
+	if k == nil || k.machine.Info().Limits == 0 || method == hawserv1.Calls_Exchange_FullMethodName {
+		return handle(stream)
 	}
-	s := &limitedStream{ServerStream: stream, keeper: k, method: info.FullMethod}
+	s := &limitedStream{ServerStream: stream, keeper: k, method: method}
 	defer func() {
 		if s.close != nil {
 			s.close()
 		}
 	}()
-	return handler(srv, s)
+	return handle(s)
 }
 
 // limitedStream counts what a stream moves. One goroutine receives. Another one may send, also before

@@ -4,7 +4,6 @@
 package quota
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -64,25 +63,6 @@ func TestMeter_TrafficAndStreams(t *testing.T) {
 		closed()
 		if _, err := open(m); err != nil {
 			t.Error(err)
-		}
-	})
-}
-
-// Claim: a restore whose answer is too long to go with other calls is executed twice and counts once.
-func TestMeasure_CountsALongRestoreOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := []*meter{newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Requests: 2}})}
-		call := func(resp any) error {
-			_, err := measure(t.Context(), m, nil, func(context.Context, any) (any, error) { return resp, nil })
-			return err
-		}
-		for range 2 {
-			if err := errors.Join(call(nil), call("restored")); err != nil {
-				t.Error(err)
-			}
-		}
-		if err := call("restored"); !errors.Is(err, hawser.ErrOverloaded) {
-			t.Errorf("a third one in the same second: %v", err)
 		}
 	})
 }

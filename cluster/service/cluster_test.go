@@ -6,9 +6,7 @@ package service
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -25,8 +23,7 @@ import (
 // one that names none, as those of earlier clients do, is not.
 func TestService_RefusesCallsForAnotherCluster(t *testing.T) {
 	s, _ := start(t)
-	observe := func(string, hawser.Code, time.Duration) {}
-	unary, stream := s.Unary(slog.New(slog.DiscardHandler), observe), s.Stream(slog.New(slog.DiscardHandler), observe)
+	unary, stream := pathOf(s, nil).Unary, pathOf(s, nil).Stream
 	for _, test := range []struct {
 		name string
 		id   wire.ClusterID

@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package service answers the public gRPC calls: it validates a request once,
-// takes it to the leader, and reads from the node's own machine.
+// takes it to the leader, and reads from the node's own machine. Every call
+// reaches its handler by a [Path].
 //
 // Any node takes any call. Writes run at the leader: a node that does not
 // lead forwards them over the peer port and repeats them, with the same

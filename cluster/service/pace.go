@@ -39,7 +39,7 @@ type endKey struct{}
 
 // Tap is a tap.ServerInHandle that servers of a Service need: it makes it
 // possible to end a stream that waits for its other side, which
-// [Service.Stream] does. It refuses nothing.
+// [Path.Stream] does. It refuses nothing.
 func Tap(ctx context.Context, call *tap.Info) (context.Context, error) {
 	if !streaming[call.FullMethodName] {
 		return ctx, nil

@@ -6,7 +6,6 @@ package service
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -99,7 +98,7 @@ func TestTap_LeavesOtherCallsAlone(t *testing.T) {
 func TestStream_Intercepts(t *testing.T) {
 	s, _ := start(t)
 	var seen hawser.Code
-	through := s.Stream(slog.New(slog.DiscardHandler), func(_ string, code hawser.Code, _ time.Duration) { seen = code })
+	through := pathOf(s, &seen).Stream
 	call := func(h grpc.StreamHandler) error {
 		return through(nil, tapped(t, hawserv1.State_Restore_FullMethodName, 0), &grpc.StreamServerInfo{FullMethod: "/x/Y"}, h)
 	}
@@ -111,13 +110,12 @@ func TestStream_Intercepts(t *testing.T) {
 	if got := hawser.CodeOf(wire.FromStatus(err)); got != hawser.CodeKeyframeNeeded || seen != hawser.CodeKeyframeNeeded {
 		t.Errorf("an error: got %v, observed %v", err, seen)
 	}
-	err = call(func(srv any, stream grpc.ServerStream) error {
-		return ForwardedStream(srv, stream, nil, func(_ any, stream grpc.ServerStream) error {
-			if !isForwarded(stream.Context()) {
-				return errors.New("not marked")
-			}
-			return nil
-		})
+	through = (&Path{Service: s, Forwarded: true}).Stream
+	err = call(func(_ any, stream grpc.ServerStream) error {
+		if !isForwarded(stream.Context()) {
+			return errors.New("not marked")
+		}
+		return nil
 	})
 	if err != nil {
 		t.Errorf("forwarded: %v", err)
@@ -146,7 +144,7 @@ func (f *flooding) Restore(_ *hawserv1.RestoreRequest, stream grpc.ServerStreami
 func TestTap_EndsABlockedSend(t *testing.T) {
 	f := &flooding{end: make(chan context.CancelCauseFunc, 1), ended: make(chan error, 1)}
 	s, _ := start(t)
-	through := s.Stream(slog.New(slog.DiscardHandler), func(string, hawser.Code, time.Duration) {})
+	through := pathOf(s, nil).Stream
 	server := grpc.NewServer(grpc.InTapHandle(Tap), grpc.ChainStreamInterceptor(through))
 	hawserv1.RegisterStateServer(server, f)
 	conn := dialTo(t, server)

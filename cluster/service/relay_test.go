@@ -27,16 +27,21 @@ import (
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
+// pathOf returns the path of clients to s, which writes the code of each call to seen, unless that is nil.
+func pathOf(s *Service, seen *hawser.Code) *Path {
+	p := &Path{Service: s, Guard: s.backend.Load().Access, Log: slog.New(slog.DiscardHandler)}
+	if seen != nil {
+		p.Observe = func(_ string, code hawser.Code, _ time.Duration) { *seen = code }
+	}
+	return p
+}
+
 // serve serves s as a node does, to clients or to other nodes.
 func serve(t *testing.T, s *Service, forwarded bool) (*grpc.Server, *grpc.ClientConn) {
 	t.Helper()
-	observe := func(string, hawser.Code, time.Duration) {}
-	unary := []grpc.UnaryServerInterceptor{s.Unary(slog.New(slog.DiscardHandler), observe)}
-	stream := []grpc.StreamServerInterceptor{s.Stream(slog.New(slog.DiscardHandler), observe)}
-	if forwarded {
-		unary, stream = append(unary, Forwarded), append(stream, ForwardedStream)
-	}
-	server := grpc.NewServer(grpc.InTapHandle(Tap), grpc.ChainUnaryInterceptor(unary...), grpc.ChainStreamInterceptor(stream...))
+	path := pathOf(s, nil)
+	path.Forwarded = forwarded
+	server := grpc.NewServer(grpc.InTapHandle(Tap), grpc.UnaryInterceptor(path.Unary), grpc.StreamInterceptor(path.Stream))
 	hawserv1.RegisterStateServer(server, s)
 	hawserv1.RegisterArchiveServer(server, s)
 	return server, dialTo(t, server)

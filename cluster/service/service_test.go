@@ -424,7 +424,7 @@ func TestService_ReadinessAndStaleReads(t *testing.T) {
 func TestUnary_SurvivesAPanic(t *testing.T) {
 	s, _ := start(t)
 	var seen hawser.Code
-	interceptor := s.Unary(slog.New(slog.DiscardHandler), func(_ string, code hawser.Code, _ time.Duration) { seen = code })
+	interceptor := pathOf(s, &seen).Unary
 	_, err := interceptor(t.Context(), nil, &grpc.UnaryServerInfo{FullMethod: "/x/Y"}, func(context.Context, any) (any, error) { panic("defect") })
 	if got := hawser.CodeOf(wire.FromStatus(err)); got != hawser.CodeInternal || seen != hawser.CodeInternal {
 		t.Fatalf("got %v, observed %v", err, seen)

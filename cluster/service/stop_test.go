@@ -6,7 +6,6 @@ package service
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"testing"
 	"time"
 
@@ -56,7 +55,7 @@ func TestUnary_FailureOfTheNodeSendsElsewhere(t *testing.T) {
 		{&hawser.Error{Code: hawser.CodeOutcomeUnknown, Err: failure}, hawser.CodeOutcomeUnknown},
 	} {
 		var seen hawser.Code
-		call := s.Unary(slog.New(slog.DiscardHandler), func(_ string, code hawser.Code, _ time.Duration) { seen = code })
+		call := pathOf(s, &seen).Unary
 		_, err := call(t.Context(), nil, &grpc.UnaryServerInfo{FullMethod: "/x"}, func(context.Context, any) (any, error) {
 			return nil, tt.err
 		})

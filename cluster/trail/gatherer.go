@@ -195,18 +195,11 @@ func (g *Gatherer) Note(ctx context.Context, method string, subject hawser.Agent
 	g.add(kind{n.Identity, n.Proof, n.Address, n.Instance, path.Base(method), subject, hawser.CodeOf(err)}, 1)
 }
 
-// Unary is the interceptor of the client port: it finds out who makes a call that is recorded, and
-// notes refusals and reads.
-func (g *Gatherer) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if records(info.FullMethod, req) {
-		ctx = withSource(ctx)
+// Ended notes a call that was refused, or a read. req is its first request. A nil Gatherer notes nothing.
+func (g *Gatherer) Ended(ctx context.Context, method string, req any, err error) {
+	if g != nil && (isDenied(err) || g.notes(method)) {
+		g.Note(ctx, method, subjectOf(req), err)
 	}
-	resp, err := handler(ctx, req)
-	isRepeated := resp == nil && err == nil // alone, as a stream: see package exchange
-	if isDenied(err) || g.notes(info.FullMethod) && !isRepeated {
-		g.Note(ctx, info.FullMethod, subjectOf(req), err)
-	}
-	return resp, err
 }
 
 // notes reports whether a call is noted that is not refused: exports of archives always, restores
@@ -215,16 +208,16 @@ func (g *Gatherer) notes(method string) bool {
 	return method == hawserv1.Archive_Export_FullMethodName || method == hawserv1.State_Restore_FullMethodName && g.reads.Load()
 }
 
-// Stream is Unary for streaming calls.
-func (g *Gatherer) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	if records(info.FullMethod, nil) {
-		stream = wire.Within(withSource(stream.Context()), stream)
+// Stream is Ended for a streaming call, which it makes.
+func (g *Gatherer) Stream(stream grpc.ServerStream, method string, handle func(grpc.ServerStream) error) error {
+	if g == nil {
+		return handle(stream)
 	}
-	isNoted := g.notes(info.FullMethod)
+	isNoted := g.notes(method)
 	first := &firstMessage{ServerStream: stream}
-	err := handler(srv, first)
+	err := handle(first)
 	if isDenied(err) || isNoted {
-		g.Note(stream.Context(), info.FullMethod, first.subject, err)
+		g.Note(stream.Context(), method, first.subject, err)
 	}
 	return err
 }

@@ -13,8 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm/trail"
@@ -74,26 +72,14 @@ func TestGatherer_BoundsWhatIsRefused(t *testing.T) {
 	})
 }
 
-// Claim: where reads are noted, a restore is noted once, also if the node has to be asked a second time
-// because the answer is too long to go with other calls.
-func TestGatherer_NotesARestoreOnce(t *testing.T) {
+// Claim: where reads are noted, a restore is noted, whether it succeeds or fails.
+func TestGatherer_NotesARestore(t *testing.T) {
 	g := &Gatherer{counts: map[kind]uint64{}} // nothing is sent
 	g.reads.Store(true)
-	info := &grpc.UnaryServerInfo{FullMethod: hawserv1.State_Restore_FullMethodName}
-	for _, tt := range []struct {
-		name  string
-		resp  any
-		err   error
-		notes int
-	}{
-		{"answered", &hawserv1.RestoreResponse{}, nil, 1},
-		{"failed", nil, &hawser.Error{Code: hawser.CodeNotFound}, 1},
-		{"to be repeated", nil, nil, 0},
-	} {
-		g.take()
-		_, _ = g.Unary(t.Context(), &hawserv1.RestoreRequest{}, info, func(context.Context, any) (any, error) { return tt.resp, tt.err })
-		if order, _, _ := g.take(); len(order) != tt.notes {
-			t.Errorf("%s: %d notes, want %d", tt.name, len(order), tt.notes)
+	for _, err := range []error{nil, &hawser.Error{Code: hawser.CodeNotFound}} {
+		g.Ended(t.Context(), hawserv1.State_Restore_FullMethodName, &hawserv1.RestoreRequest{}, err)
+		if order, _, _ := g.take(); len(order) != 1 {
+			t.Errorf("%v: %d notes, want 1", err, len(order))
 		}
 	}
 }

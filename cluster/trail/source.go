@@ -8,7 +8,6 @@ import (
 	"net"
 	"path"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/peer"
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -37,13 +36,17 @@ var recorded = map[string]bool{
 	hawserv1.Archive_Export_FullMethodName: true, hawserv1.Archive_Import_FullMethodName: true, hawserv1.Archive_Continue_FullMethodName: true,
 }
 
-// records reports whether the source of a call has to be found out. Of saves only those by
-// force count.
-func records(method string, req any) bool {
+// Source returns a context that says who makes a call, if the trail records that call. Of saves it
+// records only those by force. req is nil for a stream.
+func Source(ctx context.Context, method string, req any) context.Context {
 	if save, ok := req.(*hawserv1.SaveRequest); ok {
-		return save.GetForce()
+		if !save.GetForce() {
+			return ctx
+		}
+	} else if !recorded[method] && path.Dir(method) != "/"+hawserv1.Cluster_ServiceDesc.ServiceName {
+		return ctx
 	}
-	return recorded[method] || path.Dir(method) == "/"+hawserv1.Cluster_ServiceDesc.ServiceName
+	return withSource(ctx)
 }
 
 // withSource returns a context that says who calls, and names the instance to the node that the
@@ -67,20 +70,4 @@ func hostOf(addr net.Addr) string {
 		return addr.String()
 	}
 	return host
-}
-
-// Forwarded is the interceptor for calls that other nodes hand on.
-func Forwarded(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-	if records(info.FullMethod, req) {
-		ctx = withSource(ctx)
-	}
-	return handler(ctx, req)
-}
-
-// ForwardedStream is Forwarded for streaming calls.
-func ForwardedStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	if records(info.FullMethod, nil) {
-		stream = wire.Within(withSource(stream.Context()), stream)
-	}
-	return handler(srv, stream)
 }

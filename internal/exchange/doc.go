@@ -11,7 +11,7 @@
 // A [Line] is the client's end of a connection. It is the innermost interceptor of its calls: it
 // opens a stream when calls come, ends it when none have come for a while, and leaves alone what
 // is not short, and every call while the node takes no stream, as one of an earlier release. The
-// [Server] is the node's end. chain.begin is where a single call begins there.
+// [Server] is the node's end. session.take is where a single call begins there.
 package exchange
 
 import hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"

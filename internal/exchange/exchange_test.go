@@ -58,7 +58,7 @@ func (n *node) Begin(context.Context, string) error { return nil }
 // End implements Admission.
 func (n *node) End(context.Context, string) {}
 
-// start starts n. Without exchanges it is one of an earlier release.
+// start starts n. Without exchanges it is one of an earlier release. It takes one interceptor at most.
 func (n *node) start(exchanges bool, interceptors ...grpc.UnaryServerInterceptor) *node {
 	count := func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 		n.alone.Add(1)
@@ -70,7 +70,9 @@ func (n *node) start(exchanges bool, interceptors ...grpc.UnaryServerInterceptor
 			n.streams.Add(1)
 			return handler(srv, stream)
 		}))
-	n.exchanges = NewServer(n, interceptors...)
+	n.exchanges = NewServer(n, append(interceptors, func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+		return handler(ctx, req)
+	})[0])
 	hawserv1.RegisterStateServer(n.server, n)
 	hawserv1.RegisterStateServer(n.exchanges, n)
 	hawserv1.RegisterTransactionsServer(n.server, n)

@@ -5,7 +5,6 @@ package exchange
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -32,12 +31,12 @@ type Admission interface {
 // carry, as with a grpc.Server. Make one with [NewServer].
 type Server struct {
 	hawserv1.UnimplementedCallsServer
-	admission    Admission
-	interceptors []grpc.UnaryServerInterceptor
-	methods      map[string]*method
+	admission Admission
+	intercept grpc.UnaryServerInterceptor
+	methods   map[string]*method
 
 	// work hands a call to a goroutine that waits for one; idle counts these.
-	work chan *task
+	work chan task
 	idle atomic.Int64
 	// running has all goroutines.
 	running sync.WaitGroup
@@ -52,20 +51,18 @@ var _ grpc.ServiceRegistrar = (*Server)(nil)
 
 // method is one that can be carried.
 type method struct {
+	name    string
 	service any
-	info    grpc.UnaryServerInfo
 	handle  grpc.MethodHandler
-	// alone is what gRPC has in the context of a call that came alone.
-	alone grpc.ServerTransportStream
 }
 
-// NewServer returns a server whose calls pass the interceptors, as those of a grpc.Server. End
-// it with [Server.Close].
-func NewServer(a Admission, interceptors ...grpc.UnaryServerInterceptor) *Server {
+// NewServer returns a server whose calls pass intercept, as those of a grpc.Server. End it
+// with [Server.Close].
+func NewServer(a Admission, intercept grpc.UnaryServerInterceptor) *Server {
 	closed := make(chan struct{})
 	return &Server{
-		admission: a, interceptors: interceptors, methods: map[string]*method{},
-		work: make(chan *task), closing: sync.OnceFunc(func() { close(closed) }), closed: closed,
+		admission: a, intercept: intercept, methods: map[string]*method{},
+		work: make(chan task), closing: sync.OnceFunc(func() { close(closed) }), closed: closed,
 	}
 }
 
@@ -73,7 +70,7 @@ func NewServer(a Admission, interceptors ...grpc.UnaryServerInterceptor) *Server
 func (s *Server) RegisterService(desc *grpc.ServiceDesc, service any) {
 	add := func(name string, handle grpc.MethodHandler) {
 		if name = "/" + desc.ServiceName + "/" + name; short[name] {
-			s.methods[name] = &method{service: service, info: grpc.UnaryServerInfo{Server: service, FullMethod: name}, handle: handle, alone: alone(name)}
+			s.methods[name] = &method{name: name, service: service, handle: handle}
 		}
 	}
 	for _, m := range desc.Methods {
@@ -84,12 +81,6 @@ func (s *Server) RegisterService(desc *grpc.ServiceDesc, service any) {
 			add(m.StreamName, handle)
 		}
 	}
-}
-
-// streamHandlers answer to calls whose answer is a stream with a single message.
-var streamHandlers = map[string]grpc.MethodHandler{
-	hawserv1.State_Restore_FullMethodName:         restore,
-	hawserv1.Transactions_Transact_FullMethodName: transact,
 }
 
 // Drain has the clients end their streams. Calls under way, and those on their way, are still
@@ -119,49 +110,23 @@ func (s *Server) Exchange(in grpc.BidiStreamingServer[hawserv1.ExchangeRequest, 
 	return err
 }
 
-// chain passes calls through the interceptors, one at a time. A goroutine keeps its own.
-type chain struct {
-	// intercept is a grpc.UnaryServerInterceptor: the whole chain.
-	intercept grpc.UnaryServerInterceptor
-	// info and handler are those of the call.
-	info    *grpc.UnaryServerInfo
-	handler grpc.UnaryHandler
-}
-
-func newChain(interceptors []grpc.UnaryServerInterceptor) *chain {
-	c := &chain{}
-	first := func(ctx context.Context, req any) (any, error) { return c.handler(ctx, req) }
-	for _, intercept := range slices.Backward(interceptors) {
-		next := first
-		first = func(ctx context.Context, req any) (any, error) { return intercept(ctx, req, c.info, next) }
-	}
-	c.intercept = func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
-		c.info, c.handler = info, handler
-		return first(ctx, req)
-	}
-	return c
-}
-
-// begin is where a single call begins, with the context of its stream and its own deadline. It
-// passes the interceptors, as a call that has come alone.
-func (c *chain) begin(ctx context.Context, m *method, request []byte) (any, error) {
-	return m.handle(m.service, ctx, func(into any) error { return unmarshal(request, into) }, c.intercept)
-}
-
 // start runs t in a goroutine that waits for work, or in a new one.
-func (s *Server) start(t *task) {
+func (s *Server) start(t task) {
 	select {
 	case s.work <- t:
 	default:
-		s.running.Go(func() { s.serve(t) })
+		first := t // only this copy is allocated
+		s.running.Go(func() { s.serve(first) })
 	}
 }
 
 // serve runs t, and then others while there are few goroutines that do.
-func (s *Server) serve(t *task) {
-	c := newChain(s.interceptors)
+func (s *Server) serve(t task) {
+	var answer []byte
+	decode := t.decode
 	for {
-		t.run(c)
+		answer = t.run(answer[:0], decode)
+		t = task{}
 		if s.idle.Add(1) > maxIdle {
 			s.idle.Add(-1)
 			return

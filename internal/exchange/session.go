@@ -34,10 +34,16 @@ type session struct {
 	wake chan struct{}
 
 	mu sync.Mutex // guards all below
-	// answers wait to be sent.
-	answers []*hawserv1.ExchangeAnswer
+	// unsent are the answers that wait to be sent.
+	unsent []answers
 	// cancel ends calls under way, by number.
 	cancel map[uint64]context.CancelFunc
+}
+
+// answers is an encoded hawserv1.ExchangeResponse with so many answers.
+type answers struct {
+	encoded []byte
+	count   int
 }
 
 func newSession(s *Server, stream grpc.BidiStreamingServer[hawserv1.ExchangeRequest, hawserv1.ExchangeResponse]) *session {
@@ -53,127 +59,125 @@ type task struct {
 	method  *method
 	ctx     context.Context //nolint:containedctx // that of the call
 	cancel  context.CancelFunc
-	call    *hawserv1.ExchangeCall
+	number  uint64
+	request []byte
 }
 
 // receive takes calls until the client ends the stream, or it breaks.
 func (x *session) receive() error {
+	var calls []envelope
 	for {
-		m, err := x.stream.Recv()
+		var m raw
+		err := x.stream.RecvMsg(&m)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
 			return err //nolint:wrapcheck // nobody is there to read it
 		}
+		var canceled []uint64
+		if calls, canceled, err = readCalls(calls[:0], m.encoded); err != nil {
+			return err
+		}
 		x.mu.Lock()
-		for _, number := range m.GetCanceled() { // of earlier messages: the calls of this one may need their places
+		for _, number := range canceled { // of earlier messages: the calls of this one may need their places
 			if cancel := x.cancel[number]; cancel != nil {
 				cancel()
 			}
 		}
 		x.mu.Unlock()
-		for _, c := range m.GetCalls() {
+		for _, c := range calls {
 			select {
 			case x.places <- struct{}{}:
 			case <-x.stream.Context().Done():
 				return x.stream.Context().Err() //nolint:wrapcheck // nobody is there to read it
 			}
-			x.take(c)
+			if refusal := x.take(c); refusal != nil {
+				x.answer(appendRefusal(nil, c.number, refusal))
+			}
 		}
+		clear(calls)
 	}
 }
 
-// take starts a call, or refuses it.
-func (x *session) take(c *hawserv1.ExchangeCall) {
-	m := x.server.methods[c.GetMethod()]
-	if m == nil {
-		x.answer(refusal(c, errMethod))
-		return
+// take starts a call, or returns why not.
+func (x *session) take(c envelope) *status.Status {
+	m := x.server.methods[string(c.method)]
+	switch {
+	case m == nil:
+		return errMethod
+	case len(c.request) > maxRequest:
+		return status.Newf(codes.ResourceExhausted, "a request of %d bytes, the limit is %d: call it alone", len(c.request), maxRequest)
+	case m.name == hawserv1.State_Restore_FullMethodName && x.server.held.Load() > maxHeld:
+		return errLong
 	}
-	if len(c.GetRequest()) > maxRequest {
-		x.answer(refusal(c, status.Newf(codes.ResourceExhausted, "a request of %d bytes, the limit is %d: call it alone", len(c.GetRequest()), maxRequest)))
-		return
+	if err := x.server.admission.Begin(x.stream.Context(), m.name); err != nil {
+		return statusOf(err)
 	}
-	if m.isRestore() && x.server.held.Load() > maxHeld {
-		x.answer(refusal(c, errLong))
-		return
+	t := task{session: x, method: m, number: c.number, request: c.request, ctx: grpc.NewContextWithServerTransportStream(x.stream.Context(), m)}
+	if len(c.trace) > 0 {
+		headers, _ := metadata.FromIncomingContext(t.ctx) // a copy
+		headers.Set(traceParent, string(c.trace))
+		t.ctx = metadata.NewIncomingContext(t.ctx, headers)
 	}
-	if err := x.server.admission.Begin(x.stream.Context(), m.info.FullMethod); err != nil {
-		x.answer(refusal(c, statusOf(err)))
-		return
-	}
-	ctx := grpc.NewContextWithServerTransportStream(x.stream.Context(), m.alone)
-	if c.GetTrace() != "" {
-		headers, _ := metadata.FromIncomingContext(ctx) // a copy
-		headers.Set(traceParent, c.GetTrace())
-		ctx = metadata.NewIncomingContext(ctx, headers)
-	}
-	var cancel context.CancelFunc
-	if timeout := c.GetTimeout(); timeout > 0 {
-		ctx, cancel = context.WithTimeout(ctx, time.Duration(min(timeout, maxTimeout))*time.Microsecond) //nolint:gosec // it is bounded
+	if c.timeout > 0 {
+		t.ctx, t.cancel = context.WithTimeout(t.ctx, time.Duration(min(c.timeout, maxTimeout))*time.Microsecond) //nolint:gosec // it is bounded
 	} else {
-		ctx, cancel = context.WithCancel(ctx)
+		t.ctx, t.cancel = context.WithCancel(t.ctx)
 	}
 	x.mu.Lock()
-	x.cancel[c.GetNumber()] = cancel
+	x.cancel[c.number] = t.cancel
 	x.mu.Unlock()
 	x.calls.Add(1)
-	x.server.start(&task{session: x, method: m, ctx: ctx, cancel: cancel, call: c})
+	x.server.start(t)
+	return nil
 }
 
 // maxTimeout is a day, in microseconds.
 const maxTimeout = 24 * 60 * 60 * 1e6
 
-// run executes a call and hands over its answer.
-func (t *task) run(c *chain) {
-	x := t.session
-	defer x.calls.Done()
-	resp, err := c.begin(t.ctx, t.method, t.call.GetRequest())
-	x.server.admission.End(t.ctx, t.method.info.FullMethod)
-	x.mu.Lock()
-	delete(x.cancel, t.call.GetNumber())
-	x.mu.Unlock()
-	t.cancel()
+// decode decodes the request, and lets go of the message that brought it.
+func (t *task) decode(into any) error {
+	err := proto.Unmarshal(t.request, into.(proto.Message)) // all are
+	t.request = nil
 	if err != nil {
-		x.answer(refusal(t.call, statusOf(err)))
-		return
-	}
-	m, _ := resp.(proto.Message) // all are
-	response, err := proto.Marshal(m)
-	if err != nil {
-		x.answer(refusal(t.call, status.Newf(codes.Internal, "an answer that cannot be sent: %v", err)))
-		return
-	}
-	x.answer(&hawserv1.ExchangeAnswer{Number: t.call.GetNumber(), Response: response})
-}
-
-func refusal(c *hawserv1.ExchangeCall, s *status.Status) *hawserv1.ExchangeAnswer {
-	a := &hawserv1.ExchangeAnswer{Number: c.GetNumber(), Status: uint32(s.Code()), Message: s.Message()}
-	for _, d := range s.Details() {
-		if detail, ok := d.(*hawserv1.ErrorDetail); ok {
-			a.Detail = detail
-		}
-	}
-	return a
-}
-
-func unmarshal(request []byte, into any) error {
-	m, ok := into.(proto.Message)
-	if !ok {
-		return status.Errorf(codes.Internal, "the request is a %T", into)
-	}
-	if err := proto.Unmarshal(request, m); err != nil {
 		return status.Errorf(codes.Internal, "a request that makes no sense: %v", err)
 	}
 	return nil
 }
 
-// answer hands over an answer to the sender.
-func (x *session) answer(a *hawserv1.ExchangeAnswer) {
-	x.server.held.Add(int64(len(a.GetResponse())))
+// run executes a call and hands over its answer, for which it uses and returns b.
+func (t *task) run(b []byte, decode func(any) error) []byte {
+	x := t.session
+	defer x.calls.Done()
+	resp, err := t.method.handle(t.method.service, t.ctx, decode, x.server.intercept)
+	x.server.admission.End(x.stream.Context(), t.method.name)
 	x.mu.Lock()
-	x.answers = append(x.answers, a)
+	delete(x.cancel, t.number)
+	x.mu.Unlock()
+	t.cancel()
+	if err == nil {
+		m, _ := resp.(proto.Message) // all are
+		if b, err = appendAnswer(b, t.number, m); err != nil {
+			err = status.Errorf(codes.Internal, "an answer that cannot be sent: %v", err)
+		}
+	}
+	if err != nil {
+		b = appendRefusal(b[:0], t.number, statusOf(err))
+	}
+	x.answer(b)
+	return b
+}
+
+// answer copies an answer to the next message, and wakes the sender.
+func (x *session) answer(encoded []byte) {
+	x.server.held.Add(int64(len(encoded)))
+	x.mu.Lock()
+	if n := len(x.unsent); n == 0 || len(x.unsent[n-1].encoded) >= maxMessage {
+		x.unsent = append(x.unsent, answers{})
+	}
+	last := &x.unsent[len(x.unsent)-1]
+	last.encoded, last.count = append(last.encoded, encoded...), last.count+1
 	x.mu.Unlock()
 	select {
 	case x.wake <- struct{}{}:
@@ -189,7 +193,7 @@ func (x *session) send() {
 	for isLast := false; !isLast; {
 		select {
 		case <-x.wake:
-			runtime.Gosched() // others that are about to end come along
+			runtime.Gosched() // the other callers of the same log entry come along
 		case <-closed:
 			closed = nil
 			if err == nil {
@@ -198,48 +202,36 @@ func (x *session) send() {
 		case <-x.answered:
 			isLast = true
 		}
-		for answers := x.next(); len(answers) > 0; answers = x.next() {
+		x.mu.Lock()
+		unsent := x.unsent
+		x.unsent = nil
+		x.mu.Unlock()
+		for _, a := range unsent {
 			if err == nil {
-				err = x.stream.Send(&hawserv1.ExchangeResponse{Answers: answers})
+				err = x.stream.SendMsg(&raw{a.encoded})
 			}
-			for _, a := range answers {
-				x.server.held.Add(-int64(len(a.GetResponse())))
+			x.server.held.Add(-int64(len(a.encoded)))
+			for range a.count {
 				<-x.places
 			}
 		}
 	}
 }
 
-// next returns the answers of the next message.
-func (x *session) next() []*hawserv1.ExchangeAnswer {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	n, size := 0, 0
-	for ; n < len(x.answers) && size < maxMessage; n++ {
-		size += len(x.answers[n].GetResponse())
-	}
-	next := x.answers[:n:n]
-	x.answers = x.answers[n:]
-	return next
-}
-
-// alone is the method of a call, for who asks gRPC for it. Headers of its own a call has none.
-type alone string
-
 // IsCarried reports whether the call of a handler came in a stream with others.
 func IsCarried(ctx context.Context) bool {
-	_, ok := grpc.ServerTransportStreamFromContext(ctx).(alone)
+	_, ok := grpc.ServerTransportStreamFromContext(ctx).(*method)
 	return ok
 }
 
 // Method implements grpc.ServerTransportStream.
-func (a alone) Method() string { return string(a) }
+func (m *method) Method() string { return m.name }
 
-// SetHeader implements grpc.ServerTransportStream.
-func (alone) SetHeader(metadata.MD) error { return nil }
+// SetHeader implements grpc.ServerTransportStream. A call that is carried has no headers of its own.
+func (*method) SetHeader(metadata.MD) error { return nil }
 
 // SendHeader implements grpc.ServerTransportStream.
-func (alone) SendHeader(metadata.MD) error { return nil }
+func (*method) SendHeader(metadata.MD) error { return nil }
 
 // SetTrailer implements grpc.ServerTransportStream.
-func (alone) SetTrailer(metadata.MD) error { return nil }
+func (*method) SetTrailer(metadata.MD) error { return nil }

@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/wire"
 )
 
 // parent is the key under which the context of a trace travels.
@@ -61,28 +60,24 @@ func (t *Tracer) CallStream(ctx context.Context, desc *grpc.StreamDesc, conn *gr
 	return s, finished(span, err)
 }
 
-// Serve is a grpc.UnaryServerInterceptor: it makes a span of a call that arrives in a trace.
-func (t *Tracer) Serve(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+// Serve begins the span of a call that arrives in a trace. The span is nil for other calls; req is
+// nil for a stream.
+func (t *Tracer) Serve(ctx context.Context, method string, req any) (context.Context, trace.Span) {
 	ctx, ok := t.incoming(ctx)
 	if !ok {
-		return handle(ctx, req)
+		return ctx, nil
 	}
-	ctx, span := t.start(ctx, info.FullMethod, trace.SpanKindServer)
-	defer span.End()
+	ctx, span := t.start(ctx, method, trace.SpanKindServer)
 	setAgent(span, req)
-	resp, err := handle(ctx, req)
-	return resp, finished(span, err)
+	return ctx, span
 }
 
-// ServeStream is a grpc.StreamServerInterceptor.
-func (t *Tracer) ServeStream(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
-	ctx, ok := t.incoming(stream.Context())
-	if !ok {
-		return handle(service, stream)
+// End ends a span of [Tracer.Serve] with the status of its call.
+func End(span trace.Span, err error) {
+	if span != nil {
+		_ = finished(span, err) // it is err
+		span.End()
 	}
-	ctx, span := t.start(ctx, info.FullMethod, trace.SpanKindServer)
-	defer span.End()
-	return finished(span, handle(service, wire.Within(ctx, stream)))
 }
 
 func (t *Tracer) start(ctx context.Context, method string, kind trace.SpanKind) (context.Context, trace.Span) {

@@ -1,0 +1,70 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package service_test
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/cluster/service"
+	audit "github.com/hawserdb/hawser/cluster/trail"
+	"github.com/hawserdb/hawser/fsm/trail"
+)
+
+// Claim: what an operator changes about the members is in the log of the nodes
+// that took the call, with its outcome; other calls are not.
+func TestUnary_LogsChangesByHand(t *testing.T) {
+	var log bytes.Buffer
+	call := (&service.Path{Service: service.New(nil), Log: slog.New(slog.NewTextHandler(&log, nil)), Forwarded: true}).Unary
+	for _, req := range []any{&hawserv1.RemoveRequest{Node: "n2"}, &hawserv1.StatusRequest{}} {
+		refuse := func(context.Context, any) (any, error) { return nil, &hawser.Error{Code: hawser.CodeRefused} }
+		_, err := call(t.Context(), req, &grpc.UnaryServerInfo{FullMethod: "/hawser.v1.Cluster/Remove"}, refuse)
+		if err == nil {
+			t.Fatal("the refusal is lost")
+		}
+	}
+	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "method=Remove member=n2 code=refused") {
+		t.Errorf("logged %q", got)
+	}
+}
+
+// Claim: a restore whose answer is too long to go with other calls is executed twice, and the
+// metrics and the audit trail have it once.
+func TestUnary_ObservesALongRestoreOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var observed, noted atomic.Uint64
+		gatherer := audit.Start(audit.Config{
+			Settings: func() (trail.Settings, error) { return trail.Settings{Reads: true}, nil },
+			Send: func(_ context.Context, r *trail.Record) error {
+				noted.Add(r.Notes[0].Count)
+				return nil
+			},
+		})
+		defer gatherer.Close()
+		time.Sleep(time.Minute) // it reads the settings
+		path := &service.Path{
+			Service: service.New(nil), Forwarded: true, Trail: gatherer, Observe: func(string, hawser.Code, time.Duration) { observed.Add(1) },
+		}
+		for _, resp := range []any{nil, &hawserv1.RestoreResponse{}} {
+			_, err := path.Unary(t.Context(), &hawserv1.RestoreRequest{}, &grpc.UnaryServerInfo{FullMethod: hawserv1.State_Restore_FullMethodName},
+				func(context.Context, any) (any, error) { return resp, nil })
+			if err != nil {
+				t.Error(err)
+			}
+		}
+		if time.Sleep(time.Minute); observed.Load() != 1 || noted.Load() != 1 {
+			t.Errorf("observed %d times, noted %d times", observed.Load(), noted.Load())
+		}
+	})
+}
