@@ -1,47 +1,44 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package call makes the calls of an agent to others (agents, models, tools) hold
-// what failures of the others do: attempts that take too long end, what is worth it
-// is tried again, a target that fails is left alone for a while, and neither calls
-// nor their repetitions can use up what there is.
+// Package call makes calls to models, tools and other agents survive failures on the other side.
+// It has timeouts, retries, circuit breakers, and limits on concurrent calls and on retries.
 //
 //	p, err := call.New(call.Config{})
 //	answer, err := call.Do(ctx, p, "model", func(ctx context.Context) (string, error) { return ask(ctx, question) })
 //
-// One [Policy] stands for all calls of a process; each target has a breaker, a
-// bulkhead and a rate limit of its own. [Policy.Transport] and
-// [Policy.UnaryInterceptor] put HTTP and gRPC clients under it.
+// Use one [Policy] for all calls of a process. Each target gets its own breaker, bulkhead and rate
+// limit. [Policy.Transport] and [Policy.UnaryInterceptor] apply the policy to HTTP and gRPC clients.
 //
-// # What is tried again
+// # Retries
 //
-// Errors are of a [Class]. What is [ClassPermanent] is not tried again. What is
-// [ClassTransient] did not happen, and is tried again after a pause that doubles and
-// is jittered. Of what is [ClassUnknown] nobody can tell whether it has happened: it
-// is tried again only if the caller says that it may happen twice ([Idempotent]),
-// after the plain pause. An error that says nothing is unknown. Calls that change
-// something for which that matters are effects: see docs/effects.md.
+// Every error has a [Class]:
 //
-// # What an attempt says of its target
+//   - [ClassPermanent]: the policy does not retry.
+//   - [ClassTransient]: the call was not executed. The policy retries after a pause that doubles, with jitter.
+//   - [ClassUnknown]: the call may have been executed. The policy retries, after the plain pause,
+//     only if the caller says that the call is [Idempotent]. An error without a class is unknown.
 //
-// A success and a permanent error say that it is well, all other errors that it is not.
-// An attempt that the caller ends says nothing, nor does one that was refused here, one
-// that panics, or one that began before the breaker has last changed. An open breaker
-// lets one attempt through when its time is over; what that says decides, and if it says
-// nothing the next one does. With [Config].Shared, such as a [Board], what one instance
-// finds out keeps the others away too.
+// Make a call that must not run twice an effect: see docs/effects.md.
 //
-// # What a call comes to
+// # Breakers
 //
-// Do returns an answer or an *[Error]. That tells after how many attempts, with what error
-// of the last one, and why there was no other: [ErrOpen], [ErrFull], [ErrRate],
-// [ErrBudget], the end of the caller's context, or nothing when the last attempt's error
-// decides. When there was no attempt, nothing was sent.
+// A success and a permanent error count for the target, and all other errors count against it. An
+// attempt does not count if the caller ends it, the policy refuses it, it panics, or it began before the
+// breaker last changed its state. When the time of an open breaker is over, the breaker lets one attempt
+// through, and the result closes or reopens it. If that attempt does not count, the next attempt decides.
+// With [Config].Shared, such as a [Board], a breaker that opens in one instance opens in the other instances too.
 //
-// Nothing runs between calls but a [Board], until it is closed. A hedge runs in a
-// goroutine that ends with its f.
+// # Results
 //
-// It is built from failsafe-go: retries, hedges, bulkheads, rate limits and the window in
-// which failures are counted are the library's, the states of a breaker and the retry
-// budget are not.
+// Do returns an answer or an *[Error]. The error has the number of attempts, the error of the last
+// attempt, and the reason why no further attempt was made: [ErrOpen], [ErrFull], [ErrRate], [ErrBudget],
+// or the end of the caller's context. The reason is empty if the last attempt's error ended the call.
+// With zero attempts, nothing was sent.
+//
+// Only a [Board] runs between calls, until it is closed. A hedge runs in a goroutine that ends when
+// its function returns.
+//
+// Retries, hedges, bulkheads, rate limits and the window that counts failures come from failsafe-go.
+// The states of a breaker and the retry budget are this package's own.
 package call
