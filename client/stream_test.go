@@ -131,7 +131,7 @@ func TestObserve_SilentNode(t *testing.T) {
 			cable.Cut()
 			cable.Mend()
 			cut = time.Now()
-			claim, err := cluster.Client().Agent("a").Claim(t.Context())
+			claim, err := cluster.Client().Agent("a").Claim(t.Context(), client.TTL(time.Hour))
 			if err != nil {
 				t.Fatal(err)
 			}
