@@ -4,6 +4,7 @@
 package record
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 
@@ -61,6 +62,21 @@ func looksRandom(state []byte) bool {
 		isNew[b] = 0
 	}
 	return distinct > maxDistinct
+}
+
+// Unrelated reports whether a delta from base to target is not worth a search: both are short, and
+// target looks random and has none of 16 evenly spread words in common with base. Encrypted states are like that.
+func Unrelated(base, target []byte) bool {
+	const words, word = 16, 8
+	if len(base) > maxRandom || !looksRandom(target) {
+		return false
+	}
+	for i := range words {
+		if bytes.Contains(base, target[i*(len(target)-word)/(words-1):][:word]) {
+			return false
+		}
+	}
+	return true
 }
 
 // EncodeDelta makes the delta from base to target, and compares what it gives. It
