@@ -79,7 +79,7 @@ func (c *Client) Access() *Access { return &Access{client: c} }
 
 func (a *Access) change(op, key string) hawserv1.AccessClient {
 	cl := a.client.change(op, key)
-	cl.founds = true // in the wrong cluster there is nothing to revoke, and nobody to trust
+	cl.presumes.creates = true // in the wrong cluster there is nothing to revoke, and nobody to trust
 	return hawserv1.NewAccessClient(cl)
 }
 

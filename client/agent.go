@@ -97,6 +97,11 @@ func (a *Agent) take(ctx context.Context, op string) error {
 		return notStarted(op, a.id.String(), err)
 	}
 	select {
+	case a.turn <- struct{}{}: // at once, so that the budget needs no timer
+		return nil
+	default:
+	}
+	select {
 	case a.turn <- struct{}{}:
 		return nil
 	case <-ctx.Done():
@@ -119,7 +124,10 @@ func (a *Agent) adopt(v hawser.Version, generation hawser.Generation) {
 
 func positionAt(v hawser.Version, generation hawser.Generation) position {
 	p := position{head: v.Number, seen: v.Number, generation: generation, size: v.Size}
-	if own, err := strconv.ParseUint(v.Labels[labelLastSave], 10, 64); err == nil && v.Txn != "" && own < v.Number {
+	if v.Txn == "" {
+		return p
+	}
+	if own, err := strconv.ParseUint(v.Labels[labelLastSave], 10, 64); err == nil && own < v.Number {
 		p.byTxns = v.Number - own
 	}
 	return p

@@ -127,13 +127,13 @@ func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[
 	var broken, refused error // by the node, by items
 	var ended bool            // the node may have all
 	cl := c.change("import", "")
-	cl.founds, cl.streams = true, true
+	cl.presumes.creates, cl.shape = true, listens
 	err := cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 		stream, err := hawserv1.NewArchiveClient(cl).Import(ctx)
 		if err != nil {
 			return nil, err
 		}
-		cl.at.begun(-1)
+		cl.listening() //nolint:contextcheck // one goroutine asks the node for all streams
 		i := importing{stream: stream}
 		resp, broken = i.run(start, items)
 		if broken != nil && !i.taken {
@@ -147,7 +147,7 @@ func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[
 		return Imported{}, err
 	case refused != nil:
 		return Imported{}, refused
-	case broken != nil && ended && judge(broken, true).executed:
+	case broken != nil && ended && classify(broken, true).executed:
 		return Imported{}, &hawser.Error{
 			Code: hawser.CodeOutcomeUnknown, Op: "import",
 			Msg: "it may be complete; repeat it with the same archive, that tells", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),

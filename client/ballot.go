@@ -32,39 +32,30 @@ type ballot struct {
 // that makes preparing futile is often that vote's own, and overtakes its answer.
 func (b *ballot) cast(ctx, voting context.Context) (bool, error) {
 	b.req.Head = max(b.req.Head, b.w.agent.Head()) // saved by this process since the news
-	decided, failures := false, 0
-	var err error
-	retry(ctx, workPace, func() next {
-		var state []byte
-		state, err = b.w.participant.Prepare(ctx, b.req)
+	for failures, pauses := 0, 0; ctx.Err() == nil; {
+		state, err := b.w.participant.Prepare(ctx, b.req)
 		if no, ok := errors.AsType[*voteNoError](err); ok {
-			decided, err = true, b.no(voting, no.reason)
-			return stop
+			err = b.no(voting, no.reason)
+			return err == nil, err
 		}
-		if err != nil {
-			if failures++; ctx.Err() == nil {
-				b.w.complain(b.id, failures, err)
+		if err == nil {
+			b.prepared = true
+			err = b.yes(voting, state)
+			conflict, isConflict := errors.AsType[*hawser.ConflictError](err)
+			if isConflict && conflict.Head.Number != b.req.Head {
+				b.req.Head = conflict.Head.Number
+				continue
 			}
-			return retryLater
-		}
-		b.prepared = true
-		err = b.yes(voting, state)
-		if conflict, ok := errors.AsType[*hawser.ConflictError](err); ok {
-			if conflict.Head.Number == b.req.Head {
-				return retryLater // it moves while we look
+			if !isConflict && (err == nil || !mayPass(err)) {
+				return err == nil, err
 			}
-			b.req.Head = conflict.Head.Number
-			return retryNow
+		} else if failures++; ctx.Err() == nil {
+			b.w.complain(b.id, failures, err)
 		}
-		if decided = err == nil || !mayPass(err); decided {
-			return stop
-		}
-		return retryLater
-	})
-	if !decided {
-		return false, context.Cause(ctx)
+		backOff(ctx, pauses, maxWorkBackoff)
+		pauses++
 	}
-	return err == nil, err
+	return false, context.Cause(ctx)
 }
 
 // mayPass is for refusals of a vote that may be taken later, before the deadline.
@@ -110,6 +101,8 @@ func (b *ballot) yes(ctx context.Context, next []byte) error {
 	repeat := false
 	var resp *hawserv1.SaveResponse
 	err := insist(ctx, isPassing, func() (err error) {
+		ctx, cancel := a.client.budget(ctx, len(next))
+		defer cancel()
 		resp, err = a.sendState(ctx, out, req, id, repeat)
 		repeat = true
 		return err

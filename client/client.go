@@ -152,5 +152,5 @@ func (c *Client) Ready(ctx context.Context) error {
 }
 
 func (c *conn) status(ctx context.Context) (*hawserv1.StatusResponse, error) {
-	return hawserv1.NewClusterClient(&call{conn: c, op: "status", node: true}).Status(ctx, &hawserv1.StatusRequest{})
+	return hawserv1.NewClusterClient(&call{conn: c, op: "status", aboutNode: true}).Status(ctx, &hawserv1.StatusRequest{})
 }

@@ -31,7 +31,7 @@ func (c *Cluster) Status(ctx context.Context) (Status, error) {
 // Members lists the nodes of the configuration.
 func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 	pages := list(readOptions{}, func(limit uint32, token string) ([]Member, string, error) {
-		cl := &call{conn: c.client.conn, op: "members", node: true}
+		cl := &call{conn: c.client.conn, op: "members", aboutNode: true}
 		resp, err := hawserv1.NewClusterClient(cl).Members(ctx, &hawserv1.MembersRequest{Limit: limit, PageToken: token})
 		return convert(resp.GetMembers(), memberFromProto), resp.GetNextPageToken(), err
 	})
@@ -87,7 +87,10 @@ func (c *Cluster) FinishUpgrade(ctx context.Context) (level uint32, err error) {
 // change returns the connection for a change of the nodes, and a new id for it.
 func (c *Cluster) change(op, node string) (hawserv1.ClusterClient, *hawserv1.RequestID) {
 	nonce := hawser.NewNonce()
-	return hawserv1.NewClusterClient(&call{
-		conn: c.client.conn, op: op, key: node, write: true, once: node == "", leader: true, slow: changeTime,
-	}), &hawserv1.RequestID{Nonce: nonce[:], Generation: c.client.generation.Load()}
+	cl := c.client.change(op, node)
+	cl.kind, cl.slow = reconfigures, changeTime
+	if node == "" {
+		cl.kind = onlyOnce
+	}
+	return hawserv1.NewClusterClient(cl), &hawserv1.RequestID{Nonce: nonce[:], Generation: c.client.generation.Load()}
 }

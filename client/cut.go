@@ -57,7 +57,7 @@ func (c *Client) makeCut(ctx context.Context, name string, opts []CutOption) (cu
 		return cut, false, cutError(hawser.CodeTooLarge, "cut", id, "%d agents, %d are possible", len(req.GetAgents()), hawser.MaxCutAgents)
 	}
 	cl := c.change("cut", id.String())
-	cl.founds = true
+	cl.presumes.creates = true
 	resp, err := hawserv1.NewCutsClient(cl).MakeCut(ctx, req)
 	if err != nil {
 		return cut, false, err

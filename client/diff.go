@@ -89,7 +89,7 @@ func (a *Agent) Diff(ctx context.Context, from, to uint64, opts ...ReadOption) (
 		if a.err != nil {
 			return Checkpoint{}, a.err
 		}
-		ctx, cancel := a.client.movingBudget(ctx, int(a.position().size))
+		ctx, cancel := a.client.budget(ctx, int(a.position().size))
 		defer cancel()
 		o.version = number
 		cp, _, err := a.restore(ctx, o)

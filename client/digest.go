@@ -7,22 +7,30 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"hash"
+	"hash/crc32"
+	"slices"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/record"
 )
 
 // markEvery is how many bytes of a state lie between two marks.
 const markEvery = 64 << 10
 
-// marks are the hash of a state as it stood after each markEvery bytes. Nobody writes to them: a
-// clone of one hashes another state that begins alike.
-type marks []hash.Cloner
+// marks are the checksums of a state as they stood after each markEvery bytes. Nobody writes to them:
+// the digest of another state that begins alike goes on from a clone.
+type marks []mark
 
-// digest returns the SHA-256 of a state. It hashes only what follows the marks that the state has in
-// common with base, which may be nil: a state that grows at its end is not hashed anew each time.
-func digest(state []byte, base *held) (hawser.Hash, *marks) {
+type mark struct {
+	sha hash.Cloner
+	crc uint32
+}
+
+// digest returns the SHA-256 and the CRC-32C of a state, in one pass. It skips the marks that the state
+// has in common with base, which may be nil: a state that grows at its end is not hashed anew each time.
+func digest(state []byte, base *held) (hawser.Hash, uint32, *marks) {
 	if len(state) < markEvery {
-		return sha256.Sum256(state), nil
+		return sha256.Sum256(state), record.Checksum(state), nil
 	}
 	var found marks
 	at := 0
@@ -35,16 +43,17 @@ func digest(state []byte, base *held) (hawser.Hash, *marks) {
 			found, at = append(found, mark), end
 		}
 	}
-	h := sha256.New()
-	if len(found) > 0 {
-		h = clone(found[len(found)-1])
+	h, crc := sha256.New(), uint32(0)
+	if n := len(found); n > 0 {
+		h, crc = clone(found[n-1].sha), found[n-1].crc
 	}
-	for ; at+markEvery <= len(state); at += markEvery {
-		h.Write(state[at : at+markEvery])
-		found = append(found, clone(h))
+	for piece := range slices.Chunk(state[at:], markEvery) {
+		h.Write(piece)
+		if crc = crc32.Update(crc, castagnoli, piece); len(piece) == markEvery {
+			found = append(found, mark{clone(h), crc})
+		}
 	}
-	h.Write(state[at:])
-	return hawser.Hash(h.Sum(nil)), &found
+	return hawser.Hash(h.Sum(nil)), crc, &found
 }
 
 // clone returns a copy of a SHA-256 under way.

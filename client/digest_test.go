@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/record"
 )
 
 // Whatever a state has in common with the one before, its hash is that of all its bytes, and marks
@@ -26,7 +27,7 @@ func TestDigest(t *testing.T) {
 		return other
 	}
 	base := &held{state: state}
-	_, base.marks = digest(state, nil)
+	_, _, base.marks = digest(state, nil)
 	for name, tc := range map[string]struct {
 		state  []byte
 		common int
@@ -37,8 +38,8 @@ func TestDigest(t *testing.T) {
 		"at the end": {changed(len(state) - 1), 5},
 	} {
 		for _, before := range []*held{nil, {state: state}, base} {
-			got, found := digest(tc.state, before)
-			if got != hawser.Hash(sha256.Sum256(tc.state)) {
+			got, crc, found := digest(tc.state, before)
+			if got != hawser.Hash(sha256.Sum256(tc.state)) || crc != record.Checksum(tc.state) {
 				t.Errorf("%s: wrong hash", name)
 			}
 			if found == nil {
@@ -64,7 +65,7 @@ func TestDigest(t *testing.T) {
 func BenchmarkDigest(b *testing.B) {
 	state := make([]byte, 1<<20+1<<10)
 	base := &held{state: state[:1<<20]}
-	_, base.marks = digest(base.state, nil)
+	_, _, base.marks = digest(base.state, nil)
 	b.SetBytes(int64(len(state)))
 	for b.Loop() {
 		digest(state, base)

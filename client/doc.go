@@ -54,7 +54,8 @@
 // [Config.RequestTimeout] is the budget of a whole call with all its
 // repetitions, unless the context ends earlier. One attempt gets 500 ms, twice
 // that in each round through the endpoints, and goes on at another endpoint;
-// where there is no other, it gets all that is left. A state adds 100 ms for each
+// where there is no other, it gets all that is left. After an upload has stood still, the next
+// attempt gets at least half of what is left. A state adds 100 ms for each
 // MiB to an attempt, and from 128 KiB on twice that to the budget.
 //
 // Both clocks stand still while a state is being sent or received, so a slow line

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client/internal/harmless"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -28,7 +29,25 @@ type doubt struct {
 	silent, foreign []string
 }
 
-func (d *doubt) err(cl *call) error {
+// presumption is what a call takes for granted. It holds only if the client is in the right cluster.
+type presumption struct {
+	// creates says that the call makes something new. So it does if an agent in needs is missing.
+	creates bool
+	needs   []hawser.AgentID
+	// missingIsNew says that the caller begins a new agent if the call does not find it.
+	missingIsNew bool
+}
+
+// doubtFor returns the doubt that holds for a call with this context, or nil.
+func (c *conn) doubtFor(ctx context.Context) *doubt {
+	if d := c.router.doubt.Load(); d != nil && !harmless.Is(ctx) {
+		return d
+	}
+	return nil
+}
+
+// doubt notes and returns why the call waits.
+func (cl *call) doubt(d *doubt) error {
 	var others []string
 	for _, group := range []struct {
 		addresses []string
@@ -38,27 +57,30 @@ func (d *doubt) err(cl *call) error {
 			others = append(others, group.what+strings.Join(group.addresses, ", "))
 		}
 	}
-	return &hawser.Error{
+	cl.doubted = true
+	cl.last = &hawser.Error{
 		Code: hawser.CodeUnavailable, Op: cl.op, Key: cl.key,
 		Msg: fmt.Sprintf("only %d of %d endpoints are known to belong to cluster %s, which may be the wrong one: nothing new is made there, and what is missing there may exist elsewhere (%s); "+
 			"wait for the others, take addresses that are gone out of the endpoints, or name the cluster (Config.Cluster, --cluster)",
 			d.votes, d.endpoints, d.cluster, strings.Join(others, "; ")),
 	}
+	return cl.last
 }
 
 // checkNew refuses a call that would make something new while the client doubts its cluster.
-func (r *run) checkNew(ctx context.Context) error {
-	d := r.conn.router.doubt.Load()
-	if d == nil || !r.founds && len(r.needs) == 0 || harmless.Is(ctx) {
+func (cl *call) checkNew(ctx context.Context) error {
+	d := cl.conn.doubtFor(ctx)
+	if d == nil {
 		return nil
 	}
-	if r.founds {
-		return wire.ToStatus(r.doubt(d), wire.Leader{})
+	if cl.presumes.creates {
+		return wire.ToStatus(cl.doubt(d), wire.Leader{})
 	}
-	for _, agent := range r.needs {
-		err := r.conn.probe(ctx, agent)
+	for _, agent := range cl.presumes.needs {
+		show := hawserv1.NewStateClient(cl.conn.read("show", agent.String(), readOptions{})).Show
+		_, err := show(ctx, &hawserv1.ShowRequest{Agent: wire.AgentToProto(agent)})
 		if errors.Is(err, hawser.ErrNotFound) {
-			err = r.doubt(d)
+			err = cl.doubt(d)
 		}
 		if err != nil {
 			return wire.ToStatus(err, wire.Leader{})
@@ -67,20 +89,13 @@ func (r *run) checkNew(ctx context.Context) error {
 	return nil
 }
 
-// doubt notes and returns why the call waits.
-func (r *run) doubt(d *doubt) error {
-	r.last, r.doubted = d.err(r.call), true
-	return r.last
-}
-
-// hold notes that the call leads to the ownership of something. A lock exists only as long as
-// it is held.
-func (cl *call) hold(of hawser.Resource) {
+// acquires notes that the call leads to a claim or a lock. A lock exists only as long as it is held.
+func (cl *call) acquires(of hawser.Resource) {
 	cl.key = of.String()
 	if of.Kind == hawser.ResourceClaim {
-		cl.needs = []hawser.AgentID{of.Name}
+		cl.presumes.needs = []hawser.AgentID{of.Name}
 	} else {
-		cl.founds = true
+		cl.presumes.creates = true
 	}
 }
 
@@ -90,12 +105,6 @@ func mayCreate(id hawser.RequestID) []hawser.AgentID {
 		return nil
 	}
 	return []hawser.AgentID{id.Agent}
-}
-
-// probe returns nil when the agent exists in the cluster that the client is in.
-func (c *conn) probe(ctx context.Context, agent hawser.AgentID) error {
-	_, err := hawserv1.NewStateClient(c.read("show", agent.String(), readOptions{})).Show(ctx, &hawserv1.ShowRequest{Agent: wire.AgentToProto(agent)})
-	return err
 }
 
 // Pauses between two attempts to settle a doubt.
@@ -108,7 +117,7 @@ const (
 // gone over to the right one, or is closed.
 func (c *conn) settleDoubt() {
 	for pause := firstDoubtPause; c.router.doubt.Load() != nil; pause = min(2*pause, maxDoubtPause) {
-		if pauseFor(c.ctx, pause) != nil {
+		if !sleep.For(c.ctx, pause) {
 			return
 		}
 		endpoints := c.router.configured()

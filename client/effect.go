@@ -183,7 +183,7 @@ func (a *Agent) beginEffect(ctx context.Context, id string, policy hawser.Effect
 	cl := a.effectCall("begin effect", id)
 	cl.bytes, cl.queues = len(o.description), true // few answers bring a long result
 	if a.position().head == 0 {
-		cl.needs = []hawser.AgentID{a.id}
+		cl.presumes.needs = []hawser.AgentID{a.id}
 	}
 	resp, err := hawserv1.NewEffectsClient(cl).BeginEffect(ctx, req)
 	if err != nil {

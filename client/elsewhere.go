@@ -16,7 +16,7 @@ func (a *Agent) fetchElsewhere(ctx context.Context, o readOptions, t *tour, dama
 	c := a.client
 	asked := t.last()
 	for _, e := range c.others(ctx, asked) {
-		next := tour{leader: t.leader, tried: []*endpoint{asked}, hint: e}
+		next := tour{tried: []*endpoint{asked}, hint: e}
 		if cp, at, err = a.fetch(ctx, o, nil, &next); err == nil {
 			c.cfg.Logger.Warn("a node's copy of a version is damaged; another node's is sound",
 				"agent", a.id.String(), "version", cp.Version.Number, "damaged", asked.address, "sound", next.last().address, "error", damage)

@@ -4,6 +4,7 @@
 package client
 
 import (
+	"context"
 	"time"
 
 	"google.golang.org/grpc"
@@ -44,10 +45,10 @@ type endpoint struct {
 	met uint64
 	// foreign is the other cluster that it belongs to; zero for none.
 	foreign wire.ClusterID
-	// listeners are streams that only listen to the node; attended says that it is asked now
-	// and then whether it is there.
-	listeners map[*listener]struct{}
-	attended  bool
+	// listeners counts the streams that only listen to the node. heeded ends when the node falls
+	// silent; it is nil while nobody asks the node whether it is there.
+	listeners int
+	heeded    context.Context //nolint:containedctx // it tells many streams at once
 	// meeting holds a token while the node is being asked.
 	meeting chan struct{}
 }
@@ -77,6 +78,13 @@ func (e *endpoint) close() {
 type dialFunc func(address string, seen *traffic, line *exchange.Line, own ...grpc.DialOption) (*grpc.ClientConn, error)
 
 func (e *endpoint) ready() bool { return e.conn.GetState() == connectivity.Ready }
+
+// connect begins to connect in the background, so that the connection is there the next time.
+func (e *endpoint) connect() {
+	if e.conn.GetState() == connectivity.Idle {
+		e.conn.Connect()
+	}
+}
 
 const (
 	firstPenalty = 500 * time.Millisecond
@@ -135,7 +143,7 @@ func dialer(cfg Config) dialFunc {
 		options = append(options, grpc.WithChainUnaryInterceptor(staleUnary), grpc.WithChainStreamInterceptor(staleStream))
 	}
 	return func(address string, seen *traffic, line *exchange.Line, own ...grpc.DialOption) (*grpc.ClientConn, error) {
-		own = append(own, grpc.WithTransportCredentials(counted{creds, seen}))
+		own = append(own, grpc.WithTransportCredentials(recordingCredentials{creds, seen}))
 		own = append(append(own, options...), grpc.WithChainUnaryInterceptor(line.Unary), grpc.WithChainStreamInterceptor(line.Stream)) // behind those of the program
 		return grpc.NewClient("passthrough:///"+address, own...)
 	}

@@ -49,7 +49,7 @@ func (a *Agent) sendFork(ctx context.Context, source hawser.AgentID, o *forkOpti
 		Instance: a.client.cfg.Instance, Fence: o.fence,
 	}
 	cl := a.client.request("fork", id, repeat)
-	cl.needs, cl.queues = []hawser.AgentID{a.id}, true
+	cl.presumes.needs, cl.queues = []hawser.AgentID{a.id}, true
 	resp, err := hawserv1.NewStateClient(cl).Fork(ctx, req)
 	v := wire.VersionFromProto(resp.GetVersion())
 	if err == nil {

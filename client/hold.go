@@ -176,7 +176,7 @@ func (h *hold) ask(ctx context.Context, o holdOptions) error {
 		Generation: h.lease.generation,
 	}
 	cl := h.lease.client.change("acquire", h.resource.String())
-	cl.hold(h.resource)
+	cl.acquires(h.resource)
 	var err error
 	h.grant, err = hawserv1.NewCoordinationClient(cl).Acquire(ctx, req)
 	return err

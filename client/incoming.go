@@ -48,7 +48,7 @@ type incoming struct {
 
 // receive reads the stream to its end, or to where it makes no sense, which it
 // leaves in damage. Its error is that of the stream.
-func (in *incoming) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreResponse], at *attempt) error {
+func (in *incoming) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreResponse], cl *call) error {
 	for in.damage == nil {
 		m, err := stream.Recv()
 		switch {
@@ -63,9 +63,10 @@ func (in *incoming) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreRe
 			return err
 		case in.header == nil:
 			in.begin(m)
-			at.begun(min(in.version.Size, hawser.MaxStateSize))
+			cl.fromCopy = in.based
+			cl.receiving(min(in.version.Size, hawser.MaxStateSize))
 		}
-		at.motion.step()
+		cl.at.countdown.step()
 		in.add(m)
 	}
 	return nil

@@ -81,7 +81,7 @@ func FuzzIncoming(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		in := new(incoming)
 		before := bytes.Clone(base.state)
-		err := in.receive(&script{messages: unpack(b)}, &attempt{begun: func(int64) {}, motion: &motion{}})
+		err := in.receive(&script{messages: unpack(b)}, &call{progress: progress{at: &attempt{countdown: newCountdown(t.Context(), forever, &traffic{})}}})
 		if err != nil || in.damage != nil {
 			return
 		}

@@ -70,7 +70,7 @@ func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Re
 	var sent time.Duration
 	cl := c.change("open lease", l.id.String())
 	if of != nil {
-		cl.hold(*of)
+		cl.acquires(*of)
 	}
 	err := cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 		if sent == 0 {

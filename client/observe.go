@@ -19,11 +19,3 @@ type Call struct {
 	// Err is the error that the call returned, nil for success.
 	Err error
 }
-
-// tell tells the program of a call that has ended.
-func (r *run) tell(began time.Time, err error) {
-	r.conn.cfg.OnCall(Call{
-		Op: r.op, Key: r.key, Attempts: int(r.attempts), Took: time.Since(began), Err: err,
-		FromCopy: r.fromCopy != nil && r.fromCopy(),
-	})
-}

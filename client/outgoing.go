@@ -4,6 +4,8 @@
 package client
 
 import (
+	"cmp"
+
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/internal/record"
@@ -36,8 +38,9 @@ type outgoing struct {
 func (a *Agent) outgoing(state []byte) *outgoing {
 	base := a.client.cache.hold(a.id)
 	defer a.client.cache.release(base)
-	sum, found := digest(state, base)
-	return &outgoing{state: state, hash: sum, marks: found, crc: record.Checksum(state)}
+	o := &outgoing{state: state}
+	o.hash, o.crc, o.marks = digest(state, base)
+	return o
 }
 
 // choose decides in which form a request with this id sends the state: as the
@@ -54,12 +57,12 @@ func (o *outgoing) choose(c *cache, id hawser.RequestID) {
 		return
 	}
 	o.base, o.delta = base.versionAt, nil
-	if base.chain.NeedsKeyframe(0) {
+	if base.chain.NeedsKeyframe(0) || record.Unrelated(base.state, o.state) {
 		return
 	}
 	delta, ok := record.EncodeDelta(base.state, o.state)
 	if ok && len(delta.Data) <= record.MaxDelta && !base.chain.NeedsKeyframe(int64(len(delta.Data))) {
-		o.delta = &delta
+		o.delta = new(delta)
 	}
 }
 
@@ -69,6 +72,17 @@ func (o *outgoing) sendWhole() bool {
 	changed := o.delta != nil
 	o.whole, o.delta = true, nil
 	return changed
+}
+
+// fill puts the state into req, and tells the call its size and shape.
+func (o *outgoing) fill(cl *call, req *hawserv1.SaveRequest) {
+	req.Payload, req.StateSize, cl.shape = o.payload(), 0, unary
+	if cl.fromCopy = o.delta != nil; cl.fromCopy {
+		req.StateSize = uint64(len(o.state))
+	}
+	if cl.bytes = cmp.Or(len(req.GetPayload().GetData()), len(o.state)); cl.bytes > record.MaxInline {
+		cl.shape = transfers
+	}
 }
 
 // payload returns what an attempt sends. Without data the state is packed as it

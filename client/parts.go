@@ -17,21 +17,14 @@ import (
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
-// unendedError is the end of an attempt whose stream of requests did not come
-// to its end, without which a node executes nothing.
-type unendedError struct{ err error }
-
-func (e *unendedError) Error() string { return e.err.Error() }
-func (e *unendedError) Unwrap() error { return e.err }
-
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // partsStream sends a save in parts.
 type partsStream struct {
-	stream grpc.ClientStreamingClient[hawserv1.SavePartsRequest, hawserv1.SaveResponse]
-	motion *motion
-	parts  uint32
-	crc    uint32
+	stream    grpc.ClientStreamingClient[hawserv1.SavePartsRequest, hawserv1.SaveResponse]
+	countdown *countdown
+	parts     uint32
+	crc       uint32
 	// early is an answer that came before the end: an earlier attempt had made the
 	// version, so that the node needs no parts.
 	early *hawserv1.SaveResponse
@@ -41,11 +34,12 @@ type partsStream struct {
 // those of its data, or if it has none, of the state, packed on the way.
 func sendParts(ctx context.Context, cl *call, req *hawserv1.SaveRequest, state []byte) (*hawserv1.SaveResponse, error) {
 	cl.mark(req)
-	stream, err := hawserv1.NewStateClient(cl).SaveParts(wire.WithPatience(ctx, cl.at.limit))
+	cl.at.unfinished = true
+	stream, err := hawserv1.NewStateClient(cl).SaveParts(wire.WithPatience(ctx, cl.at.patience))
 	if err != nil {
-		return nil, &unendedError{err}
+		return nil, err
 	}
-	p := partsStream{stream: stream, motion: cl.at.motion}
+	p := partsStream{stream: stream, countdown: cl.at.countdown}
 	data := req.GetPayload().GetData()
 	if err := p.begin(req); err != nil {
 		return p.answer(err)
@@ -66,6 +60,7 @@ func sendParts(ctx context.Context, cl *call, req *hawserv1.SaveRequest, state [
 	if err != nil {
 		return p.answer(err)
 	}
+	cl.at.unfinished = false
 	return stream.CloseAndRecv()
 }
 
@@ -105,8 +100,7 @@ func (p *partsStream) send(m *hawserv1.SavePartsRequest) error {
 		}
 	}
 	if err == nil {
-		p.motion.step()
-		return nil
+		p.countdown.step()
 	}
-	return &unendedError{err}
+	return err
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -227,7 +228,7 @@ func (q *Questions) wait(ctx context.Context, to hawser.AgentID, id hawser.Messa
 	defer watching.Wait()
 	defer cancel(nil)
 	watching.Go(func() {
-		for pauseFor(ctx, lookAfter) == nil {
+		for sleep.For(ctx, lookAfter) {
 			if err := q.claim.client().checkAnswerer(ctx, to); err != nil {
 				cancel(err)
 			}

@@ -52,7 +52,7 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 	if a.err != nil {
 		return Checkpoint{}, a.err
 	}
-	ctx, cancel := a.client.movingBudget(ctx, int(a.position().size))
+	ctx, cancel := a.client.budget(ctx, int(a.position().size))
 	defer cancel()
 	if o.version != 0 {
 		cp, _, err := a.restore(ctx, o)
@@ -113,11 +113,11 @@ func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.
 	kept := a.client.cache.hold(a.id)
 	defer a.client.cache.release(kept)
 	base := o.nearest(a.id, kept)
-	t := tour{leader: !o.stale}
+	var t tour
 	cp, at, err := a.fetch(ctx, o, base, &t)
 	if base != nil && errors.Is(err, hawser.ErrCorrupt) {
 		a.client.cache.drop(base) // whoever is wrong, the whole state does without
-		t = tour{leader: !o.stale}
+		t = tour{}
 		cp, at, err = a.fetch(ctx, o, nil, &t)
 	}
 	if errors.Is(err, hawser.ErrCorrupt) {
@@ -139,17 +139,18 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *held, t *tour) (
 	}
 	var in *incoming
 	cl := a.client.read("restore", a.id.String(), o)
-	cl.bytes, cl.streams, cl.finds, cl.queues = int(a.position().size), true, true, true
-	cl.fromCopy = func() bool { return in != nil && in.based }
-	err := cl.run(ctx, ctx, t, func(ctx context.Context) (*hawserv1.Header, error) {
+	cl.bytes, cl.shape, cl.presumes.missingIsNew, cl.queues = int(a.position().size), transfers, true, true
+	cl.tour.tried, cl.tour.hint = t.tried, t.hint
+	err := cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 		stream, err := hawserv1.NewStateClient(cl).Restore(ctx, req, opts...)
 		if err != nil {
 			return nil, err
 		}
-		in = new(incoming)
-		err = in.receive(stream, cl.at)
+		in, cl.fromCopy = new(incoming), false
+		err = in.receive(stream, cl)
 		return in.header, err
 	})
+	*t = cl.tour
 	if err == nil {
 		err = in.damage
 	}

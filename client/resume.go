@@ -17,6 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -58,7 +59,7 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 	return func(yield func(P, error) bool) {
 		var broken error
 		left := false
-		cl.streams = true
+		cl.shape, cl.tour = listens, tour{leader: cl.tour.leader}
 		err := cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 			if left { // the client has gone over to another cluster since the attempt before
 				return nil, nil
@@ -72,7 +73,7 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 				return nil, endOf(err)
 			}
 			header := P(m).GetHeader()
-			cl.at.begun(-1)
+			cl.listening() //nolint:contextcheck // one goroutine asks the node for all streams
 			for err == nil && !left {
 				if left = !yield(m, nil); !left {
 					m, err = stream.Recv()
@@ -97,7 +98,7 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 
 // breathe waits a moment before a stream that has ended is opened again: one that ends as
 // soon as it has begun must not keep a processor busy.
-func breathe(ctx context.Context) { _ = pauseFor(ctx, rand.N(firstBackoff)) }
+func breathe(ctx context.Context) { sleep.For(ctx, rand.N(firstBackoff)) }
 
 // endOf turns the end of a stream that has not begun into an error.
 func endOf(err error) error {

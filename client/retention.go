@@ -68,11 +68,14 @@ func (c *Client) setRetention(ctx context.Context, op, prefix string, rules *haw
 	}
 	req := &hawserv1.SetRetentionRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Rules: rules, DryRun: o.dryRun}
 	cl := c.change(op, prefix)
+	cl.presumes.creates = true
 	if o.dryRun {
-		cl.write, cl.slow, cl.longer = false, dryRunTime, dryRunTime
+		cl = c.read(op, prefix, readOptions{})
+		cl.slow = dryRunTime
 	}
-	cl.founds = cl.write
-	resp, err := hawserv1.NewStateClient(cl).SetRetention(ctx, req)
+	budget, cancel := budgetOf(ctx, c.timeout(0)+cl.slow)
+	defer cancel()
+	resp, err := hawserv1.NewStateClient(cl).SetRetention(budget, req) //nolint:contextcheck // it derives from ctx
 	return Pruning{Agents: resp.GetAgents(), Versions: resp.GetVersions(), Bytes: int64(resp.GetBytes())}, err
 }
 

@@ -60,6 +60,12 @@ type tour struct {
 	patience time.Duration
 }
 
+// backTo sends the tour to e again.
+func (t *tour) backTo(e *endpoint) {
+	t.hint = e
+	t.tried = slices.DeleteFunc(t.tried, func(tried *endpoint) bool { return tried == e })
+}
+
 func newRouter(addresses []string, dial dialFunc) (*router, error) {
 	r := &router{dial: dial}
 	for _, address := range addresses {
@@ -96,21 +102,13 @@ func (r *router) pick(t *tour) (e *endpoint, alone bool, err error) {
 	}
 	e = r.bestLocked(t, untried)
 	if t.leader && r.leader != nil && r.leader != e {
-		r.connectLocked(r.leader)
+		r.leader.connect()
 	}
 	t.hint = nil
 	t.tried = append(t.tried, e)
 	t.patience = e.patience.Limit()
 	e.calls++
 	return e, len(candidates) == 1, nil
-}
-
-// connectLocked begins to connect, so that the connection is there the next
-// time. gRPC does it in the background.
-func (r *router) connectLocked(e *endpoint) {
-	if e.conn.GetState() == connectivity.Idle {
-		e.conn.Connect()
-	}
 }
 
 // candidatesLocked returns the endpoints in round-robin order: the configured
@@ -170,10 +168,14 @@ func (r *router) more(t *tour) bool {
 	})
 }
 
-// succeeded takes note of an answer and of what its header says.
-func (r *router) succeeded(e *endpoint, h *hawserv1.Header) {
+// succeeded takes note of an answer and of what its header says. silenced says that the node fell
+// silent afterwards.
+func (r *router) succeeded(e *endpoint, h *hawserv1.Header, silenced bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if silenced {
+		defer e.fail(time.Now())
+	}
 	e.calls--
 	e.failures, e.behind = 0, time.Time{}
 	if h.GetNode() == "" {
@@ -196,7 +198,7 @@ func (r *router) succeeded(e *endpoint, h *hawserv1.Header) {
 		leader.failures, leader.behind = 0, time.Time{}
 	}
 	r.leader, r.generation, r.term = leader, h.GetGeneration(), h.GetTerm()
-	r.connectLocked(leader)
+	leader.connect()
 }
 
 // answered takes note of a refusal, and sends the tour where it points.
@@ -218,14 +220,6 @@ func (r *router) answered(e *endpoint, t *tour, hint wire.Leader, putBehind bool
 	if !slices.Contains(t.tried, leader) {
 		t.hint = leader
 	}
-}
-
-// again sends the tour back to e, which gave the answer.
-func (r *router) again(e *endpoint, t *tour) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	t.hint = e
-	t.tried = slices.DeleteFunc(t.tried, func(tried *endpoint) bool { return tried == e })
 }
 
 // failed takes note of an attempt that got no answer.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/record"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -160,29 +159,20 @@ func (a *Agent) sendState(
 	out.choose(a.client.cache, id)
 	req.Request, req.ExpectVersion, req.Sha256 = wire.RequestToProto(id, 0), id.Expect, out.hash[:]
 	cl := a.client.request("save", id, repeat)
-	cl.most, cl.needs, cl.queues = len(out.state), mayCreate(id), true
-	prepare := func() {
-		req.Payload, req.StateSize = out.payload(), 0
-		if out.delta != nil {
-			req.StateSize = uint64(len(out.state))
+	cl.presumes.needs, cl.queues = mayCreate(id), true
+	out.fill(cl, req)
+	if out.delta != nil {
+		cl.amend = func(err error) bool {
+			if !errors.Is(err, hawser.ErrKeyframeNeeded) || !out.sendWhole() {
+				return false
+			}
+			out.fill(cl, req)
+			return true
 		}
-		if cl.bytes = len(req.GetPayload().GetData()); cl.bytes == 0 {
-			cl.bytes = len(out.state) // packed on the way
-		}
-		cl.streams = cl.bytes > record.MaxInline
-	}
-	prepare()
-	cl.fromCopy = func() bool { return out.delta != nil }
-	cl.amend = func(err error) bool {
-		if !errors.Is(err, hawser.ErrKeyframeNeeded) || !out.sendWhole() {
-			return false
-		}
-		prepare()
-		return true
 	}
 	err = cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
 		var err error
-		if cl.streams {
+		if cl.shape == transfers {
 			resp, err = sendParts(ctx, cl, req, out.state)
 		} else {
 			resp, err = hawserv1.NewStateClient(cl).Save(ctx, req)
@@ -203,12 +193,17 @@ func (a *Agent) sendSave(ctx context.Context, out *outgoing, req *hawserv1.SaveR
 		a.remember(id, err)
 		return hawser.Version{}, err
 	}
-	generation := hawser.Generation(resp.GetHeader().GetGeneration())
+	a.saved(out, v, resp.GetHeader(), resp.GetChain())
+	return v, nil
+}
+
+// saved moves the handle to the version that out has become, and keeps a copy of the state.
+func (a *Agent) saved(out *outgoing, v hawser.Version, h *hawserv1.Header, chain *hawserv1.Chain) {
+	generation := hawser.Generation(h.GetGeneration())
 	a.adopt(v, generation)
 	a.client.cache.keep(versionAt{
-		agent: a.id, number: v.Number, generation: generation, sha: v.SHA256, chain: wire.ChainFromProto(resp.GetChain()), marks: out.marks, crc: out.crc,
+		agent: a.id, number: v.Number, generation: generation, sha: v.SHA256, chain: wire.ChainFromProto(chain), marks: out.marks, crc: out.crc,
 	}, out.state)
-	return v, nil
 }
 
 // checkSaved compares what a node says it saved with what was sent.

@@ -259,9 +259,9 @@ func (j *jointSave) send(ctx context.Context) ([]hawser.Version, error) {
 		return nil, err
 	}
 	cl := j.client.request("save all", first, j.repeat && !j.parts[0].o.first)
-	cl.bytes, cl.most, cl.queues = size, j.size, true
+	cl.bytes, cl.queues = size, true
 	for _, p := range j.parts {
-		cl.needs = append(cl.needs, mayCreate(p.id)...)
+		cl.presumes.needs = append(cl.presumes.needs, mayCreate(p.id)...)
 	}
 	cl.amend = func(err error) bool {
 		p := j.blamed(err)
@@ -305,13 +305,8 @@ func (j *jointSave) adopt(resp *hawserv1.SaveAllResponse) ([]hawser.Version, err
 			return nil, j.failed(err)
 		}
 	}
-	generation := hawser.Generation(resp.GetHeader().GetGeneration())
 	for i, p := range j.parts {
-		v := versions[i]
-		p.agent.adopt(v, generation)
-		j.client.cache.keep(versionAt{
-			agent: p.agent.id, number: v.Number, generation: generation, sha: v.SHA256, chain: wire.ChainFromProto(resp.GetSaves()[i].GetChain()), marks: p.out.marks,
-		}, p.out.state)
+		p.agent.saved(p.out, versions[i], resp.GetHeader(), resp.GetSaves()[i].GetChain())
 	}
 	return versions, nil
 }

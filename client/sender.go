@@ -243,8 +243,8 @@ func (c *Client) sendMessage(
 		From: m.from, Fence: m.fence,
 	}
 	cl := c.change("send", m.to.String())
-	cl.repeat, cl.bytes, cl.needs, cl.queues = repeat, len(m.payload), []hawser.AgentID{m.to}, true
-	cl.settles = func(err error) bool { return errors.Is(err, hawser.ErrRequestMismatch) }
+	cl.repeat, cl.bytes, cl.presumes.needs, cl.queues = repeat, len(m.payload), []hawser.AgentID{m.to}, true
+	cl.settledBy = hawser.ErrRequestMismatch
 	resp, err := hawserv1.NewMessagesClient(cl).Send(ctx, req)
 	if errors.Is(err, hawser.ErrOutcomeUnknown) {
 		err = &hawser.UnknownMessageError{Agent: m.to, ID: id, Err: err}

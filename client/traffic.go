@@ -12,44 +12,44 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// traffic is what the connections of one endpoint have carried. It is safe for concurrent use.
+// traffic records when an endpoint has connected and when its node last sent bytes. It is safe for concurrent use.
 type traffic struct {
 	born time.Time
-	// handshakes counts the connections that were made.
+	// handshakes counts the connections. After a new one the client asks the node for its cluster again.
 	handshakes atomic.Uint64
-	// heard is how long after born the newest bytes came from the node.
+	// heard is the time from born to the newest bytes. They show that a slow line is alive.
 	heard atomic.Int64
 }
 
 // lastHeard returns when the newest bytes came from the node.
 func (t *traffic) lastHeard() time.Time { return t.born.Add(time.Duration(t.heard.Load())) }
 
-// counted are credentials that note the traffic: every new connection has a handshake, with
-// whatever dialer, and also in plain text.
-type counted struct {
+// recordingCredentials wraps transport credentials to record the traffic. gRPC passes every new
+// connection through them, also a connection without TLS or from the program's own dialer.
+type recordingCredentials struct {
 	credentials.TransportCredentials
 	seen *traffic
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (c counted) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (c recordingCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	c.seen.handshakes.Add(1)
-	return c.TransportCredentials.ClientHandshake(ctx, authority, heardConn{conn, c.seen}) //nolint:wrapcheck // gRPC reads it
+	return c.TransportCredentials.ClientHandshake(ctx, authority, recordingConn{conn, c.seen}) //nolint:wrapcheck // gRPC reads it
 }
 
 // Clone implements credentials.TransportCredentials.
-func (c counted) Clone() credentials.TransportCredentials {
-	return counted{c.TransportCredentials.Clone(), c.seen}
+func (c recordingCredentials) Clone() credentials.TransportCredentials {
+	return recordingCredentials{c.TransportCredentials.Clone(), c.seen}
 }
 
-// heardConn is a connection that notes when bytes arrive.
-type heardConn struct {
+// recordingConn records when bytes arrive on a connection.
+type recordingConn struct {
 	net.Conn
 	seen *traffic
 }
 
 // Read implements net.Conn.
-func (c heardConn) Read(b []byte) (int, error) {
+func (c recordingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
 		c.seen.heard.Store(int64(time.Since(c.seen.born)))

@@ -20,6 +20,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -97,7 +98,7 @@ func (x *initiator) run(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 		case hawser.TxnPending, hawser.TxnPrepared:
 		}
 		if (err == nil || isPassing(err)) && x.client.clock.now().Before(x.deadline.Add(decisionSlack)) &&
-			pauseFor(ctx, firstBackoff/2+rand.N(firstBackoff)) == nil {
+			sleep.For(ctx, firstBackoff/2+rand.N(firstBackoff)) {
 			continue
 		}
 		if !x.open && ctx.Err() == nil && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid)) && !x.renewed {

@@ -1,0 +1,37 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/sleep"
+)
+
+// The pause before a retry doubles from firstBackoff. It grows up to maxCallBackoff between the attempts
+// of a call, and up to maxWorkBackoff for the work of a transaction's participant.
+const (
+	firstBackoff   = 25 * time.Millisecond
+	maxCallBackoff = 400 * time.Millisecond
+	maxWorkBackoff = time.Second
+)
+
+// backOff makes the pause that follows so many earlier pauses, with a jitter of a quarter.
+func backOff(ctx context.Context, earlier int, longest time.Duration) {
+	d := min(firstBackoff<<min(earlier, 10), longest)
+	sleep.For(ctx, d*3/4+rand.N(d/2))
+}
+
+// insist calls f until it succeeds, ctx ends, or an error is not worth another attempt.
+func insist(ctx context.Context, worth func(error) bool, f func() error) error {
+	for pauses := 0; ctx.Err() == nil; pauses++ {
+		if err := f(); err == nil || ctx.Err() == nil && !worth(err) {
+			return err
+		}
+		backOff(ctx, pauses, maxWorkBackoff)
+	}
+	return context.Cause(ctx)
+}

@@ -1,0 +1,320 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/peer"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/wire"
+)
+
+// callState is a state in the life of a call. Each state is one method, which returns the next state.
+//
+//	state     method  when                                             next
+//	queued    queue   the window has room                              checking
+//	                  the budget ends                                  ended
+//	checking  check   the cluster is known, and the call may go there  sending
+//	                  otherwise                                        failed
+//	sending   send    the node answers, or the client is closed        ended
+//	                  the node refuses, and the request is amended     queued, for the same node
+//	                  the node refuses, or no answer comes             failed
+//	failed    decide  another attempt would be useless or harmful      ended
+//	                  this round has an endpoint left to try           queued
+//	                  otherwise                                        paused
+//	paused    pause   the backoff is over, or the budget ends          queued
+//	ended     result  returns nil, a refusal, "outcome unknown" or "not executed"
+type callState uint8
+
+const (
+	callQueued callState = iota
+	callChecking
+	callSending
+	callFailed
+	callPaused
+	callEnded
+)
+
+// progress is what a call has come to.
+type progress struct {
+	// place is the call's place in the window, from queued to the end of the attempt.
+	place stay
+	// at is the attempt, in the state sending; nil in the other states.
+	at *attempt
+	// attempts counts the attempts that have ended, and pauses the backoffs between them.
+	attempts, pauses uint32
+	// verdict is about the newest attempt that failed.
+	verdict verdict
+	// open says that an attempt may have been executed.
+	open bool
+	// stalled says that an attempt to upload a state ran out of time.
+	stalled bool
+	// A call ends as done, with the refusal final, or with neither. last is the most telling error
+	// so far, and doubted says that it is about the cluster.
+	done, doubted bool
+	final, last   error
+}
+
+// attempt is one attempt of a call.
+type attempt struct {
+	to *endpoint
+	// alone says that there is no other endpoint to go to.
+	alone bool
+	// peer has an address once the attempt has reached a connection. gRPC may write it late.
+	peer peer.Peer
+	// unfinished says that a stream of requests lacks its end, without which a node executes nothing.
+	unfinished bool
+	// countdown limits a stream; nil for a unary call. patience is how long the stream may stand still.
+	countdown *countdown
+	patience  time.Duration
+	// unlisten ends [conn.listen]; nil unless the attempt listens.
+	unlisten func() (silenced bool)
+}
+
+// sendFunc makes one attempt: it sends over the call, which is the connection to one node
+// meanwhile, and returns the header of the answer.
+type sendFunc func(ctx context.Context) (*hawserv1.Header, error)
+
+// do takes the call through its states, within the budget of the operation or else a budget of its
+// own. The error is a Hawser error.
+//
+//nolint:contextcheck // the budget derives from ctx
+func (cl *call) do(ctx context.Context, f sendFunc) error {
+	budget, release := budgetOf(ctx, cl.conn.timeout(cl.bytes))
+	defer release()
+	defer cl.place.end()
+	cl.progress = progress{open: cl.repeat}
+	if cl.repeat {
+		cl.attempts = 1
+	}
+	began := time.Now()
+	for state := callQueued; state != callEnded; {
+		switch state {
+		case callQueued:
+			state = cl.queue(budget)
+		case callChecking:
+			state = cl.check(budget)
+		case callSending:
+			state = cl.send(budget, f)
+		case callFailed:
+			state = cl.decide(budget)
+		case callPaused:
+			state = cl.pause(budget)
+		case callEnded:
+		}
+	}
+	err := cl.result(budget)
+	if tell := cl.conn.cfg.OnCall; tell != nil {
+		tell(Call{Op: cl.op, Key: cl.key, Attempts: int(cl.attempts), Took: time.Since(began), FromCopy: cl.fromCopy, Err: err})
+	}
+	return err
+}
+
+// queue waits for a place in the window, if the call needs one.
+func (cl *call) queue(ctx context.Context) callState {
+	err := ctx.Err()
+	if err == nil && cl.queues && cl.bytes <= record.MaxInline {
+		cl.place, err = cl.conn.window.enter(ctx, cl.bytes)
+	}
+	if err != nil {
+		return callEnded
+	}
+	return callChecking
+}
+
+// check finds out which cluster the client belongs to (contact.go), and holds back a call that
+// needs certainty about it (doubt.go).
+func (cl *call) check(ctx context.Context) callState {
+	err := cl.conn.contact(ctx, int(cl.attempts), cl.aboutNode)
+	if err == nil {
+		err = cl.checkNew(ctx)
+	}
+	if err == nil {
+		return callSending
+	}
+	cl.place.end()
+	cl.attempts++
+	cl.verdict = classify(err, false)
+	if _, lasts := errors.AsType[*lastingError](err); lasts {
+		cl.verdict.retry = hawser.RetryNever
+	} else if cl.verdict.retry != hawser.RetryNever {
+		cl.verdict.retry = hawser.RetryBackoff // all endpoints were asked
+	}
+	return callFailed
+}
+
+// send makes one attempt at the endpoint that the router picks. The window, the router and the
+// endpoint's patience learn from the attempt here, and nowhere else.
+func (cl *call) send(budget *countdown, f sendFunc) callState {
+	c := cl.conn
+	defer cl.place.end()
+	e, alone, err := c.router.pick(&cl.tour)
+	if err != nil {
+		cl.last = err
+		return callEnded
+	}
+	at := &attempt{to: e, alone: alone}
+	cl.at = at
+	began := time.Now()
+	header, met, err := cl.exchange(budget, f)
+	cl.at = nil
+	cl.attempts++
+	took := time.Since(began) - cl.slow - transferTime(cl.bytes) // without the time that the call itself needs
+	silenced := at.unlisten != nil && at.unlisten()
+	if err == nil {
+		cl.done, cl.place.answered = true, true
+		if cl.shape == unary { // the time that a stream needs is not known
+			e.patience.Answered(max(0, took))
+		}
+		c.learn(header)
+		c.clock.learn(header)
+		c.router.succeeded(e, header, silenced)
+		return callEnded
+	}
+
+	c.cfg.Logger.Debug("attempt failed", "op", cl.op, "key", cl.key, "endpoint", e.address, "attempt", cl.attempts, "error", err)
+	v := classify(err, at.peer.Addr != nil && !at.unfinished)
+	code := hawser.CodeOf(v.err)
+	cl.open = cl.open || met && v.executed && cl.kind != readOnly
+	cl.place.late = code == hawser.CodeOverloaded
+	if took >= cl.tour.patience-answerTime {
+		e.patience.Missed(cl.tour.patience)
+		cl.place.late = true
+		cl.stalled = cl.stalled || cl.shape == transfers && cl.kind != readOnly && code == hawser.CodeDeadline
+	}
+	switch {
+	case v.answered:
+		c.router.answered(e, &cl.tour, wire.HintOf(err), code == hawser.CodeUnavailable || code == hawser.CodeOutcomeUnknown)
+	case v.retry == hawser.RetryNever, errors.Is(budget.Err(), context.Canceled): // the endpoint is not at fault
+		c.router.answered(e, &cl.tour, wire.Leader{}, false)
+	default:
+		c.router.failed(e)
+	}
+
+	switch d := c.doubtFor(budget); {
+	case d != nil && code == hawser.CodeNotFound && cl.presumes.missingIsNew && !c.cfg.Stale:
+		v.err, v.retry = cl.doubt(d), hawser.RetryBackoff
+	case v.retry == hawser.RetryNever && cl.amend != nil && cl.amend(v.err):
+		cl.tour.backTo(e)
+		return callQueued
+	case alone && c.router.cluster().IsZero() && isLasting(err):
+		v.retry = hawser.RetryNever
+	}
+	cl.verdict = v
+	return callFailed
+}
+
+// exchange runs f if the attempt's node belongs to the client's cluster. The request names the
+// cluster, so a node of another cluster refuses it. Unless met is true, nothing was sent.
+func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met bool, err error) {
+	c, e := cl.conn, cl.at.to
+	ctx, cancel := cl.attemptContext(budget)
+	defer cancel()
+	if !cl.aboutNode {
+		if err := c.meet(ctx, e); err != nil {
+			return nil, false, err
+		}
+	}
+	if cl.kind != readOnly && (cl.kind != deduplicated || cl.id.Kind == hawser.RequestDelete || cl.id.Kind == hawser.RequestRollback) {
+		ctx = wire.WithInstance(ctx, c.cfg.Instance) // for the audit trail
+	}
+	h, err = f(wire.ForCluster(ctx, c.router.cluster()))
+	switch {
+	case err == nil:
+		err = c.admit(e, h)
+	case !cl.aboutNode && wire.Detailed(err) && !c.router.met(e):
+		// The connection is new. If it leads to another cluster, the refusal does not count.
+		if stranger := c.meet(ctx, e); hawser.CodeOf(wire.FromStatus(stranger)) == hawser.CodeWrongCluster {
+			err = stranger
+		}
+	}
+	return h, true, err
+}
+
+// decide says whether and when a call that has failed is sent again.
+func (cl *call) decide(ctx context.Context) callState {
+	v, router := cl.verdict, cl.conn.router
+	code, isSure := hawser.CodeOf(v.err), router.doubt.Load() == nil
+	// An earlier answer, or a doubt that lasts, says more than that time ran out.
+	if cl.last == nil || ctx.Err() == nil && (isSure || !cl.doubted) && code != hawser.CodeDeadline && code != hawser.CodeCanceled {
+		cl.last = v.err
+	}
+	switch _, allStrangers := router.strangers(); {
+	case v.retry == hawser.RetryNever, code == hawser.CodeWrongCluster && allStrangers && isSure:
+		cl.final = v.err
+		return callEnded
+	case ctx.Err() != nil, cl.kind == onlyOnce && cl.open, router.isClosed():
+		return callEnded
+	case v.retry != hawser.RetryBackoff && router.more(&cl.tour):
+		return callQueued
+	}
+	return callPaused
+}
+
+// pause waits before the next attempt, longer each time.
+func (cl *call) pause(ctx context.Context) callState {
+	backOff(ctx, int(cl.pauses), maxCallBackoff)
+	cl.pauses++
+	return callQueued
+}
+
+// result returns how the call has ended. A call that may have been executed is never reported as
+// failed, and a call that was certainly not executed is never reported as unknown.
+func (cl *call) result(ctx context.Context) error {
+	if cl.done {
+		return nil
+	}
+	cause := joinCause(ctx.Err(), cl.last)
+	switch {
+	case cl.final != nil && (!cl.open || cl.isSettled()):
+		return cl.final
+	case cl.final != nil:
+		return cl.unknown(cl.final)
+	case cl.open:
+		return cl.unknown(cause)
+	case cl.conn.router.isClosed():
+		return errClosed
+	case cl.last == nil || errors.Is(ctx.Err(), context.Canceled):
+		return notStarted(cl.op, cl.key, cause)
+	}
+	code := hawser.CodeOf(cl.last)
+	if code.Retry() == hawser.RetryNever || code == hawser.CodeNotLeader {
+		code = hawser.CodeUnavailable // no node answered, or none that leads
+	}
+	msg := fmt.Sprintf("not executed in %d attempts", cl.attempts)
+	if strangers, _ := cl.conn.router.strangers(); len(strangers) > 0 {
+		code = hawser.CodeUnavailable // the other endpoints do not answer
+		msg += "; not asked, because they belong to another cluster: " + strings.Join(strangers, ", ")
+	}
+	return &hawser.Error{Code: code, Op: cl.op, Key: cl.key, Msg: msg, Err: cause}
+}
+
+// isSettled reports whether the final refusal also tells what became of the earlier attempts.
+func (cl *call) isSettled() bool {
+	return cl.kind == deduplicated && wire.Settles(cl.id.Kind, cl.final) || errors.Is(cl.final, cl.settledBy) ||
+		cl.repeat && errors.Is(cl.final, hawser.ErrRequestExpired)
+}
+
+// unknown returns the error of a call that may have been executed.
+func (cl *call) unknown(cause error) error {
+	if hawser.CodeOf(cause) == hawser.CodeConflict {
+		cause = errors.New(cause.Error()) // for people; to programs it is unknown
+	}
+	if cl.kind == deduplicated {
+		return &hawser.UnknownOutcomeError{RequestID: cl.id, Err: cause}
+	}
+	advice := "look at the members before you repeat it"
+	if cl.kind == idempotent {
+		advice = "to repeat it does no harm"
+	}
+	return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: cl.op, Key: cl.key, Msg: "it may have been executed; " + advice, Err: cause}
+}

@@ -1,0 +1,23 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package sleep waits for a time, unless a context ends first.
+package sleep
+
+import (
+	"context"
+	"time"
+)
+
+// For waits for d or until ctx ends, and reports whether ctx still lasts.
+func For(ctx context.Context, d time.Duration) bool {
+	if d > 0 {
+		timer := time.NewTimer(d)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
