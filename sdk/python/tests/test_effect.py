@@ -247,3 +247,15 @@ def test_any_awaitable_is_awaited(hawser: testing.Server, agent: Agent) -> None:
     agent.save(0)
     assert asyncio.run(main()) == "receipt"
     assert agent.effect("pay", never) == "receipt"
+
+
+def test_a_program_resolves_effects(agent: Agent) -> None:
+    agent.save({})
+    for state in ("done", "retry", "failed"):
+        with pytest.raises(ZeroDivisionError):
+            agent.effect(state, lambda: 1 / 0)
+        agent.resolve_effect(state, state, reason="asked the bank", result=decimal.Decimal("9.90") if state == "done" else None)
+    assert agent.effect("done", never) == decimal.Decimal("9.90")
+    assert agent.effect("retry", lambda: "called") == "called"
+    with pytest.raises(EffectFailed, match="asked the bank"):
+        agent.effect("failed", never)

@@ -3,14 +3,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
+import datetime
 import threading
 from typing import Any
 
 import pytest
 from relay import Relay
+from wait import until
 
-from hawserdb import Agent, Corrupt, Done, Hawser, Turn, Unavailable, Watch, testing
+from hawserdb import Agent, Corrupt, Done, Hawser, HawserError, Invalid, NotFound, Turn, Unavailable, Watch, testing
 
 
 def test_goes_back_forks_and_compares(hawser: testing.Server, agent: Agent) -> None:
@@ -129,3 +132,38 @@ def test_a_list_is_no_dataclass_with_defaults(hawser: testing.Server, agent: Age
     agent.save(kind(7))
     agent.save([1, 2])
     assert hawser.run(agent.name, lambda _: Done, start=kind()) == kind(7)
+
+
+def test_undeletes_and_purges(hawser: testing.Server, agent: Agent) -> None:
+    def is_back() -> bool:
+        """Delete and undelete, which a node can do a moment after its start."""
+        agent.save({"step": 1})
+        agent.delete()
+        with contextlib.suppress(HawserError):
+            return agent.undelete().size > 0
+        return False
+
+    until(is_back)
+    assert agent.load() == {"step": 1}
+    for was_deleted in (False, True):
+        agent.save({"step": 2})
+        if was_deleted:
+            agent.delete()
+        hawser.agent(agent.name).delete(purge=True)
+        with pytest.raises(NotFound):
+            agent.undelete()
+        assert agent.load(default=None) is None
+
+
+def test_sets_retention(hawser: testing.Server, agent: Agent) -> None:
+    for step in range(5):
+        agent.save(step)
+    assert hawser.set_retention(agent.name, keep_last=2, dry_run=True) == 3
+    assert hawser.set_retention(agent.name, keep_within=datetime.timedelta(1), expire_after=datetime.timedelta(90)) == 0
+    rules = hawser.call("GET", "retention", query={"prefix": agent.name}).json()["rules"]
+    assert (rules["keep_within"], rules["expire_after"]) == ("24h0m0s", "2160h0m0s")
+    hawser.remove_retention(agent.name)
+    assert "source" not in hawser.call("GET", "retention", query={"prefix": agent.name}).json()
+    for wrong in ({}, {"keep_all": True, "keep_last": 1}, {"keep_within": 60}):
+        with pytest.raises(Invalid):
+            hawser.set_retention(agent.name, **wrong)

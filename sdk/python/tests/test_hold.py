@@ -148,3 +148,28 @@ def test_a_fork_does_not_own_what_its_parent_owns(hawser: testing.Server, agent:
                 os._exit(1)
         assert os.waitpid(child, 0)[1] == 0
         own.save("still the parent")
+
+
+def test_unclaim_lets_everybody_write(agent: Agent) -> None:
+    with agent.claim(ttl=60) as own:
+        own.save(1)
+        agent.unclaim("we edit it by hand")
+        with pytest.raises((Fenced, OwnershipLost)):
+            own.save(2)
+    assert agent.save(agent.load() + 2).number == 2
+
+
+def test_a_wait_for_a_lock_of_this_process_says_so(
+    hawser: testing.Server, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(hold, "SILENT", 0)
+
+    def take() -> None:
+        with hawser.lock("within itself"):
+            pass
+
+    inner = threading.Thread(target=take)
+    with hawser.lock("within itself", ttl=60):
+        inner.start()
+        until(lambda: "'within itself', which this process holds itself" in caplog.text)
+    inner.join()

@@ -14,11 +14,11 @@ import math
 import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, SupportsFloat, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypeVar, overload
 
 from . import _delta, _state
 from ._http import BYTES_PER_SECOND
-from .effect import Policy, run_once
+from .effect import Policy, resolution_of, run_once
 from .errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
 from .hold import LONG_POLL, TTL, Hold, held, now
 from .message import ANSWERS, NO_MESSAGES, Message, Messages
@@ -197,13 +197,14 @@ class Agent:
         overwrite: bool = False,
         path: str = "state/",
         wait: float = 0,
+        query: Mapping[str, str] | None = None,
     ) -> Answer:
         """Send a write under a new key. Conditions are what makes its repeat recognisable."""
         condition = self._condition()
         if overwrite:
             condition = self._latest()
         every = {"Idempotency-Key": secrets.token_hex(16), **headers, **condition, **self._fence()}
-        return self._db.call(method, path + self.name, headers=every, body=data, write=True, wait=wait)
+        return self._db.call(method, path + self.name, query=query, headers=every, body=data, write=True, wait=wait)
 
     def _condition(self) -> dict[str, str]:
         condition = {"If-Match": f'"{self.head}"'} if self.head else {"If-None-Match": "*"}
@@ -308,12 +309,29 @@ class Agent:
         query = {"label": [f"{key}={value}" for key, value in (label or {}).items()]}
         return map(Version.of, self._db._pages("versions/" + self.name, "versions", query, limit))
 
-    def delete(self) -> None:
-        """Delete the agent with all of its versions, unless somebody has saved since the last load."""
+    def delete(self, *, purge: bool = False) -> None:
+        """Delete the agent with all of its versions, unless somebody has saved since the last load.
+
+        :meth:`Agent.undelete` brings it back for 7 days, unless you set ``purge``. That also works for a deleted agent.
+        """
         if self.head == 0:
-            self.head = self.show().head
-        self._write("DELETE", None, {})
+            with contextlib.suppress(*[NotFound] if purge else []):
+                found = self.show()
+                self.head = found.head if found.version or not purge else 0
+        if self.head:
+            self._write("DELETE", None, {}, query={"purge": "true"} if purge else None)
+        else:
+            self._db.call("DELETE", "state/" + self.name, query={"purge": "true"}, headers=self._fence(), write=True)
         self.head, self._seen = 0, None
+
+    def undelete(self) -> Version:
+        """Bring back an agent that was deleted within 7 days, and return its newest version. Load it before you save."""
+        return Version.of(self._db.call("POST", "undelete/" + self.name, write=True).json())
+
+    def unclaim(self, reason: str) -> None:
+        """Take the agent from its owner, and let everybody write until the next claim."""
+        body, headers = json.dumps({"reason": reason}).encode(), {"Hawser-Instance": self._db.instance}
+        self._db.call("POST", "open/" + self.name, headers=headers, body=body, write=True)
 
     def rollback(self, version: int) -> Version:
         """Make an earlier version the newest again, by a new version. Nothing is lost.
@@ -438,6 +456,24 @@ class Agent:
         may_repeat = on_unknown == "retry" or (on_unknown is None and key_as is not None)
         with contextlib.nullcontext() if may_repeat else self._in_doubt():
             return run_once(self, id, call, args, on_unknown, key_as)
+
+    def resolve_effect(
+        self,
+        id: str,  # noqa: A002
+        state: Literal["done", "failed", "retry"],
+        *,
+        reason: str,
+        result: Any = None,
+        force: bool = False,
+    ) -> None:
+        """Record what became of an effect that has raised :class:`EffectUnknown`. ``reason`` says how you found out.
+
+        ``"done"``: it happened, and :meth:`Agent.effect` returns ``result``. ``"retry"``: it did not happen, and the
+        next attempt calls. ``"failed"``: it did not happen and must not. ``force`` is for an effect whose process
+        still owns the agent.
+        """
+        body = {"id": id, "state": state, "reason": reason, "force": force, **resolution_of(state, result)}
+        self._db.call("POST", "resolve/" + self.name, body=json.dumps(body).encode(), write=True)
 
     def _in_doubt(self) -> contextlib.AbstractContextManager[None]:
         """Return a block for a call whose outcome nobody would know after a takeover."""

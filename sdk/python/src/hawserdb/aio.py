@@ -182,6 +182,9 @@ class AsyncAgent:
     show = _awaited(Agent.show)
     versions = _iterated(Agent.versions)
     delete = _awaited(Agent.delete)
+    undelete = _awaited(Agent.undelete)
+    unclaim = _awaited(Agent.unclaim)
+    resolve_effect = _awaited(Agent.resolve_effect)
     rollback = _awaited(Agent.rollback)
     pin = _awaited(Agent.pin)
     remove = _awaited(Agent.remove)
@@ -426,6 +429,8 @@ class AsyncHawser:
         return AsyncAgent(self.sync.agent(name))
 
     agents = _iterated(Hawser.agents)
+    set_retention = _awaited(Hawser.set_retention)
+    remove_retention = _awaited(Hawser.remove_retention)
 
     async def save_all(self, states: Mapping[AsyncAgent, Any]) -> list[Version]:
         """Save several agents at once or none. See :meth:`Hawser.save_all`."""

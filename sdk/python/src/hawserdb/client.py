@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import datetime
+import json
 import os
 import secrets
 import socket
@@ -17,6 +19,7 @@ from ._http import DEFAULT_URL, Answer, Transport
 from ._proof import Proof, environment
 from .agent import Agent
 from .calls import CallPolicy
+from .errors import Invalid
 from .health import Checks, Vitals
 from .hold import TTL, Hold, Keeper, held
 from .message import Message, Sender
@@ -124,6 +127,38 @@ class Hawser:
     def agents(self, prefix: str = "", *, limit: int | None = None) -> Iterator[AgentInfo]:
         """Yield the agents below a prefix, by name."""
         return map(AgentInfo.of, self._pages("agents", "agents", {"prefix": prefix}, limit))
+
+    def set_retention(
+        self,
+        prefix: str = "",
+        *,
+        keep_last: int = 0,
+        keep_within: datetime.timedelta | None = None,
+        keep_hourly: int = 0,
+        keep_daily: int = 0,
+        keep_weekly: int = 0,
+        keep_all: bool = False,
+        expire_after: datetime.timedelta | None = None,
+        dry_run: bool = False,
+    ) -> int:
+        """Set which versions of the agents below a prefix are kept, and return how many versions that removes.
+
+        The rules are those of ``hawser retention set``. A version stays if any rule keeps it. ``expire_after``
+        deletes agents that nobody has changed for that time. ``dry_run`` changes nothing.
+        """
+        counts = {"keep_last": keep_last, "keep_hourly": keep_hourly, "keep_daily": keep_daily, "keep_weekly": keep_weekly}
+        if keep_all == any([*counts.values(), keep_within]):
+            raise Invalid("name either rules, such as keep_last=100, or keep_all=True")
+        times = {"keep_within": keep_within, "expire_after": expire_after}
+        if not all(time is None or isinstance(time, datetime.timedelta) for time in times.values()):
+            raise Invalid(f"keep_within and expire_after are a datetime.timedelta, not {keep_within!r} and {expire_after!r}")
+        body = json.dumps({**counts, **{name: f"{time.total_seconds():f}s" for name, time in times.items() if time}}).encode()
+        query = {"prefix": prefix, "dry_run": json.dumps(dry_run)}
+        return int(self.call("PUT", "retention", query=query, body=body).json()["versions"])
+
+    def remove_retention(self, prefix: str = "") -> None:
+        """Remove the rules of a prefix, so that those of the next shorter prefix count."""
+        self.call("DELETE", "retention", query={"prefix": prefix}, write=True)
 
     def save_all(self, states: Mapping[Agent, Any]) -> list[Version]:
         """Save several agents at once, each on top of what its handle has loaded, or none.

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar, cast
 from . import _state
 from ._receipt import Receipt, Stage, receipts_of
 from ._values import Values
-from .errors import EffectFailed, EffectResultGone, EffectSkipped, EffectUnknown, HawserError, NotDone, TooLarge
+from .errors import EffectFailed, EffectResultGone, EffectSkipped, EffectUnknown, HawserError, Invalid, NotDone, TooLarge
 from .message import payload_of
 
 if TYPE_CHECKING:
@@ -185,6 +185,17 @@ def _encode(result: Any) -> bytes | None:
         _decode(data)  # another process must be able to read it
         return data
     return None
+
+
+def resolution_of(state: str, result: Any) -> dict[str, str]:
+    """Return the part of a resolution that has its result."""
+    if state != "done":
+        if result is not None:
+            raise Invalid(f'only an effect that is "done" has a result, not one that is {state!r}')
+        return {}
+    if (data := _encode(result)) is None:
+        raise Invalid(f"a result of the type {type(result).__name__} cannot be kept; give one that JSON can hold")
+    return {"result": data.decode()}
 
 
 def _decode(data: bytes) -> Any:

@@ -120,7 +120,7 @@ class EffectUnknown(HawserError):
     """An effect began and nobody knows whether it happened. It is not run again."""
 
     code = "effect_unknown"
-    advice = "Find out at the other side, then record it with `hawser effect resolve`"
+    advice = "Find out at the other side, then record it with `hawser effect resolve` or agent.resolve_effect"
 
 
 class EffectSkipped(HawserError):

@@ -28,6 +28,7 @@ log = logging.getLogger("hawserdb")
 
 TTL = 3.0
 LONG_POLL = 20.0
+SILENT = 5.0  # seconds after which a wait without a timeout says what it waits for
 MOST_LATE = 3  # grants that come too late, after which a wait whose time is over ends
 QUEUED = 60.0  # seconds that a blocked process keeps its place in a queue: it must not hang with what it is granted
 
@@ -39,6 +40,7 @@ class Hold:
         self._db, self._path, self._query = db, f"{kind}/{name}", query
         self.name = name
         self.ttl = ttl
+        self._instance = ""  # the name under which it waits, if not that of the process
         self.lease = ""
         self.fence = ""
         """Proves the ownership to others: a later owner has a higher one."""
@@ -150,11 +152,27 @@ class Hold:
     def _acquire(self, timeout: float | None) -> None:
         """Wait for the ownership, by default without end. A wait that fails leaves the queue."""
         try:
-            if not self._borrow():
-                self._wait(None if timeout is None else now() + timeout)
+            if self._borrow():
+                return
+            try:
+                self._wait(now() + (SILENT if timeout is None else timeout))
+            except Busy:
+                if timeout is not None:
+                    raise
+                self._name_holders()
+                self._wait(None)
         except BaseException:
             self.release()
             raise
+
+    def _name_holders(self) -> None:
+        """Log what a wait without an end waits for. It may be a block of the caller."""
+        with contextlib.suppress(HawserError):
+            holders = [holder["instance"] for holder in self._db.call("GET", self._path).json()["holders"]]
+            if self._db.instance in holders:
+                log.warning("waiting for %r, which this process holds itself; within its own block the wait never ends", self.name)
+            elif holders:
+                log.info("waiting for %r, which %s holds", self.name, ", ".join(holders))
 
     def _borrow(self) -> bool:
         """Use the claim that `hawser agent run` holds for this process, which would wait for it for ever."""
@@ -203,7 +221,7 @@ class Hold:
         sent = now()
         self._confirmed, self.lease, self._reason = sent, secrets.token_hex(16), ""
         self._db._transport.call(
-            "PUT", "leases/" + self.lease, query={"ttl_ms": int(1000 * self.ttl), "instance": self._db.instance}
+            "PUT", "leases/" + self.lease, query={"ttl_ms": int(1000 * self.ttl), "instance": self._instance or self._db.instance}
         )
         self._slot = renewer.add(sent, sent + QUEUED)
         self._tell()
