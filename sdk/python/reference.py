@@ -35,7 +35,7 @@ EXPORTED = (
     "aio",
 )
 APART = {
-    "durable": ("durable/__init__", "durable/workflow", "durable/run", "durable/journal"),
+    "durable": ("durable/__init__", "durable/workflow", "durable/run", "durable/journal", "durable/steer"),
     "testing": ("testing",),
     "dev": ("dev",),
 }

@@ -205,8 +205,8 @@ def test_steps_run_beside_each_other(hawser: testing.Server) -> None:
     with working(hawser, pair):
         pair.start("pair", hawser=hawser)
         until(lambda: status(hawser, "pair") == "waiting")
+        durable.answer("pair", "three", hawser=hawser)  # which waits for the steps
         assert sorted(made) == ["0", "1"]
-        durable.answer("pair", "three", hawser=hawser)
         assert pair.result("pair", hawser=hawser) == [0, 1, "three"]
     assert sorted(made) == ["0", "1"]
 
@@ -239,7 +239,7 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch,
     guide = (pathlib.Path(__file__).parents[3] / "docs/durable.md").read_text()
     program, *_ = re.findall(r"```python\n(.*?)```", guide, re.DOTALL)
     (tmp_path / "orders.py").write_text(program)
-    [work, start, show, reply] = re.findall(r"(?m)^python (.*)$", guide)
+    [work, start, show, reply, *steering] = re.findall(r"(?m)^python (.*)$", guide)
     mine = Hawser().agent("runs/order-17")
 
     def run(line: str) -> str:
@@ -251,7 +251,12 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch,
             until(lambda: mine.show().version.labels["run"] == "waiting")  # type: ignore[union-attr]
             assert "Ship order 17? (yes, no)" in run(show)
             run(reply)
-            until(lambda: "result" in mine.load())
+            until(lambda: "result" in mine.load() and not mine.show().owner)
+            told = list(map(run, steering[:-1]))
+            orders.chain.start("order-18", 1)  # which this worker does not know
+            run(steering[-1])
         finally:
             worker.kill()
     assert mine.load()["result"] == "parcel 17"
+    assert told == ["run 'order-17' of orders:order is done\n", '"parcel 17"\n', "order-17\torder\tdone\t\n"]
+    assert (durable.status("order-18").state, durable.status("order-18").reason) == ("cancelled", "mistake")

@@ -19,6 +19,20 @@ searching ropes
 
 from .journal import answer
 from .run import AsyncRun, Run
+from .steer import RunCancelled, RunFailed, RunStatus, cancel, list, result, status  # noqa: A004
 from .workflow import WorkflowFunction, workflow
 
-__all__ = ["AsyncRun", "Run", "WorkflowFunction", "answer", "workflow"]
+__all__ = [
+    "AsyncRun",
+    "Run",
+    "RunCancelled",
+    "RunFailed",
+    "RunStatus",
+    "WorkflowFunction",
+    "answer",
+    "cancel",
+    "list",
+    "result",
+    "status",
+    "workflow",
+]

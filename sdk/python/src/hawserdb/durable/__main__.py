@@ -18,7 +18,8 @@ from typing import TextIO
 from ..client import Hawser
 from ..errors import HawserError
 from ..hold import TTL
-from .journal import DONE, PREFIX, STATUS, WORKFLOW, answer
+from . import steer
+from .journal import PREFIX, WAITING, answer
 from .worker import Worker
 from .workflow import WorkflowFunction
 
@@ -31,27 +32,42 @@ def main() -> None:
     worker.add_argument("module", help="as for python -m; it is imported")
     worker.add_argument("--threads", type=int, default=8, help="runs at a time (default: %(default)s)")
     worker.add_argument("--ttl", type=float, default=TTL, help="seconds after which a dead process loses its runs (default: 3)")
-    commands.add_parser("list", help="list the runs that are not done, and what they ask")
+    every = commands.add_parser("list", help="list the runs that have not ended, and what they ask")
+    every.add_argument("prefix", nargs="?", default="", help="the first segments of their ids")
+    every.add_argument("--all", action="store_true", help="also those that are done or cancelled")
+    status = commands.add_parser("status", help="show how a run stands, and what it waits for")
+    result = commands.add_parser("result", help="wait until a run is done, and print its result as JSON")
+    result.add_argument("--timeout", type=float, help="seconds to wait at most")
+    cancel = commands.add_parser("cancel", help="end a run for good")
+    cancel.add_argument("--reason", default="", help="why, for those who look at the run later")
     reply = commands.add_parser("answer", help="answer what a run asks")
-    reply.add_argument("run", help="its id")
+    for command in (status, result, cancel, reply):
+        command.add_argument("run", help="its id")
     reply.add_argument("answer", help="a text, or JSON with --json")
     reply.add_argument("--question", default="", help="the first words of the question, if there are several")
     reply.add_argument("--json", action="store_true", help="the answer is JSON")
     arguments = parser.parse_args()
+    logging.basicConfig(format="%(asctime)s %(message)s", level=logging.INFO, handlers=[Terminal()])
     try:
         if arguments.command == "work":
             work(arguments.module, arguments.threads, arguments.ttl)
         elif arguments.command == "list":
-            show()
+            show(arguments.prefix, arguments.all)
+        elif arguments.command == "status":
+            write(f"{steer.status(arguments.run)}\n")
+        elif arguments.command == "result":
+            steer.result(arguments.run, timeout=arguments.timeout)
+            write(json.dumps(Hawser().agent(PREFIX + arguments.run).load()["result"]) + "\n")  # as it is kept, without its types
+        elif arguments.command == "cancel":
+            steer.cancel(arguments.run, reason=arguments.reason)
         else:
             answer(arguments.run, json.loads(arguments.answer) if arguments.json else arguments.answer, question=arguments.question)
-    except (HawserError, json.JSONDecodeError) as error:
+    except (HawserError, TimeoutError, json.JSONDecodeError) as error:
         sys.exit(for_stream(sys.stderr, str(error)))
 
 
 def work(module: str, threads: int, ttl: float) -> None:
     """Do runs until SIGINT or SIGTERM. The second one ends the process at once."""
-    logging.basicConfig(format="%(asctime)s %(message)s", level=logging.INFO)
     sys.path.insert(0, "")
     try:
         names = vars(importlib.import_module(module))
@@ -79,19 +95,19 @@ def work(module: str, threads: int, ttl: float) -> None:
         thread.join()
 
 
-def show() -> None:
-    """Print a line for each run that is not done, and one for each of its questions."""
-    hawser = Hawser()
-    for agent in hawser.agents(PREFIX[:-1]):
-        labels = agent.version.labels if agent.version else {}
-        if labels.get(STATUS, DONE) == DONE:
-            continue
-        workflow = labels[WORKFLOW].rpartition(":")[2]
-        write(f"{agent.name.removeprefix(PREFIX)}\t{workflow}\t{labels[STATUS]}\t{agent.owner}\n")
-        for text, question in hawser.agent(agent.name).load()["questions"].items():
-            if "answer" not in question:
-                choices = ", ".join(map(str, question.get("choices", ())))
-                write(f"    {text}{f' ({choices})' if choices else ''}\n")
+def show(prefix: str, ended: bool) -> None:
+    """Print a line for each run, and one for each of its questions."""
+    for run in steer.list(prefix, ended=ended):
+        state = WAITING if run.state == "failed" else run.state  # as released; its question tells of the failure
+        write("\n    ".join([f"{run.id}\t{run.workflow.rpartition(':')[2]}\t{state}\t{run.owner}", *run._asked()]) + "\n")
+
+
+class Terminal(logging.StreamHandler):  # type: ignore[type-arg]
+    """Logs to stderr. The log quotes questions."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        """Return the text of a record."""
+        return for_stream(self.stream, super().format(record))
 
 
 def write(text: str) -> None:

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
+import math
 import sys
 import threading
-from collections.abc import Iterator, Sequence
+import time
+from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, NoReturn
@@ -27,11 +29,30 @@ SLOW = 30.0  # seconds after which the log names an attempt
 LIMIT = 3600.0  # seconds for an attempt without a timeout
 OVERDUE = 20  # ticks after an attempt's limit; counted, not timed, because the process may have been suspended
 FAILED, CHANGED = "The run has failed: ", "The program has changed"  # how two questions begin
+MOST_DEATHS = 5  # processes that ended in a row while a run did not get on
+DIED = f"The run was set aside: {MOST_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
+SHORT, LONG = 1.0, 60.0  # seconds of a pause for which a run always keeps its thread, and for which it may
 MOST_CAUSES = 20  # errors in a chain that are looked at
 
 
 class Stopped(BaseException):
-    """Ends a workflow in this process: it waits for a person, or belongs to another process. No program catches it."""
+    """Ends a workflow in this process: it waits for a person or a time, or belongs to another process. No program catches it."""
+
+
+class Clock:
+    """Seconds since 1970. For tests it skips the time for which a run only waits."""
+
+    def __init__(self, *, skips: bool = False) -> None:
+        self.skips, self._skipped = skips, 0.0
+        self.tick = TICK / 10 if skips else TICK
+
+    def __call__(self) -> float:
+        """Return the time."""
+        return time.time() + self._skipped
+
+    def skip_to(self, moment: float) -> None:
+        """Move on to a time, unless it has passed."""
+        self._skipped += max(moment - self(), 0)
 
 
 @dataclass(eq=False)
@@ -68,6 +89,9 @@ class Execution:
         self.has_ended = False  # the workflow has returned or failed
         self.is_stopped = False  # Stopped was raised before that
         self.is_waiting = False  # the run waits for a person
+        self.wake = math.inf  # when the run is to continue by itself
+        self.clock = Clock()
+        self.is_in_the_way: Callable[[], bool] = lambda: False  # of other runs that need its thread
         self.is_hung = False  # the run was given up during an attempt that does not end
         self.is_to_replay = False  # the next attempt of a step needs a new execution
         self.error: Exception | None = None
@@ -77,6 +101,8 @@ class Execution:
         self._raised: list[tuple[BaseException, str, int]] = []  # errors, each with its step and the count then
         self._replay = Replay(records, "")
         self._attempts: set[Attempt] = set()
+        self._pauses: dict[str, float] = {}  # running steps that wait, and until when
+        self._moves = 0  # how often a step has ended, or has begun or ended a pause
 
     def scope(self) -> tuple[Replay, str]:
         """Return the replay to which a step or question of the caller belongs, and the key of the step around it."""
@@ -112,12 +138,67 @@ class Execution:
         if self.closed.done() or self.journal.claim.over.done():
             self.stop()
 
-    def ask(self, question: str, choices: Sequence[Any] = (), error: Exception | None = None) -> Any:
-        """Return the answer to a question, or stop until there is one."""
+    def leave(self, key: str) -> None:
+        """Note that a step runs no longer."""
+        with self.lock:
+            self.running.discard(key)
+            self._moves += 1
+            self.lock.notify_all()
+
+    def pause(self, key: str, due: float) -> Generator[float, None, None]:
+        """Yield the seconds for which a step is to sleep, until a time. Stop if the run has nothing else to do for long."""
+        with self.lock:
+            self._pauses[key], self._moves = due, self._moves + 1
+        try:
+            seen = None  # the moves at the last look, if all steps paused then
+            while (left := due - self.clock()) > 0:
+                self.check()
+                with self.lock:
+                    outer = {
+                        one for one in self.running if self.clock.skips and any(k.startswith(f"{one} / ") for k in self._pauses)
+                    }
+                    last, seen = seen, None if self.running - self._pauses.keys() - outer else self._moves
+                    if seen is not None and seen == last:
+                        self._rest(min(self._pauses.values()))
+                yield min(left, self.clock.tick)
+            self.check()
+        finally:
+            with self.lock:
+                del self._pauses[key]
+                self._moves += 1
+
+    def _rest(self, wake: float) -> None:
+        """Give up the thread until a time, if that is worth a replay."""
+        left = wake - self.clock()
+        if self.clock.skips:
+            self.clock.skip_to(wake)
+        elif left > LONG or (left > SHORT and self.is_in_the_way()):
+            self.wake = min(self.wake, wake)
+            self.stop()
+
+    def ask(
+        self,
+        question: str,
+        choices: Sequence[Any] = (),
+        error: Exception | None = None,
+        *,
+        due: float = math.inf,
+        default: Any = None,
+    ) -> Any:
+        """Return the answer to a question, or stop until there is one. From the first ``due`` on, the answer is ``default``."""
+        question = printable(question)
         offered = [self.values.pack("answer", choice, "a choice") for choice in choices]
-        found = self.journal.ask(printable(question), [choice["answer"] for choice in offered])
+        fallback = self.values.pack("answer", default, "the default")
+        found = self.journal.ask(question, [choice["answer"] for choice in offered])
+        if "answer" not in found and due < math.inf:
+            due = found.get("until", due)
+            is_late = self.clock.skips or self.clock() >= due
+            found = self.journal.note(question, fallback if is_late else {**found, "until": due})
+            if self.clock.skips:
+                self.clock.skip_to(due)
         if "answer" not in found:
-            self.is_waiting = True
+            with self.lock:
+                self.is_waiting, self.wake = True, min(self.wake, due)
             self.stop(error)
         return self.restore("answer", next((choice for choice in offered if choice["answer"] == found["answer"]), found))
 
@@ -211,9 +292,13 @@ class Execution:
             thread.join()
 
     def _watch(self, ended: threading.Event) -> None:
+        shown = 0  # questions
         try:
             while not ended.wait(TICK):
                 self.journal.claim.confirm()
+                if self.is_waiting and self.is_stopped and self._attempts and shown < len(self.journal.questions):
+                    shown = len(self.journal.questions)
+                    self.journal.save(WAITING, self.wake)  # people see the question while the other steps end
                 with self.lock:
                     self._limit()
                     attempts = list(self._attempts)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 import threading
 import time
 from collections.abc import Mapping, Sequence
@@ -22,13 +23,21 @@ from .claim import LAST_PAUSE, Claim, log
 
 PREFIX = "runs/"
 STATUS, WORKFLOW = "run", "workflow"  # labels of each version
-OPEN, WAITING, DONE = "open", "waiting", "done"
+WAKE = "wake"  # the label with the time at which a run that sleeps or waits goes on, in seconds since 1970
+OPEN, SLEEPING, WAITING, DONE, CANCELLED = "open", "sleeping", "waiting", "done", "cancelled"
 OFFER = 3600.0  # seconds for which a process tries to record an outcome in a run that it has lost
 
 
-def labels_of(workflow: str, status: str) -> dict[str, str]:
+def labels_of(workflow: str, status: str, wake: float = math.inf) -> dict[str, str]:
     """Return the labels by which workers find a run."""
-    return {STATUS: status, WORKFLOW: workflow, **({FINISHED: "true"} if status == DONE else {})}
+    more = {FINISHED: "true"} if status in (DONE, CANCELLED) else {WAKE: str(wake)} if wake < math.inf else {}
+    return {STATUS: status, WORKFLOW: workflow, **more}
+
+
+def wake_of(labels: Mapping[str, str]) -> float:
+    """Return when a run is to be continued: 0 for now, infinity for never by itself. A node's answer leaves a stale WAKE."""
+    status = labels.get(STATUS)
+    return 0 if status == OPEN else float(labels.get(WAKE, "inf")) if status in (SLEEPING, WAITING) else math.inf
 
 
 def is_old(workflow: str) -> bool:
@@ -70,7 +79,7 @@ class Journal:
         self.is_old = is_old(found["workflow"])
         self._changing, self._saving = threading.Lock(), threading.Lock()
         self._changes = self._saved = 0
-        self._status = OPEN
+        self._status = OPEN, math.inf
 
     def step(self, key: str) -> dict[str, Any] | None:
         """Return the record of a step. Do not change it."""
@@ -95,6 +104,12 @@ class Journal:
         with self._changing:
             return self.questions.setdefault(question, {"choices": list(choices)} if choices else {})
 
+    def note(self, question: str, known: dict[str, Any]) -> dict[str, Any]:
+        """Replace what is known of a question, and return it."""
+        with self._changing:
+            self.questions[question] = known
+            return known
+
     def forget(self, question: str) -> None:
         """Have a question come up again."""
         with self._changing:
@@ -104,17 +119,18 @@ class Journal:
         """Return the questions that have no answer, with the answers from which to choose."""
         return {text: asked.get("choices", ()) for text, asked in self.questions.items() if "answer" not in asked}
 
-    def save(self, status: str = "") -> None:
+    def save(self, status: str = "", wake: float = math.inf) -> None:
         """Save all changes so far, and a new status. The call waits for the cluster, as Claim.save does."""
+        status = CANCELLED if "cancelled" in self.about else status  # also after a late receipt
         with self._changing:
             self._changes += 1
-            change, self._status = self._changes, status or self._status
+            change, self._status = self._changes, (status, wake) if status else self._status
         with self._saving:
             if self._saved >= change:
                 return
             with self._changing:
-                change, data, status = self._changes, self._data(), self._status
-            self.claim.save(data, labels_of(self.about["workflow"], status))
+                change, data, (status, wake) = self._changes, self._data(), self._status
+            self.claim.save(data, labels_of(self.about["workflow"], status, wake))
             self._saved = change
 
     def _data(self) -> bytes:
@@ -155,9 +171,11 @@ def answer(id: str, value: Any, *, question: str = "", hawser: Hawser | None = N
     """Answer what a run asks, so that a worker continues it. ``question`` names one of several, by its first words."""
     agent = client_of(hawser).agent(PREFIX + id)
     try:
-        agent.show()
+        info = agent.show()
     except NotFound:
         raise NotFound(f"there is no run {id!r}") from None
+    if info.owner and info.version and info.version.labels.get(STATUS) == WAITING:
+        log.info("the answer waits until %s has ended the steps of run %r", info.owner, id)
     with agent.claim() as own:
         journal = Journal(own)
         is_open = journal.open_questions()

@@ -53,6 +53,7 @@ class Replay:
         self.seen: dict[str, tuple[int, str]] = {}
         """How often each key has come up, and the digest of its arguments."""
         self.asked: collections.Counter[str] = collections.Counter()
+        self.sleeps = 0
         self._missing: set[str] = set()
         kept = settled(records)
         expected = {

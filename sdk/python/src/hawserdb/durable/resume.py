@@ -9,6 +9,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import inspect
+import math
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -16,15 +17,14 @@ from typing import Any
 from ..errors import OwnershipLost, TooLarge
 from ..hold import now
 from .claim import fire, log
-from .execution import CHANGED, FAILED, TICK, Execution, Stopped
+from .execution import CHANGED, DIED, FAILED, MOST_DEATHS, TICK, Execution, Stopped
 from .failure import describe
-from .journal import DONE, OPEN, WAITING, Journal
+from .journal import DONE, OPEN, SLEEPING, WAITING, Journal
 from .run import AsyncRun, Run, current
 from .step import FAILURES, Policy
 
 MOST_REASON = 500  # characters of an error in a question
-SUSPECT, MOST_DEATHS = 2, 5  # processes that ended in a row while a run did not get on
-DIED = f"The run was set aside: {MOST_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
+SUSPECT = 2  # processes that ended in a row while a run did not get on
 PATIENCE = 15.0  # seconds for which a suspect waits for other suspects; four times as long after each further death
 BODY = Policy()  # for errors of the workflow outside of its steps
 
@@ -56,9 +56,9 @@ def resume(function: Callable[..., Any], journal: Journal, on_begin: Callable[[E
                 _fail(execution, error)
                 raise
             log.warning("run %r goes on in a moment: %s", execution.id, describe(error))
-        concurrent.futures.wait([journal.claim.over], BODY.pause_after(failures))
+        concurrent.futures.wait([journal.claim.over], 0 if execution.clock.skips else BODY.pause_after(failures))
     with contextlib.suppress(OwnershipLost):
-        journal.save(WAITING if execution.is_waiting else OPEN)
+        journal.save(WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN, execution.wake)
         if execution.is_waiting:
             log.info("run %r waits for a person: %s", execution.id, " | ".join(journal.open_questions()))
     raise execution.error or Stopped

@@ -7,16 +7,22 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import datetime
 import inspect
+import math
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, TypeVar, cast
 
+from ..errors import Invalid
 from .execution import TICK, Execution, Stopped
 from .step import PAUSE, AsyncStep, Policy, Step
 
 __all__ = ["AsyncRun", "Run", "Stopped"]
 
 T = TypeVar("T")
+When = float | datetime.timedelta | datetime.datetime
+MOST_SECONDS = 1e9  # a larger number is probably a time since 1970
+LAST_DAY = datetime.datetime(9999, 1, 1, tzinfo=datetime.timezone.utc).timestamp()
 
 current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar("hawserdb run", default=None)
 """The run of the coroutine workflow in which the caller is, for adapters that are made before their run."""
@@ -59,7 +65,10 @@ class Run:
         """
         if inspect.iscoroutinefunction(call):
             raise TypeError(f"the function of step {key!r} is a coroutine function; make the workflow one too")
-        step = Step(self._execution, key, call, args, Policy(once, retries, pause, timeout))
+        return self._step(key, call, args, Policy(once, retries, pause, timeout))
+
+    def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
+        step = Step(self._execution, key, call, args, policy)
         try:
             if _complete(step.admit()):
                 _complete(step.work())
@@ -67,20 +76,48 @@ class Run:
             step.leave()
         return step.outcome()
 
-    def ask(self, question: str, *, choices: Sequence[Any] = ()) -> Any:
+    def sleep(self, until: When, *, key: str = "") -> None:
+        """Wait for some seconds or a ``timedelta``, or until a ``datetime``. A run that sleeps for long needs no process.
+
+        The end is recorded when the sleep first comes up. Sleeps are steps that are known by their
+        order; give those of parallel branches a ``key``.
+        """
+        self._step(*self._sleep(until, key))
+
+    def _sleep(self, until: When, key: str) -> tuple[str, Callable[[], None], Sequence[Any], Policy]:
+        """Return the step of a sleep."""
+        policy = Policy(due=self._time_of(until))
+        replay, _ = self._execution.scope()
+        with self._execution.lock:
+            replay.sleeps += not key
+            return f"(sleep {key or replay.sleeps})", lambda: None, (), policy
+
+    def _time_of(self, when: When) -> float:
+        """Return a time, or the end of a duration, in seconds since 1970."""
+        if isinstance(when, datetime.datetime):
+            return min(when.timestamp(), LAST_DAY)
+        seconds = when.total_seconds() if isinstance(when, datetime.timedelta) else when
+        if not (isinstance(seconds, (int, float)) and -math.inf < seconds < MOST_SECONDS):
+            raise Invalid(f"a wait takes seconds from now (up to 30 years), a timedelta or a datetime, not {when!r}")
+        return self._execution.clock() + seconds
+
+    def ask(self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None) -> Any:
         """Return the answer of a person, now or in days: until then the run needs no process.
 
         The question is known by its text. A text that comes up again is a new question, which ends
         with ``#2``. People answer with ``python -m hawserdb.durable answer``, programs with
         :func:`durable.answer`.
+
+        Without an answer after ``timeout``, which is given as for :meth:`durable.Run.sleep`, the
+        answer is ``default``. The time counts from when the question first came up.
         """
-        question = str(question)
+        question, due = str(question), math.inf if timeout is None or timeout == math.inf else self._time_of(timeout)
         replay, _ = self._execution.scope()
         with self._execution.lock:
             if not (replay.asked[question] and replay.is_in_old_part()):
                 replay.asked[question] += 1
             count = replay.asked[question]
-        return self._execution.ask(f"{question} #{count}" if count > 1 else question, choices)
+        return self._execution.ask(f"{question} #{count}" if count > 1 else question, choices, due=due, default=default)
 
     def _allows(self, question: str) -> bool:
         """Report whether a person allows the call of a tool. The question names the call, so a repeat gets the same answer."""
@@ -141,9 +178,13 @@ class AsyncRun:
         self._tasks.pop(task).leave()
         task.cancelled() or task.exception()  # the workflow may not look any more
 
-    async def ask(self, question: str, *, choices: Sequence[Any] = ()) -> Any:
+    async def sleep(self, until: When, *, key: str = "") -> None:
+        """Wait for a time, while other steps go on. See :meth:`durable.Run.sleep`."""
+        await self._step(*self.sync._sleep(until, key))
+
+    async def ask(self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None) -> Any:
         """Return the answer of a person. See :meth:`durable.Run.ask`."""
-        return self.sync.ask(question, choices=choices)
+        return self.sync.ask(question, choices=choices, timeout=timeout, default=default)
 
     async def _drain(self) -> None:
         """Wait until the steps that run are recorded. If another process has the run, cancel those that it will repeat."""

@@ -5,7 +5,8 @@
 
     state     record            next
     new       none              ready, after a person's answer if recorded steps are missing
-    ready     args, failures    running, after a pause if an attempt has failed
+    ready     args, failures,   running, at the time in next: after a failed attempt, or at the end of a sleep
+              next
     running   began             ready if the attempt may be repeated, else ended or in doubt
     in doubt  began, and once   ended by a late receipt or a person's result, or ready by "again"
               or a question
@@ -57,6 +58,7 @@ class Policy:
     retries: int | None = None
     pause: float = PAUSE
     timeout: float | None = None
+    due: float | None = None  # the time before which the first attempt does not begin; the first one given is recorded
     replays: bool = False  # the function refuses a second call, so a retry replays the workflow to get a new function
 
     def __post_init__(self) -> None:
@@ -128,9 +130,7 @@ class Step:
     def leave(self) -> None:
         """Note that the step runs no longer."""
         self._replay.leave(self.key)
-        with self._execution.lock:
-            self._execution.running.discard(self.key)
-            self._execution.lock.notify_all()
+        self._execution.leave(self.key)
 
     async def admit(self) -> bool:
         """Wait for the step's turn, settle what needs a person, and report whether the function has to be called."""
@@ -185,11 +185,17 @@ class Step:
     async def work(self) -> None:
         """Make attempts until the step has an outcome, and record it."""
         execution, policy = self._execution, self.policy
-        failures = (self._journal.step(self.key) or {}).get("failures", 0)
+        record = self._journal.step(self.key) or {}
+        failures = record.get("failures", 0)
+        due = record.get("next", execution.clock() + policy.pause_after(failures) if failures else None)
+        if policy.due is not None and not record:
+            due = policy.due
+            await self._block(self._save, {**self._base, "next": due})
         while True:
-            if failures:
-                await self._wait(execution.closed, policy.pause_after(failures))
-                execution.check()
+            if due is not None:
+                with contextlib.closing(execution.pause(self.key, due)) as pause:
+                    for seconds in pause:
+                        await self._wait(Future(), seconds)
             began = {**self._base, "began": secrets.token_hex(8), "failures": failures, **({"once": True} if policy.once else {})}
             await self._block(self._save, began)
             value, error = await self._attempt(began)
@@ -198,7 +204,8 @@ class Step:
                 self._error = error
                 return await self._finish(began, self._ended(value, error, began))
             log.warning("run %r goes on in a moment: attempt %d of step %r: %s", execution.id, failures, self.key, describe(error))
-            await self._finish(began, {**self._base, "failures": failures, "last": describe(error)})
+            due = execution.clock() + policy.pause_after(failures)
+            await self._finish(began, {**self._base, "failures": failures, "last": describe(error), "next": due})
             if policy.replays:
                 execution.is_to_replay = True
                 execution.stop()

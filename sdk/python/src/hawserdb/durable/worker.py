@@ -6,9 +6,9 @@
 from __future__ import annotations
 
 import concurrent.futures
-import contextlib
-import queue
+import math
 import threading
+import time
 from collections.abc import Mapping
 from concurrent.futures import Future
 
@@ -17,13 +17,15 @@ from ..calls import in_thread
 from ..client import Hawser
 from ..errors import Busy, HawserError, NotFound, OwnershipLost
 from ..hold import TTL, now
+from ..version import AgentInfo
 from ..watch import Watch
+from .backlog import Backlog
 from .claim import fire, log
 from .execution import CHANGED, Execution, Stopped
-from .journal import OPEN, PREFIX, STATUS, WAITING, WORKFLOW, is_old
+from .journal import PREFIX, STATUS, WAITING, WORKFLOW, is_old, wake_of
 from .workflow import WorkflowFunction
 
-MOST_FOUND = 1000  # runs that wait for a thread; more are found later
+MOST_STRANGERS = 1000  # workflows of other workers that the log names
 PAUSE = 1.0  # seconds until the next connection
 LINGER = 30.0  # seconds that a stopped worker waits for the cluster to record its outcomes
 YIELD = 3.0  # seconds for which a run of commit bc06c10a is left to a worker with the very file that started it
@@ -34,11 +36,9 @@ class Worker:
 
     def __init__(self, hawser: Hawser, workflows: Mapping[str, WorkflowFunction], threads: int, ttl: float = TTL) -> None:
         self._hawser, self._workflows, self._ttl = hawser, list(workflows.values()), ttl
-        self._found: queue.Queue[tuple[str, float] | None] = queue.Queue(MOST_FOUND)  # runs, and when they were found
+        self._backlog = Backlog(self._workflows, threads)
         self._threads = [threading.Thread(target=self._work, name=f"run {i}") for i in range(threads)]
         self._stopped = threading.Event()
-        self._lock = threading.Lock()  # guards _busy
-        self._busy: dict[str, bool] = {}  # the runs that threads have, and whether they were found again meanwhile
         self._executions: dict[str, Execution] = {}
         self._strangers: set[str] = set()  # workflows that the log has named
         self._events: Watch | None = None
@@ -56,14 +56,13 @@ class Worker:
                     self._stopped.wait(PAUSE)
         finally:
             self.stop()
-            for _ in self._threads:
-                self._found.put(None)
             for thread in self._threads:
                 thread.join()
 
     def stop(self) -> None:
         """End after the steps that run now. Their runs are continued elsewhere, or later."""
         self._stopped.set()
+        self._backlog.close()
         for execution in list(self._executions.values()):
             _close(execution)
         if self._events:
@@ -74,35 +73,41 @@ class Worker:
         with self._hawser.watch(PREFIX[:-1], kinds=["VERSION_SAVED", "CLAIM_ENDED"]) as events:
             self._events = events
             for agent in self._hawser.agents(PREFIX[:-1]):
-                labels = agent.version.labels if agent.version and not agent.owner else {}
-                if labels.get(STATUS) == OPEN or (labels.get(STATUS) == WAITING and is_old(labels.get(WORKFLOW, ":"))):
-                    self._put(agent.name)
+                if self._stopped.is_set():
+                    return
+                self._consider(agent)
             while not self._stopped.is_set():
                 event = next(events, None)
-                if event and (event.kind == "CLAIM_ENDED" or event.number == 1):
-                    self._put(event.name)
+                if event and (event.kind == "CLAIM_ENDED" or event.number == 1 or event.reason):  # an undelete has a reason
+                    try:
+                        self._consider(self._hawser.agent(event.name).show())
+                    except NotFound:
+                        self._backlog.forget(event.name)
 
-    def _put(self, name: str) -> None:
-        while not self._stopped.is_set():
-            with contextlib.suppress(queue.Full):
-                self._found.put((name, now()), timeout=PAUSE)
-                return
+    def _consider(self, agent: AgentInfo) -> None:
+        """Put a run into the backlog if it is one for this worker, now or at a known time."""
+        labels = agent.version.labels if agent.version and not agent.owner else {}
+        name = labels.get(WORKFLOW, ":")
+        wake = wake_of(labels)
+        if wake == math.inf and labels.get(STATUS) == WAITING and is_old(name):
+            wake = 0  # _choose_old judges it
+        if wake == math.inf:
+            self._backlog.forget(agent.name)
+        elif found := self._known_as(name):
+            self._backlog.add(agent.name, found[0], wake)
+        elif name not in self._strangers and len(self._strangers) < MOST_STRANGERS:
+            self._strangers.add(name)
+            log.info("run %r is left to other workers, as are all runs of the workflow %r", agent.name, name)
+
+    def _known_as(self, name: str) -> list[WorkflowFunction]:
+        return [workflow for workflow in self._workflows if name in workflow._names]
 
     def _work(self) -> None:
-        """Do one run after the other. Two threads never have the same run, because they would compete for it after an outage."""
-        while (found := self._found.get()) is not None:
-            name = found[0]
-            with self._lock:
-                self._busy[name] = name in self._busy
-                if self._busy[name]:
-                    continue
-            while True:
-                is_due = self._try(*found)
-                with self._lock:
-                    self._executions.pop(name, None)
-                    if not (self._busy.pop(name) or is_due) or self._stopped.is_set():
-                        break
-                    self._busy[name] = False
+        """Do one run after the other."""
+        while found := self._backlog.take():
+            is_due = self._try(*found)
+            self._executions.pop(found[0], None)
+            self._backlog.give_back(found[0], again=is_due)
 
     def _try(self, name: str, since: float) -> bool:
         """Do a run, and report whether to try it again."""
@@ -123,7 +128,7 @@ class Worker:
         return False
 
     def _do(self, agent: Agent, since: float) -> None:
-        """Do a run, unless it is done, waits for a person, or belongs to somebody."""
+        """Do a run, unless it has ended, waits for a person or a time, or belongs to somebody."""
         version = agent.show().version
         workflow = self._choose(agent, version.labels, since) if version else None
         if not version or not workflow:
@@ -135,6 +140,7 @@ class Worker:
 
             def note(execution: Execution) -> None:
                 self._executions[agent.name] = execution
+                execution.is_in_the_way = lambda: self._backlog.is_in_the_way(agent.name)
                 execution.journal.claim.over.add_done_callback(lambda _: fire(left) if execution.is_hung else None)
                 if self._stopped.is_set():
                     _close(execution)
@@ -147,14 +153,11 @@ class Worker:
 
     def _choose(self, agent: Agent, labels: Mapping[str, str], since: float) -> WorkflowFunction | None:
         """Return the workflow with which to continue a run now."""
-        name, status = labels.get(WORKFLOW, ":"), labels.get(STATUS)
-        found = [workflow for workflow in self._workflows if name in workflow._names]
-        if not found and status == OPEN and name not in self._strangers and len(self._strangers) < MOST_FOUND:
-            self._strangers.add(name)
-            log.info("run %r is left to other workers, as are all runs of the workflow %r", agent.name, name)
-        if found and is_old(name) and status in (OPEN, WAITING):
-            return self._choose_old(agent, found, status == WAITING, since)
-        return found[0] if found and status == OPEN else None
+        name, is_due = labels.get(WORKFLOW, ":"), wake_of(labels) <= time.time()
+        found = self._known_as(name)
+        if found and is_old(name) and (is_due or labels.get(STATUS) == WAITING):
+            return self._choose_old(agent, found, not is_due, since)
+        return found[0] if found and is_due else None
 
     def _choose_old(self, agent: Agent, found: list[WorkflowFunction], is_waiting: bool, since: float) -> WorkflowFunction | None:
         """Return the workflow for a run of commit bc06c10a. A run that has stopped for a changed file is judged anew."""

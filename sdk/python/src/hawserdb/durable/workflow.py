@@ -16,25 +16,30 @@ from typing import Any, overload
 
 from .._names import program_of
 from .._values import Values
-from ..agent import Agent, Owned
+from ..agent import Owned
 from ..client import Hawser, client_of
-from ..errors import Conflict, Fenced, HawserError, Invalid, OwnershipLost
+from ..errors import Busy, Conflict, Fenced, HawserError, Invalid, OwnershipLost
 from ..hold import TTL
+from ..version import Version
 from .claim import log
-from .execution import Execution, Stopped
-from .journal import DONE, OPEN, PREFIX, STATUS, Journal, is_old, labels_of
+from .execution import Clock, Execution, Stopped
+from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, Journal, is_old, labels_of, wake_of
 from .resume import resume
+from .steer import RunCancelled, result, wait_for
 from .step import PAUSE
 
 
 class WorkflowFunction:
     """A function that :func:`durable.workflow` has marked."""
 
-    def __init__(self, function: Callable[..., Any], name: str | None = None) -> None:
+    def __init__(self, function: Callable[..., Any], name: str | None = None, priority: int = 0, limit: int | None = None) -> None:
         if not callable(function):
             raise TypeError(f"a workflow is a function, not {function!r}; to name it, write @durable.workflow(name=...)")
         if name is not None and not (isinstance(name, str) and name):
             raise Invalid(f"the name of a workflow is a text that is not empty, not {name!r}")
+        if not isinstance(priority, int) or not (limit is None or (isinstance(limit, int) and limit > 0)):
+            raise Invalid(f"priority is a whole number, and limit a number of runs from 1 on, not {priority!r} and {limit!r}")
+        self._priority, self._limit = priority, limit
         self.__doc__ = function.__doc__
         self.name: str = name or function.__name__
         self.full_name = f"{program_of(str(function.__module__))}:{self.name}" if name is None else name
@@ -49,24 +54,33 @@ class WorkflowFunction:
         """Start a run, and return at once. A worker does it: ``python -m hawserdb.durable work MODULE``.
 
         ``id`` is yours, such as ``"order-17"``. The same run can be started again, which changes
-        nothing. The arguments are kept as the results of steps are.
+        nothing. The id of a deleted run is free again. The arguments are kept as the results of steps are.
         """
         agent = client_of(hawser).agent(PREFIX + id)
         begin = {"workflow": self.full_name, **Values().pack("input", args, "the input"), "questions": {}, "steps": {}}
-        try:
-            agent.save(begin, labels=labels_of(self.full_name, OPEN))
-        except (Conflict, Fenced):  # it was started before
-            found = agent.load()
-            given = Values(as_json=is_old(found["workflow"])).pack("input", args, "the input")
-            if found["workflow"] not in self._names or found["input"] != given["input"]:
-                raise Invalid(f"there is another run {id!r}, of {found['workflow']!r} with {found['input']!r}") from None
+        labels = labels_of(self.full_name, OPEN)
+        with contextlib.suppress(Conflict, Fenced):
+            if agent.save(begin, labels=labels).number > 1:  # workers hear of first versions, and of claims that end
+                with contextlib.suppress(Busy), agent.claim(timeout=0):
+                    pass
+            return
+        while (found := agent.load(default=None)) is None:  # a deleted run, which takes saves of owners only
+            with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=1) as own:
+                if own.load(default=None) is None:
+                    own.save(begin, labels=labels)
+        given = Values(as_json=is_old(found["workflow"])).pack("input", args, "the input")
+        if found["workflow"] not in self._names or found["input"] != given["input"]:
+            raise Invalid(f"there is another run {id!r}, of {found['workflow']!r} with {found['input']!r}")
 
-    def run(self, id: str, *args: Any, hawser: Hawser | None = None, ttl: float = TTL) -> Any:  # noqa: A002
+    def run(self, id: str, *args: Any, hawser: Hawser | None = None, ttl: float = TTL, skip_time: bool = False) -> Any:  # noqa: A002
         """Do a run in this process, and return its result. It starts the run, or continues it.
 
         If another process does the run, this one waits and takes over when that dies. While the
-        run waits for a person, so does this call. A run that had failed is tried again, as after
+        run waits for a person or a time, so does this call. A run that had failed is tried again, as after
         the answer ``again``, except that a step with ``once`` is not repeated.
+
+        ``skip_time`` is for tests: sleeps and the pauses of retries end at once, in their order, and
+        a question with a timeout gets its default.
         """
         if inspect.iscoroutinefunction(self._function) and _is_in_loop():
             raise TypeError(f"this would stop the event loop; write await asyncio.to_thread({self.name}.run, ...)")
@@ -74,40 +88,53 @@ class WorkflowFunction:
         self.start(id, *args, hawser=hawser)
         agent = hawser.agent(PREFIX + id)
         begun: list[Execution] = []
+        clock = Clock(skips=skip_time)
+
+        def note(execution: Execution) -> None:
+            execution.clock = clock
+            begun[:] = [execution]
+
+        def patience(version: Version, _: str) -> float:
+            return 0 if version.labels.get(STATUS) in (DONE, CANCELLED) else wake_of(version.labels) - clock()
+
         while True:
-            count = len(begun)
+            before = begun[:]
             try:
                 if begun:
-                    _await_status(agent, OPEN, DONE)
+                    wait_for(agent, patience)
                 with contextlib.suppress(Stopped, OwnershipLost), agent.claim(ttl=ttl) as own:
-                    return self._continue(own, begun.append, retry=not begun)
+                    return self._continue(own, note, retry=not begun)
             except HawserError as error:
-                if error.retry == "never" or len(begun) > count:  # else it is an outage, not the workflow's error
+                if error.retry == "never" or begun != before:  # else it is an outage, not the workflow's error
                     raise
                 log.warning("run %r is tried again in a moment: %s", id, error)
                 time.sleep(PAUSE)
 
-    def result(self, id: str, *, hawser: Hawser | None = None) -> Any:  # noqa: A002
-        """Wait until a run is done, and return its result. A value whose class this process lacks comes as JSON."""
-        agent = client_of(hawser).agent(PREFIX + id)
-        _await_status(agent, DONE)
-        return Values().unpack("result", agent.load(), strict=False)
+    def result(self, id: str, *, timeout: float | None = None, hawser: Hawser | None = None) -> Any:  # noqa: A002
+        """Wait until a run is done, and return its result. See :func:`durable.result`."""
+        return result(id, timeout=timeout, hawser=hawser)
 
     def _continue(self, own: Owned, on_begin: Callable[[Execution], object] = lambda _: None, *, retry: bool = False) -> Any:
         """Do the rest of a run that this process owns, and return the result."""
         journal = Journal(own)
         with contextlib.closing(journal.claim):
+            if "cancelled" in journal.about:
+                raise RunCancelled.of(own.name.removeprefix(PREFIX), journal.about)
             if "result" not in journal.about:
                 resume(self._function, journal, on_begin, retry=retry)
         return Values().unpack("result", journal.about, strict=False)
 
 
 @overload
-def workflow(function: Callable[..., Any], *, name: str | None = None) -> WorkflowFunction: ...
-@overload
-def workflow(*, name: str | None = None) -> Callable[[Callable[..., Any]], WorkflowFunction]: ...
 def workflow(
-    function: Callable[..., Any] | None = None, *, name: str | None = None
+    function: Callable[..., Any], *, name: str | None = None, priority: int = 0, limit: int | None = None
+) -> WorkflowFunction: ...
+@overload
+def workflow(
+    *, name: str | None = None, priority: int = 0, limit: int | None = None
+) -> Callable[[Callable[..., Any]], WorkflowFunction]: ...
+def workflow(
+    function: Callable[..., Any] | None = None, *, name: str | None = None, priority: int = 0, limit: int | None = None
 ) -> WorkflowFunction | Callable[[Callable[..., Any]], WorkflowFunction]:
     """Mark a function of a module as one that is run durably.
 
@@ -117,6 +144,9 @@ def workflow(
 
     Workers know a workflow by its module and its name. With ``@durable.workflow(name="billing")``
     they know it by that name, wherever the function moves.
+
+    A worker gives its next free thread to the workflow with the highest ``priority``, and does at
+    most ``limit`` runs of this workflow at a time.
 
     >>> from hawserdb import durable
     >>> def pay(number):
@@ -130,8 +160,8 @@ def workflow(
     'receipt 17'
     """
     if function is None:
-        return lambda function: WorkflowFunction(function, name)
-    return WorkflowFunction(function, name)
+        return lambda function: WorkflowFunction(function, name, priority, limit)
+    return WorkflowFunction(function, name, priority, limit)
 
 
 def _code_of(function: Callable[..., Any]) -> str:
@@ -149,13 +179,3 @@ def _is_in_loop() -> bool:
     except RuntimeError:
         return False
     return True
-
-
-def _await_status(agent: Agent, *wanted: str) -> None:
-    """Wait until a run has one of these statuses."""
-    with agent._db.watch(agent.name, kinds=["VERSION_SAVED"]) as events:
-        while True:
-            version = agent.show().version
-            if version and version.labels.get(STATUS) in wanted:
-                return
-            next(events)

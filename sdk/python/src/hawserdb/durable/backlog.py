@@ -1,0 +1,107 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""The runs that a worker knows of, and which of them comes next."""
+
+from __future__ import annotations
+
+import collections
+import heapq
+import threading
+import time
+from collections.abc import Sequence
+
+from ..hold import now
+from .workflow import WorkflowFunction
+
+LOOK = 1.0  # seconds between two looks at the clock, which may be set
+
+
+class Backlog:
+    """Hands runs to the threads of a worker. It keeps the name of each run that is open or waits for a time.
+
+    Two threads never have the same run, because they would compete for it after an outage.
+    """
+
+    def __init__(self, workflows: Sequence[WorkflowFunction], threads: int) -> None:
+        self._threads = threads
+        self._changed = threading.Condition()  # guards all below
+        self._due = {workflow: collections.OrderedDict[str, float]() for workflow in workflows}  # runs, and since when
+        self._later: dict[str, tuple[float, WorkflowFunction]] = {}  # runs, and when they wake
+        self._wakes: list[tuple[float, str]] = []  # a heap of _later, and of entries that were replaced
+        self._busy: dict[str, WorkflowFunction] = {}
+        self._again: set[str] = set()  # busy runs that were found again
+        self._is_closed = False
+
+    def add(self, name: str, workflow: WorkflowFunction, wake: float = 0) -> None:
+        """Note a run that is to be continued at a time, in seconds since 1970, or now."""
+        with self._changed:
+            if wake <= time.time():
+                self._later.pop(name, None)
+                self._queue(name, workflow)
+            elif self._later.get(name) != (wake, workflow):
+                self._later[name] = wake, workflow
+                heapq.heappush(self._wakes, (wake, name))
+                if len(self._wakes) > 2 * len(self._later):
+                    self._wakes = sorted((at, run) for run, (at, _) in self._later.items())
+            self._changed.notify()
+
+    def forget(self, name: str) -> None:
+        """Note that a run waits for no time."""
+        with self._changed:
+            self._later.pop(name, None)
+
+    def take(self) -> tuple[str, float] | None:
+        """Wait for a run, and return it with the time since which it is due. None means that the backlog is closed."""
+        with self._changed:
+            while not self._is_closed:
+                if workflow := self._next():
+                    name, since = self._due[workflow].popitem(last=False)
+                    if name not in self._busy:
+                        self._busy[name] = workflow
+                        self._changed.notify()
+                        return name, since
+                    self._again.add(name)
+                else:
+                    self._changed.wait(min(self._wakes[0][0] - time.time(), LOOK) if self._wakes else None)
+        return None
+
+    def give_back(self, name: str, *, again: bool) -> None:
+        """Note that a thread has finished with a run."""
+        with self._changed:
+            workflow = self._busy.pop(name)
+            if again or name in self._again:
+                self._again.discard(name)
+                self._queue(name, workflow)
+            self._changed.notify()
+
+    def is_in_the_way(self, name: str) -> bool:
+        """Report whether a busy run keeps another run from a thread, or from a place within its workflow's limit."""
+        with self._changed:
+            if self._next():
+                return len(self._busy) >= self._threads
+            return name in self._busy and bool(self._due[self._busy[name]])
+
+    def close(self) -> None:
+        """Hand out no more runs."""
+        with self._changed:
+            self._is_closed = True
+            self._changed.notify_all()
+
+    def _queue(self, name: str, workflow: WorkflowFunction) -> None:
+        if name in self._busy:
+            self._again.add(name)
+        else:
+            self._due[workflow].setdefault(name, now())
+
+    def _next(self) -> WorkflowFunction | None:
+        """Return the workflow whose oldest run comes next: by priority, then by the fewest threads, then by age."""
+        while self._wakes and self._wakes[0][0] <= time.time():
+            wake, name = heapq.heappop(self._wakes)
+            if name in self._later and self._later[name][0] == wake:
+                self._queue(name, self._later.pop(name)[1])
+        busy = collections.Counter(self._busy.values())
+        ready = [
+            workflow for workflow, runs in self._due.items() if runs and busy[workflow] < (workflow._limit or self._threads + 1)
+        ]
+        return min(ready, key=lambda one: (-one._priority, busy[one], next(iter(self._due[one].values()))), default=None)

@@ -1,0 +1,314 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Runs that wait for a time, and people who steer runs."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import datetime
+import math
+import pathlib
+import re
+import secrets
+import threading
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from outside import working
+from wait import until
+
+from hawserdb import Hawser, Invalid, NotFound, durable, testing
+from hawserdb.durable import execution
+from hawserdb.durable.backlog import Backlog
+from hawserdb.durable.run import Stopped
+
+DAY = datetime.timedelta(1)
+
+
+@pytest.fixture
+def db(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
+    """A namespace without runs, which is also the default."""
+    monkeypatch.setenv("HAWSER_URL", hawser.url)
+    monkeypatch.setenv("HAWSER_NAMESPACE", f"waits-{secrets.token_hex(4)}")
+    with Hawser() as client:
+        yield client
+
+
+def rests(run: str, state: str) -> durable.RunStatus:
+    """Wait until a run is in a state, without a process."""
+    until(lambda: (found := durable.status(run)).state == state and not found.owner)
+    return durable.status(run)
+
+
+def advance(db: Hawser, workflow: Any, run: str, days: float) -> Any:
+    """Continue a run once, so many days from now. Return its result, or its status."""
+    workflow.start(run)
+    try:
+        with db.agent(f"runs/{run}").claim(ttl=60) as own:
+            return workflow._continue(own, lambda found: found.clock.skip_to(found.clock() + days * 86400))
+    except Stopped:
+        return durable.status(run)
+
+
+def test_a_sleep_ends_at_the_time_that_was_first_recorded(db: Hawser) -> None:
+    made: list[int] = []
+
+    @durable.workflow
+    def remind(run: durable.Run) -> str:
+        for number in range(2):
+            run.sleep(2 * DAY)
+            run.step(f"mail {number}", made.append, number)
+        return "reminded"
+
+    first = advance(db, remind, "a", 0)
+    assert (first.state, list(first.steps)) == ("sleeping", ["(sleep 1)"])
+    assert round((first.wakes_at - first.updated_at) / DAY) == 2
+    assert (advance(db, remind, "a", 1).wakes_at, made) == (first.wakes_at, [])
+    assert (list(advance(db, remind, "a", 3).steps), made) == (["(sleep 2)"], [0])
+    assert (advance(db, remind, "a", 6), made) == ("reminded", [0, 1])
+
+
+def test_other_branches_go_on_beside_a_sleep(db: Hawser) -> None:
+    made: list[str] = []
+
+    @durable.workflow
+    async def both(run: durable.AsyncRun) -> None:
+        async def later(days: int) -> None:
+            await run.sleep(days * DAY, key=str(days))
+            await run.step(f"after {days}", made.append, f"after {days}")
+
+        async def work() -> None:
+            await run.step("long", asyncio.sleep, 3 * execution.TICK)
+            await run.step("next", made.append, "next")
+
+        await asyncio.gather(later(4), later(2), work())
+
+    assert (advance(db, both, "a", 0).state, made) == ("sleeping", ["next"])
+    assert (advance(db, both, "a", 3).state, made) == ("sleeping", ["next", "after 2"])
+    assert (advance(db, both, "a", 5), made) == (None, ["next", "after 2", "after 4"])
+
+
+def test_a_question_gets_its_default_unless_somebody_answers(db: Hawser) -> None:
+    @durable.workflow
+    def order(run: durable.Run) -> Any:
+        return [run.ask("Ship?", choices=["yes"], timeout=2 * DAY, default={"nobody"}), run.ask("Sure?", timeout=math.inf)]
+
+    first = advance(db, order, "late", 0)
+    assert (first.state, first.questions) == ("waiting", {"Ship?": ["yes"]})
+    assert advance(db, order, "late", 1).wakes_at == first.wakes_at
+    second = advance(db, order, "late", 3)
+    assert (second.questions, second.wakes_at) == ({"Sure?": []}, None)
+    durable.answer("late", "sure")
+    assert advance(db, order, "late", 0) == [{"nobody"}, "sure"]  # a clock that is behind changes nothing
+
+    advance(db, order, "answered", 0)
+    db.call("POST", "answers/runs/answered", body=b'{"question":"Ship?","answer":"yes"}')  # as the console does
+    assert durable.status("answered").wakes_at is None
+    advance(db, order, "answered", 3)
+    durable.answer("answered", "sure")
+    assert advance(db, order, "answered", 3) == ["yes", "sure"]
+
+
+def test_workers_and_callers_wake_runs(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(execution, "LONG", 0)
+
+    @durable.workflow
+    def nap(run: durable.Run) -> Any:
+        run.sleep(0.6)
+        return run.ask("Awake?", timeout=0.3, default="by itself")
+
+    assert nap.run("here", ttl=60) == "by itself"
+    advance(db, nap, "before the worker", 0)
+    with working(db, nap):
+        nap.start("new")
+        assert [nap.result(run, timeout=120) for run in ("before the worker", "new")] == ["by itself"] * 2
+
+
+def test_runs_that_wait_for_a_retry_make_room(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(execution, "LONG", math.inf)
+    made: list[str] = []
+
+    def send(run: str) -> None:
+        made.append(run)
+        raise ConnectionError("no mail server")
+
+    @durable.workflow
+    def mail(run: durable.Run) -> None:
+        run.step("send", send, run.id, pause=3600)
+
+    @durable.workflow
+    def order(run: durable.Run) -> int:
+        return 1
+
+    with working(db, mail, order):  # with two threads
+        for run in "ab":
+            mail.start(run)
+        until(lambda: len(made) == 2)
+        order.start("order")
+        assert order.result("order", timeout=120) == 1
+        assert "sleeping" in {run.state for run in durable.list()}
+    assert sorted(made) == ["a", "b"]
+    assert re.fullmatch(
+        r"waits until .* UTC; attempt 1 has failed: ConnectionError: no mail server", durable.status("a").steps["send"]
+    )
+
+
+def test_the_backlog_keeps_priorities_and_limits() -> None:
+    bulk, other, urgent = (durable.workflow(**more)(str) for more in ({"limit": 2}, {}, {"priority": 1}))  # type: ignore[call-overload]
+    backlog = Backlog([bulk, other, urgent], 6)
+    backlog.add("tomorrow", urgent, math.inf)
+    for name in ("b1", "b2", "b3", "o1", "o2", "u1", "u2"):
+        backlog.add(name, {"b": bulk, "o": other, "u": urgent}[name[0]])
+    assert [backlog.take()[0] for _ in range(6)] == ["u1", "u2", "b1", "o1", "b2", "o2"]  # type: ignore[index]
+    assert [backlog.is_in_the_way(name) for name in ("b1", "o1")] == [True, False]
+    backlog.add("o1", other)  # found again while a thread has it
+    for name in ("u1", "o1"):
+        backlog.give_back(name, again=False)
+    assert backlog.take()[0] == "o1"  # type: ignore[index]
+    backlog.give_back("b1", again=False)
+    assert backlog.take()[0] == "b3"  # type: ignore[index]
+    with pytest.raises(Invalid, match="limit"):
+        durable.workflow(limit=0)(str)
+
+
+def test_result_tells_why_there_is_none(db: Any) -> None:
+    errors = [ValueError("no number")]
+
+    @durable.workflow
+    def order(run: durable.Run) -> Any:
+        if errors:
+            raise errors.pop()
+        return run.ask("Ship?", choices=["yes", "no"])
+
+    with pytest.raises(NotFound, match="there is no run 'a'"):
+        order.result("a")
+    order.start("a")
+    with pytest.raises(TimeoutError, match=r"no result after 0\.05 s: run 'a' of .*order is open, and no worker has it"):
+        order.result("a", timeout=0.05)
+    with working(db, order):
+        with pytest.raises(durable.RunFailed, match="run 'a' has failed: ValueError: no number"):
+            order.result("a")
+        assert durable.status("a").state == "failed"
+        durable.answer("a", "again")
+        rests("a", "waiting")
+        with pytest.raises(TimeoutError, match=r"is waiting\s+Ship\? \(yes, no\)"):
+            durable.result("a", timeout=0)
+        durable.cancel("a", reason="a mistake")
+        with pytest.raises(durable.RunCancelled, match="run 'a' was cancelled: a mistake"):
+            order.result("a")
+    with pytest.raises(Invalid, match="asks nothing now"):
+        durable.answer("a", "yes")
+    assert db.call("GET", "waiting").json()["waiting"] == []
+    assert (list(durable.list()), [run.reason for run in durable.list(ended=True)]) == ([], ["a mistake"])
+
+
+def test_cancel_ends_a_run_during_a_step_and_keeps_its_receipt(db: Hawser) -> None:
+    began, may_end, made = threading.Event(), threading.Event(), []
+
+    def pay() -> str:
+        began.set()
+        assert may_end.wait(120)
+        return "receipt"
+
+    @durable.workflow
+    def order(run: durable.Run) -> None:
+        run.step("pay", pay)
+        run.step("ship", made.append, "ship")
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        running = pool.submit(order.run, "a")
+        try:
+            assert began.wait(120)
+            durable.cancel("a")
+            durable.cancel("a")
+            assert durable.status("a").steps == {"pay": "has begun attempt 1"}
+        finally:
+            may_end.set()
+        with pytest.raises(durable.RunCancelled):
+            running.result(120)
+    assert (durable.status("a").state, db.agent("runs/a").load()["steps"]["pay"]["result"], made) == ("cancelled", "receipt", [])
+
+
+def test_a_question_appears_beside_a_step_that_runs(db: Any) -> None:
+    began, may_end = threading.Event(), threading.Event()
+
+    @durable.workflow
+    async def order(run: durable.AsyncRun) -> Any:
+        async def ask() -> Any:
+            await asyncio.to_thread(began.wait, 120)
+            return await run.ask("Ship?")
+
+        return await asyncio.gather(run.step("research", lambda: began.set() or may_end.wait(120)), ask())
+
+    with working(db, order):
+        try:
+            order.start("a")
+            until(lambda: db.call("GET", "waiting").json()["waiting"])
+            found = durable.status("a")
+            assert (found.questions, list(found.steps)) == ({"Ship?": []}, ["research"])
+        finally:
+            may_end.set()
+        durable.answer("a", "yes")
+        assert order.result("a", timeout=120) == [True, "yes"]
+
+
+def test_the_id_of_a_deleted_run_is_free(db: Any) -> None:
+    @durable.workflow
+    def echo(run: durable.Run, number: int) -> int:
+        return number
+
+    echo.start("never begun", 0)
+    db.agent("runs/never begun").delete()
+    with working(db, echo):
+        echo.start("a", 1)
+        rests("a", "done")
+        with pytest.raises(Invalid, match="is done"):
+            durable.cancel("a")
+        db.agent("runs/a").delete()
+        for run in ("a", "never begun"):
+            echo.start(run, 2)
+            assert echo.result(run, timeout=120) == 2
+
+
+def test_a_test_skips_time(db: Hawser) -> None:
+    made: list[Any] = []
+
+    def flaky() -> None:
+        made.append("attempt")
+        if made.count("attempt") == 1:
+            raise ConnectionError
+
+    @durable.workflow
+    async def trial(run: durable.AsyncRun) -> Any:
+        async def nested() -> None:
+            await run.sleep(datetime.datetime.now() + DAY)
+            await run.step("flaky", flaky, pause=3600)
+
+        async def later() -> None:
+            await run.sleep(30 * DAY)
+            made.append("later")
+
+        await asyncio.gather(later(), run.step("outer", nested))
+        return await run.ask("Stay?", timeout=DAY, default="no")
+
+    assert trial.run("a", ttl=60, skip_time=True) == "no"
+    assert sorted(made) == ["attempt", "attempt", "later"]
+
+
+@pytest.mark.parametrize("wrong", [1.8e9, math.nan, "1h", None])
+def test_a_sleep_refuses_what_is_no_time(db: Hawser, wrong: Any) -> None:
+    with pytest.raises(Invalid, match="seconds from now"):
+        durable.workflow(lambda run: run.sleep(wrong)).run("a")
+
+
+def test_the_guide_runs(db: Any) -> None:
+    guide = (pathlib.Path(__file__).parents[3] / "docs/durable.md").read_text()
+    names: dict[str, Any] = {"durable": durable, "__name__": "guide"}
+    for block in re.findall(r"```python\n(.*?)```", guide[guide.index("## Waits") : guide.index("## Agents")], re.DOTALL):
+        exec(block, names)
+    today = datetime.date.today()
+    assert names["nightly"].run(f"nightly/{today}", today, skip_time=True) is None
+    assert [run.id for run in durable.list("nightly")] == [f"nightly/{today + DAY}"]
