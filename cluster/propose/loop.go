@@ -70,8 +70,7 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 		p.settleLocked()
 		return id, 0, false
 	}
-	b := p.batches.Get().(*batch) // the pool holds nothing else
-	b.bulk, b.queued = lane == &p.mu.bulk, now.Sub(lane.first.since)
+	b := &batch{bulk: lane == &p.mu.bulk, queued: now.Sub(lane.first.since), deadline: now.Add(applyTimeout)}
 	if !b.bulk {
 		p.mu.pace.leave(lane.count, now)
 	}
@@ -86,7 +85,6 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 		p.encoded = append(p.encoded, c.encoded)
 		size += len(c.encoded)
 	}
-	b.deadline = now.Add(applyTimeout)
 	id = p.nextIDLocked()
 	p.mu.registered[id] = b
 	if b.bulk {
@@ -227,7 +225,7 @@ func (p *Proposer) OnApplied(applied []fsm.Applied) {
 		now := time.Now()
 		if b != nil {
 			if !b.bulk {
-				p.mu.pace.answer(len(b.calls), b.age(now), now)
+				p.mu.pace.answer(b.calls, b.age(now), now)
 			}
 			p.nudgeLocked(now)
 		}
@@ -254,7 +252,4 @@ func (p *Proposer) finish(b *batch, results []fsm.Result) {
 		c.result = results[i]
 		c.end()
 	}
-	clear(b.calls)
-	b.calls = b.calls[:0]
-	p.batches.Put(b)
 }

@@ -29,10 +29,10 @@ func paced(t *testing.T, took time.Duration, test func(t *testing.T, r *rig)) {
 	})
 }
 
-// timed saves, and returns how long that took.
-func (r *rig) timed() time.Duration {
+// timed saves an agent, and returns how long that took.
+func (r *rig) timed(agent int) time.Duration {
 	began := time.Now()
-	if _, err := r.Submit(r.t.Context(), save(1, 100)); err != nil {
+	if _, err := r.Submit(r.t.Context(), save(agent, 100)); err != nil {
 		r.t.Error(err)
 	}
 	return time.Since(began)
@@ -51,27 +51,37 @@ func together(callers int, run func(caller int)) {
 func (r *rig) crowd(callers int) {
 	together(callers+1, func(i int) {
 		time.Sleep(time.Duration(min(i, 1))) // the others gather behind the first
-		r.timed()
+		r.timed(100 + i)
 	})
 }
 
-// Callers that save again soon after each answer travel in one entry. Without pacing they take
-// turns in two entries, and each save waits for the other entry first.
+// Callers that save again after each answer travel in one entry. Without pacing they take turns in
+// two entries, and each save waits for the other entry first.
 func TestPace_ClosedLoopSharesEntries(t *testing.T) {
-	for _, callers := range []int{8, 32, 64} {
+	for _, tt := range []struct {
+		callers, agents int // of each caller
+		away            time.Duration
+		each            int
+		took            time.Duration
+	}{
+		{8, 1, entryTime / 2, 6, entryTime * 3 / 2},
+		{64, 1, entryTime / 2, 48, entryTime * 3 / 2},
+		{64, 10, entryTime / 2, 48, entryTime * 3 / 2},
+		{64, 1, entryTime * 2, 32, entryTime * 5 / 2}, // half of them are late, as on a busy machine
+	} {
 		paced(t, entryTime, func(t *testing.T, r *rig) {
 			const saves = 50
 			var waited atomic.Int64
-			together(callers, func(i int) {
+			together(tt.callers, func(i int) {
 				random := rand.New(rand.NewPCG(1, uint64(i)))
-				for range saves {
-					time.Sleep(time.Duration(1 + random.Int64N(int64(entryTime/2))))
-					waited.Add(int64(r.timed()))
+				for n := range saves {
+					time.Sleep(time.Duration(1 + random.Int64N(int64(tt.away))))
+					waited.Add(int64(r.timed(i*tt.agents + n%tt.agents)))
 				}
 			})
-			s, mean := r.Stats(), time.Duration(waited.Load())/time.Duration(callers*saves)
-			if each := int(s.Commands / s.Batches); each < callers*2/3 || mean > entryTime*3/2 {
-				t.Errorf("%d callers: an entry has %d saves and a save takes %v, want two thirds of the callers and 1.5 x %v", callers, each, mean, entryTime)
+			s, mean := r.Stats(), time.Duration(waited.Load())/time.Duration(tt.callers*saves)
+			if each := int(s.Commands / s.Batches); each < tt.each || mean > tt.took {
+				t.Errorf("an entry has %d saves and a save takes %v, want %+v", each, mean, tt)
 			}
 		})
 	}
@@ -86,9 +96,9 @@ func TestPace_IndependentArrivalsHardlyWait(t *testing.T) {
 			random := rand.New(rand.NewPCG(2, 0))
 			var all sync.WaitGroup
 			var waited atomic.Int64
-			for range saves {
+			for i := range saves {
 				time.Sleep(time.Duration(1 + random.ExpFloat64()*float64(entryTime)/perEntry))
-				all.Go(func() { waited.Add(int64(r.timed())) })
+				all.Go(func() { waited.Add(int64(r.timed(i))) })
 			}
 			all.Wait()
 			if mean := time.Duration(waited.Load()) / time.Duration(saves); mean > entryTime*17/10 {
@@ -103,7 +113,7 @@ func TestPace_OneCallerNeverWaits(t *testing.T) {
 	paced(t, entryTime, func(t *testing.T, r *rig) {
 		for i := range 100 {
 			time.Sleep(time.Duration(i%4) * entryTime / 2)
-			if took := r.timed(); took != entryTime {
+			if took := r.timed(1); took != entryTime {
 				t.Fatalf("save %d took %v, want %v", i, took, entryTime)
 			}
 		}
@@ -116,13 +126,13 @@ func TestPace_CallersThatDoNotReturn(t *testing.T) {
 	for _, took := range []time.Duration{entryTime, time.Second} {
 		paced(t, took, func(t *testing.T, r *rig) {
 			r.crowd(20)
-			if got, want := r.timed(), took+min(took, maxPace); got != want {
+			if got, want := r.timed(1), took+min(took, maxPace); got != want {
 				t.Errorf("the save after a crowd took %v, want %v", got, want)
 			}
 			const rounds = 100
 			delayed := 0
 			for range rounds {
-				if r.crowd(20); r.timed() > took {
+				if r.crowd(20); r.timed(1) > took {
 					delayed++
 				}
 			}

@@ -28,7 +28,6 @@ type Proposer struct {
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 	calls    sync.Pool // of *call
-	batches  sync.Pool // of *batch
 	// wake has capacity 1; a full channel means that the loop will look.
 	wake chan struct{}
 	// ready is the ready term. Written under mu, read without.
@@ -86,7 +85,6 @@ func New(cfg Config) (*Proposer, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Proposer{cfg: cfg, cancel: cancel, wake: make(chan struct{}, 1), places: make(chan struct{}, cfg.maxBulk)}
 	p.calls.New = func() any { return &call{done: make(chan struct{}, 1)} }
-	p.batches.New = func() any { return new(batch) }
 	p.mu.registered, p.mu.readyChanged = make(map[fsm.BatchID]*batch), make(chan struct{})
 	_, _ = rand.Read(p.instance[:]) // documented never to fail
 	p.wg.Go(func() { p.run(ctx) })
@@ -128,7 +126,7 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 		note = p.cfg.Note(ctx, c)
 	}
 	waiting := p.encode(c, note, traits.Bytes)
-	waiting.patient = p.ballots.patient(c)
+	waiting.patient, waiting.agent = p.ballots.patient(c), traits.New.ID
 	if err := p.enqueue(waiting, traits.Bulk); err != nil {
 		p.reuse(waiting)
 		return fsm.Result{}, err
@@ -221,7 +219,7 @@ func (p *Proposer) enqueue(c *call, bulk bool) error {
 	}
 	q.push(c)
 	if !bulk {
-		p.mu.pace.arrive(c.since)
+		p.mu.pace.arrive(c)
 	}
 	p.nudgeLocked(c.since)
 	return nil

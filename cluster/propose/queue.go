@@ -6,6 +6,7 @@ package propose
 import (
 	"time"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 )
 
@@ -19,6 +20,8 @@ type call struct {
 	err    error
 	// patient: it may wait for others to go with; see ballots.
 	patient bool
+	// agent is the one that the command saves, zero for none; see pace.
+	agent hawser.AgentID
 
 	// Guarded by Proposer.mu. in is the queue that the call waits in, else nil; since when.
 	in    *queue
@@ -87,7 +90,7 @@ func (q *queue) drain() []*call {
 }
 
 // batch is the calls of one entry, from registration until somebody takes it
-// out of Proposer.batches. From then on it belongs to the taker.
+// out of Proposer.mu.registered. From then on it belongs to the taker.
 type batch struct {
 	calls []*call
 	// bulk says that they came from the bulk lane.
@@ -100,8 +103,8 @@ type batch struct {
 // age returns for how long the batch has been with raft.
 func (b *batch) age(now time.Time) time.Duration { return now.Sub(b.deadline) + applyTimeout }
 
-// fail ends all calls with one error. The batch is not used again: the loop
-// may still be reading the calls' buffers.
+// fail ends all calls with one error. They are not used again: the loop may still be
+// reading their buffers.
 func fail(calls []*call, err error) {
 	for _, c := range calls {
 		c.err = err
