@@ -220,30 +220,13 @@ func boolNumber(b bool) float64 {
 type callMetrics struct {
 	total   *prometheus.CounterVec
 	seconds *prometheus.HistogramVec
-	// series has the callSeries of each callKey that was seen.
-	series sync.Map
-}
-
-type callKey struct {
-	method string
-	code   hawser.Code
-}
-
-type callSeries struct {
-	total   prometheus.Counter
-	seconds prometheus.Observer
 }
 
 // observe counts a finished call.
 func (m *callMetrics) observe(method string, code hawser.Code, took time.Duration) {
-	found, ok := m.series.Load(callKey{method, code})
-	if !ok {
-		name := method[strings.LastIndexByte(method, '/')+1:]
-		found = callSeries{m.total.WithLabelValues(name, code.String()), m.seconds.WithLabelValues(name)}
-		m.series.Store(callKey{method, code}, found)
-	}
-	found.(callSeries).total.Inc()
-	found.(callSeries).seconds.Observe(took.Seconds())
+	name := method[strings.LastIndexByte(method, '/')+1:]
+	m.total.WithLabelValues(name, code.String()).Inc()
+	m.seconds.WithLabelValues(name).Observe(took.Seconds())
 }
 
 // exported is what a node exports.

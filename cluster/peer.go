@@ -6,7 +6,6 @@ package cluster
 import (
 	"google.golang.org/grpc"
 
-	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/internal/peerpb"
 )
@@ -29,15 +28,6 @@ func (n *Node) peersServer() *grpc.Server {
 		grpc.ChainUnaryInterceptor(path.Unary),
 		grpc.ChainStreamInterceptor(path.Stream))...)
 	peerpb.RegisterPeerServer(server, &peerServer{node: n})
-	hawserv1.RegisterStateServer(server, n.service)
-	hawserv1.RegisterClusterServer(server, n.service)
-	hawserv1.RegisterArchiveServer(server, n.service)
-	hawserv1.RegisterCoordinationServer(server, n.service)
-	hawserv1.RegisterTransactionsServer(server, n.service)
-	hawserv1.RegisterMessagesServer(server, n.service)
-	hawserv1.RegisterCutsServer(server, n.service)
-	hawserv1.RegisterEffectsServer(server, n.service)
-	hawserv1.RegisterHealthServer(server, n.service)
-	hawserv1.RegisterAccessServer(server, n.service)
+	n.service.Register(server)
 	return server
 }

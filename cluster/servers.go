@@ -118,29 +118,10 @@ func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *gr
 		grpc.ChainStreamInterceptor(admitted.stream, path.Stream, admitted.shares()),
 	}, secure...)...)
 	n.exchanges = exchange.NewServer(admitted, path.Unary)
-	all := registrars{server, n.exchanges}
-	hawserv1.RegisterStateServer(all, n.service)
-	hawserv1.RegisterClusterServer(all, n.service)
-	hawserv1.RegisterArchiveServer(all, n.service)
-	hawserv1.RegisterCoordinationServer(all, n.service)
-	hawserv1.RegisterTransactionsServer(all, n.service)
-	hawserv1.RegisterMessagesServer(all, n.service)
-	hawserv1.RegisterCutsServer(all, n.service)
-	hawserv1.RegisterEffectsServer(all, n.service)
-	hawserv1.RegisterHealthServer(all, n.service)
-	hawserv1.RegisterWatchServer(all, n.service)
-	hawserv1.RegisterAccessServer(all, n.service)
+	n.service.Register(server)
+	n.service.Register(n.exchanges)
+	hawserv1.RegisterWatchServer(server, n.service)
 	hawserv1.RegisterCallsServer(server, n.exchanges)
 	grpc_health_v1.RegisterHealthServer(server, n.health)
 	return server
-}
-
-// registrars take each service together.
-type registrars []grpc.ServiceRegistrar
-
-// RegisterService implements grpc.ServiceRegistrar.
-func (r registrars) RegisterService(desc *grpc.ServiceDesc, service any) {
-	for _, one := range r {
-		one.RegisterService(desc, service)
-	}
 }

@@ -61,25 +61,31 @@ func (e endable) Err() error {
 	return err
 }
 
-// paced is a stream whose other side may not keep it waiting.
+// paced is the stream of a call on a [Path]. If it came past Tap, its other side may not keep it waiting.
 type paced struct {
 	grpc.ServerStream
+	ctx     context.Context //nolint:containedctx // what grpc.ServerStream is made for
 	end     context.CancelCauseFunc
 	in, out pace
+	// first is the first request.
+	first any
 }
 
-// newPaced returns stream paced, or as it is if it did not come past Tap.
-func newPaced(stream grpc.ServerStream) grpc.ServerStream {
-	end, ok := stream.Context().Value(endKey{}).(context.CancelCauseFunc)
-	if !ok {
-		return stream
-	}
-	return &paced{ServerStream: stream, end: end, in: pace{left: longestWait}, out: pace{left: longestWait}}
+func newPaced(ctx context.Context, stream grpc.ServerStream) *paced {
+	end, _ := ctx.Value(endKey{}).(context.CancelCauseFunc)
+	return &paced{ServerStream: stream, ctx: ctx, end: end, in: pace{left: longestWait}, out: pace{left: longestWait}}
 }
+
+// Context implements grpc.ServerStream.
+func (p *paced) Context() context.Context { return p.ctx }
 
 // RecvMsg implements grpc.ServerStream.
 func (p *paced) RecvMsg(m any) error {
-	return p.in.wait(p.end, func() error { return p.ServerStream.RecvMsg(m) }, m)
+	err := p.in.wait(p.end, func() error { return p.ServerStream.RecvMsg(m) }, m)
+	if p.first == nil {
+		p.first = m
+	}
+	return err
 }
 
 // SendMsg implements grpc.ServerStream.
@@ -94,6 +100,9 @@ type pace struct{ left time.Duration }
 var errPace error = &hawser.Error{Code: hawser.CodeDeadline, Op: "stream", Msg: "the other side did not go on in time", Err: context.DeadlineExceeded}
 
 func (p *pace) wait(end context.CancelCauseFunc, move func() error, m any) error {
+	if end == nil {
+		return move()
+	}
 	begin := time.Now()
 	timer := time.AfterFunc(p.left, func() { end(errPace) })
 	err := move()

@@ -68,7 +68,8 @@ func TestStream_EndsWhatDoesNotGoOn(t *testing.T) {
 	} {
 		for _, receives := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				s := newPaced(tapped(t, hawserv1.State_Restore_FullMethodName, tt.after))
+				stream := tapped(t, hawserv1.State_Restore_FullMethodName, tt.after)
+				s := newPaced(stream.ctx, stream)
 				var err error
 				n := 0
 				for ; n < 1000 && err == nil; n++ {

@@ -123,14 +123,15 @@ func (p *Path) Stream(srv any, stream grpc.ServerStream, info *grpc.StreamServer
 	if err := p.Service.checkCluster(ctx); err != nil {
 		return err
 	}
-	return p.Trail.Stream(newPaced(wire.Within(ctx, stream)), method, func(stream grpc.ServerStream) error {
-		return p.Guard.Stream(stream, method, func(stream grpc.ServerStream) error {
-			if err := p.checkFilled(method); err != nil {
-				return err
-			}
-			return p.Limits.Stream(stream, method, func(stream grpc.ServerStream) error { return handler(srv, stream) })
-		})
+	paced := newPaced(ctx, stream)
+	err = p.Guard.Stream(paced, method, func(stream grpc.ServerStream) error {
+		if err := p.checkFilled(method); err != nil {
+			return err
+		}
+		return p.Limits.Stream(stream, method, func(stream grpc.ServerStream) error { return handler(srv, stream) })
 	})
+	p.Trail.Ended(ctx, method, paced.first, err)
+	return err
 }
 
 // begin returns the context of a call, and its span if it has one. req is nil for a stream.

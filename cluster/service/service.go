@@ -130,6 +130,18 @@ func New(waiting func() string) *Service {
 	}
 }
 
+// Register has a server answer with the services of s that other nodes may be asked for: all
+// except Watch.
+func (s *Service) Register(server grpc.ServiceRegistrar) {
+	for _, desc := range []*grpc.ServiceDesc{
+		&hawserv1.State_ServiceDesc, &hawserv1.Cluster_ServiceDesc, &hawserv1.Archive_ServiceDesc, &hawserv1.Coordination_ServiceDesc,
+		&hawserv1.Transactions_ServiceDesc, &hawserv1.Messages_ServiceDesc, &hawserv1.Cuts_ServiceDesc, &hawserv1.Effects_ServiceDesc,
+		&hawserv1.Health_ServiceDesc, &hawserv1.Access_ServiceDesc,
+	} {
+		server.RegisterService(desc, s)
+	}
+}
+
 // Start opens the Service for calls, unless Stop was called.
 func (s *Service) Start(b *Backend) {
 	b.leaders = new(leaders)

@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm/trail"
@@ -188,17 +186,12 @@ func (g *Gatherer) add(k kind, n uint64) {
 	g.counts[k] += n
 }
 
-// Note counts a call that ended with err, which is nil for a read that was answered.
-func (g *Gatherer) Note(ctx context.Context, method string, subject hawser.AgentID, err error) {
-	n := &trail.Note{}
-	sign(withSource(ctx), n)
-	g.add(kind{n.Identity, n.Proof, n.Address, n.Instance, path.Base(method), subject, hawser.CodeOf(err)}, 1)
-}
-
-// Ended notes a call that was refused, or a read. req is its first request. A nil Gatherer notes nothing.
+// Ended counts a call that was refused, or a read. req is its first request. A nil Gatherer counts nothing.
 func (g *Gatherer) Ended(ctx context.Context, method string, req any, err error) {
 	if g != nil && (isDenied(err) || g.notes(method)) {
-		g.Note(ctx, method, subjectOf(req), err)
+		n := &trail.Note{}
+		sign(withSource(ctx), n)
+		g.add(kind{n.Identity, n.Proof, n.Address, n.Instance, path.Base(method), subjectOf(req), hawser.CodeOf(err)}, 1)
 	}
 }
 
@@ -206,37 +199,6 @@ func (g *Gatherer) Ended(ctx context.Context, method string, req any, err error)
 // if reads are.
 func (g *Gatherer) notes(method string) bool {
 	return method == hawserv1.Archive_Export_FullMethodName || method == hawserv1.State_Restore_FullMethodName && g.reads.Load()
-}
-
-// Stream is Ended for a streaming call, which it makes.
-func (g *Gatherer) Stream(stream grpc.ServerStream, method string, handle func(grpc.ServerStream) error) error {
-	if g == nil {
-		return handle(stream)
-	}
-	isNoted := g.notes(method)
-	first := &firstMessage{ServerStream: stream}
-	err := handle(first)
-	if isDenied(err) || isNoted {
-		g.Note(stream.Context(), method, first.subject, err)
-	}
-	return err
-}
-
-// firstMessage keeps what the first request of a stream is about.
-type firstMessage struct {
-	grpc.ServerStream
-
-	subject hawser.AgentID
-	begun   bool
-}
-
-// RecvMsg implements grpc.ServerStream.
-func (f *firstMessage) RecvMsg(m any) error {
-	err := f.ServerStream.RecvMsg(m)
-	if !f.begun {
-		f.begun, f.subject = true, subjectOf(m)
-	}
-	return err //nolint:wrapcheck // gRPC reads it
 }
 
 // isDenied reports whether a call was refused because of who made it.

@@ -57,7 +57,7 @@ func TestGatherer_BoundsWhatIsRefused(t *testing.T) {
 			b.down = i > calls/3 && i < calls/2
 			b.Unlock()
 			ctx := access.With(t.Context(), access.Caller{Address: fmt.Sprintf("10.0.%d.%d", i>>8&255, i&255)})
-			g.Note(ctx, "/hawser.v1.State/Restore", hawser.AgentID{}, denied)
+			g.Ended(ctx, "/hawser.v1.State/Restore", nil, denied)
 			time.Sleep(10 * time.Millisecond)
 		}
 		time.Sleep(2 * lastPause)
