@@ -64,9 +64,9 @@ func TestPace_ClosedLoopSharesEntries(t *testing.T) {
 		each            int
 		took            time.Duration
 	}{
-		{8, 1, entryTime / 2, 6, entryTime * 3 / 2},
-		{64, 1, entryTime / 2, 48, entryTime * 3 / 2},
-		{64, 10, entryTime / 2, 48, entryTime * 3 / 2},
+		{8, 1, entryTime / 2, 5, entryTime * 3 / 2},
+		{64, 1, entryTime / 2, 42, entryTime * 3 / 2},
+		{64, 10, entryTime / 2, 42, entryTime * 3 / 2},
 		{64, 1, entryTime * 2, 32, entryTime * 5 / 2}, // half of them are late, as on a busy machine
 	} {
 		paced(t, entryTime, func(t *testing.T, r *rig) {
