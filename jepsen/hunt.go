@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -31,9 +30,9 @@ func hunt(ctx context.Context, plan Plan, names string) (code int, err error) {
 			return codeFailed, fmt.Errorf("not all of %q are mutants", names)
 		}
 	}
-	root, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/hawserdb/hawser").Output()
+	root, err := mutant.Root(ctx)
 	if err != nil {
-		return codeFailed, fmt.Errorf("find the module: %w", err)
+		return codeFailed, err
 	}
 	if slices.ContainsFunc(mutants, func(m mutant.Mutant) bool { return m.Test == "" }) {
 		if err := control(ctx, plan); err != nil {
@@ -43,7 +42,7 @@ func hunt(ctx context.Context, plan Plan, names string) (code int, err error) {
 	table := []string{"| mutant | found | in |", "|---|---|---|"}
 	for _, m := range mutants {
 		began := time.Now()
-		how, err := find(ctx, plan, m, strings.TrimSpace(string(root)))
+		how, err := find(ctx, plan, m, root)
 		if err != nil {
 			fmt.Println(strings.Join(table, "\n"))
 			return codeFailed, err

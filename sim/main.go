@@ -46,7 +46,7 @@ var errFound = errors.New("FAILED")
 type orders struct {
 	seed            uint64
 	seeds, parallel int
-	pace            int
+	pace, order     int
 	duration        time.Duration
 	workloads       []string
 	// Faults are drawn from kinds, unless isScripted.
@@ -62,7 +62,7 @@ type orders struct {
 // plan returns the plan of the i-th seed.
 func (o *orders) plan(i int) world.Plan {
 	p := world.Draw(o.seed+uint64(i), o.duration, o.workloads, o.kinds)
-	p.Pace = o.pace
+	p.Pace, p.Order = o.pace, o.order
 	if o.isScripted {
 		p.Faults = o.script
 	}
@@ -73,6 +73,7 @@ func parse(args []string) (*orders, error) {
 	o := new(orders)
 	flags := flag.NewFlagSet("sim", flag.ContinueOnError)
 	flags.Uint64Var(&o.seed, "seed", rand.Uint64N(1e9), "the first seed")
+	flags.IntVar(&o.order, "order", 0, "another number gives the same plan another history")
 	flags.IntVar(&o.seeds, "seeds", 1, "how many seeds to run, one after the other; with -mutants, at most for each")
 	flags.DurationVar(&o.duration, "duration", time.Minute, "virtual time of work and faults for each seed")
 	flags.IntVar(&o.pace, "pace", world.DefaultPace, "clients pause so many times as long as in jepsen; 1 is the full load")
@@ -133,8 +134,8 @@ func again(p world.Plan) string {
 	for i, f := range p.Faults {
 		faults[i] = f.String()
 	}
-	return fmt.Sprintf("go run ./sim -seed %d -duration %s -pace %d -workloads %s -faults %s",
-		p.Seed, p.Duration, p.Pace, strings.Join(p.Workloads, ","), cmp.Or(strings.Join(faults, ","), "none"))
+	return fmt.Sprintf("go run ./sim -seed %d -order %d -duration %s -pace %d -workloads %s -faults %s",
+		p.Seed, p.Order, p.Duration, p.Pace, strings.Join(p.Workloads, ","), cmp.Or(strings.Join(faults, ","), "none"))
 }
 
 func command(ctx context.Context, args []string, out io.Writer) (err error) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/mutant"
+	"github.com/hawserdb/hawser/sim/goruntime"
 	"github.com/hawserdb/hawser/sim/world"
 )
 
@@ -78,26 +79,20 @@ func (r *runner) open() (err error) {
 
 func (r *runner) close(hasFailed bool) error {
 	if r.keeps || hasFailed {
-		return os.RemoveAll(filepath.Join(r.dir, "sim"))
+		return os.RemoveAll(r.built())
 	}
 	return os.RemoveAll(r.dir)
 }
 
 // build builds the program for worlds, with more flags of the go command if there are any.
 func (r *runner) build(ctx context.Context, more ...string) (err error) {
-	if world.Runnable && len(more) == 0 {
-		r.program, err = os.Executable()
-		return err
+	if err = os.MkdirAll(r.built(), 0o700); err == nil {
+		r.program, err = goruntime.Link(ctx, r.built(), "github.com/hawserdb/hawser/sim", more...)
 	}
-	r.program = filepath.Join(r.dir, "sim")
-	args := slices.Concat([]string{"build", "-o", r.program}, world.BuildFlags(), more, []string{module + "/sim"})
-	if out, err := exec.CommandContext(ctx, "go", args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("build the simulator: %w\n%s", err, out)
-	}
-	return nil
+	return err
 }
 
-const module = "github.com/hawserdb/hawser"
+func (r *runner) built() string { return filepath.Join(r.dir, "built") }
 
 // lastWords finds why a Go program has ended.
 var lastWords = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
@@ -119,11 +114,7 @@ func (r *runner) run(ctx context.Context, plan world.Plan) (o outcome, err error
 	var result, log bytes.Buffer
 	cmd := exec.CommandContext(ctx, r.program, worldCommand, string(text))
 	cmd.Dir, cmd.Stdout, cmd.Stderr = o.dir, &result, &log
-	// With one thread no processor time goes into waking another.
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "TMPDIR="+o.dir, mutant.Switch+"="+r.mutant)
-	if _, err := cmd.StdinPipe(); err != nil { // the world ends when this process does
-		return o, err
-	}
+	cmd.Env = append(world.Environment(), mutant.Switch+"="+r.mutant)
 	ended := cmd.Run()
 	if err := errors.Join(ctx.Err(), os.WriteFile(filepath.Join(o.dir, "log"), log.Bytes(), 0o600)); err != nil {
 		return o, err
@@ -135,6 +126,9 @@ func (r *runner) run(ctx context.Context, plan world.Plan) (o outcome, err error
 		return o, json.Unmarshal(result.Bytes(), &o.Result)
 	}
 	words := lastWords.Find(log.Bytes())
+	if o.cpu > world.MostTime(plan)-time.Second {
+		words = fmt.Appendf(nil, "the run does not end within %s of processor time: repeat it, and send it SIGQUIT to see where it is", o.cpu)
+	}
 	if words == nil {
 		return o, fmt.Errorf("seed %d: %w\n%s", plan.Seed, ended, result.Bytes())
 	}

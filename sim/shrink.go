@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/sim/world"
 )
 
-// repeats is how often a failing plan is run again to see how often it fails.
+// repeats is how often a failing plan is run in other orders to see how often it fails.
 const repeats = 4
 
 // explain prints a failure, how often it comes again, and the smallest plan that it finds within some
@@ -25,13 +25,15 @@ func explain(ctx context.Context, failed outcome, runs int, run runFunc, out io.
 	describe(out, failed)
 	s := &shrinker{run: run, left: runs, smallest: failed}
 	tried, failures := min(repeats, runs), 0
-	for range tried {
-		if s.fails(ctx, failed.plan, 1) {
+	for i := range tried {
+		plan := failed.plan
+		if plan.Order += 1 + i; s.fails(ctx, plan, 1) {
 			failures++
 		}
 	}
+	s.smallest = failed
 	if tried > 0 && s.err == nil {
-		say(out, "it failed again in %d of %d runs", failures, tried)
+		say(out, "it failed again in %d of %d other orders", failures, tried)
 		// A plan that fails as often as this one is missed about once in seven times.
 		s.shrink(ctx, int(math.Ceil(2*float64(tried+1)/float64(failures+1)))-1)
 	}
@@ -67,7 +69,7 @@ type shrinker struct {
 	err      error
 }
 
-// fails reports whether one of some runs of a plan has a finding of the smallest, which that run then becomes.
+// fails reports whether one of some orders of a plan has a finding of the smallest, which that run then becomes.
 func (s *shrinker) fails(ctx context.Context, plan world.Plan, tries int) bool {
 	for ; tries > 0 && s.left > 0 && s.err == nil; tries-- {
 		var got outcome
@@ -79,6 +81,7 @@ func (s *shrinker) fails(ctx context.Context, plan world.Plan, tries int) bool {
 			s.smallest = got
 			return true
 		}
+		plan.Order++
 	}
 	return false
 }

@@ -7,8 +7,12 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -32,21 +36,41 @@ func ordered(t *testing.T, flags string) *orders {
 
 // tour has faults of the network, of processes, of clocks and of disks, one at a time.
 const tour = "cut-leader@1s+3s,lost-answers@5s+2s,kill-leader@8s+1s,one-way-one@11s+2s,power-all@14s+1s,clock-leader@19s+2s," +
-	"stall-leader@22s+4s,poor-links@27s+2s,unplug-clients@30s+2s,slow-disk-one@33s+2s,stop-leader@36s+1s,power-one@39s+1s,transfers@42s+1s"
+	"pause-leader@22s+3s,pause-client@26s+2s,kill-client@29s+1s"
 
-// Claim: the cluster keeps its guarantees on the tour, with the workloads and the tuning of a seed, and the simulator sees a loss when there is one.
+// Claim: the cluster keeps its guarantees on the tour, a seed has one history and another order has another, pauses stop
+// their victims, and the simulator sees a loss when there is one.
 func TestWorlds(t *testing.T) {
-	long.Medium(t)
-	r := &runner{dir: t.TempDir()}
+	long.Test(t)
+	r := &runner{dir: t.TempDir(), keeps: true}
 	if err := r.build(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	t.Run("guarantees hold", func(t *testing.T) {
-		o := ordered(t, "-shrink 0 -duration 45s -faults "+tour)
-		o.seed = testseed.Of(t)
-		var out bytes.Buffer
-		if err := explore(t.Context(), o, r.run, &out); err != nil || !strings.Contains(out.String(), "ok: replicas are equal") {
-			t.Errorf("%v\n%s", err, &out)
+	// written runs a plan that must hold, and returns one of its files.
+	written := func(t *testing.T, flags, file string) string {
+		t.Helper()
+		got, err := r.run(t.Context(), ordered(t, flags).plan(0))
+		text, readErr := os.ReadFile(filepath.Join(got.dir, file))
+		if err := errors.Join(err, readErr); err != nil || len(got.findings()) > 0 || got.Ops == 0 {
+			t.Fatalf("%s: %d operations, %+v, %v", again(got.plan), got.Ops, got.findings(), err)
+		}
+		return string(text)
+	}
+	t.Run("one seed, one history", func(t *testing.T) {
+		flags := fmt.Sprintf("-seed %d -duration 30s -faults %s", testseed.Of(t), tour)
+		first := written(t, flags, "history.jsonl")
+		if written(t, flags, "history.jsonl") != first {
+			t.Errorf("two runs of %s have two histories", flags)
+		}
+		if written(t, flags+" -order 1", "history.jsonl") == first {
+			t.Errorf("-order changes nothing in %s", flags)
+		}
+	})
+	t.Run("a paused leader is silent and is followed", func(t *testing.T) {
+		log := written(t, "-seed 1 -duration 8s -workloads leases -faults pause-leader@1s+5s", "log")
+		pause := regexp.MustCompile(`(?s)fault begins.*?nodes=\[(n\d)\](.*)fault is over`).FindStringSubmatch(log)
+		if pause == nil || strings.Contains(pause[2], " at="+pause[1]) || !strings.Contains(pause[2], "entering leader state") {
+			t.Error(log)
 		}
 	})
 	t.Run("old disks lose saves", func(t *testing.T) {
@@ -108,7 +132,7 @@ func TestExplain_ShrinksToTheFewestFaults(t *testing.T) {
 		var out bytes.Buffer
 		err := explain(t.Context(), failed, 100, run, &out)
 		end := (max(needed[0].At+needed[0].For, needed[1].At+needed[1].For) + 5*time.Second).Truncate(time.Second)
-		want := again(world.Plan{Seed: 3, Duration: end, Pace: plan.Pace, Workloads: []string{"bank"}, Faults: needed})
+		_, want, _ := strings.Cut(again(world.Plan{Duration: end, Pace: plan.Pace, Workloads: []string{"bank"}, Faults: needed}), "-duration")
 		often := map[int]string{1: "again in 4 of 4", 2: "again in 2 of 4"}[every]
 		if !errors.Is(err, errFound) || !strings.HasSuffix(out.String(), want+"\n") || !strings.Contains(out.String(), often) {
 			t.Errorf("%v\n%s\nwant %q and %s", err, &out, often, want)

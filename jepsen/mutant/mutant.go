@@ -39,6 +39,15 @@ type Mutant struct {
 // Ended is a node that ends by itself and that no fault explains.
 const Ended = "the end of a node"
 
+// Root returns the directory of the module, in which the files of mutants are.
+func Root(ctx context.Context) (string, error) {
+	root, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/hawserdb/hawser").Output()
+	if err != nil {
+		return "", fmt.Errorf("find the module: %w", err)
+	}
+	return strings.TrimSpace(string(root)), nil
+}
+
 // Build builds the program with the defect into dir, from the module's root. It
 // changes no file: the compiler is told to read another one.
 func (m Mutant) Build(ctx context.Context, root, dir string) (program string, err error) {

@@ -71,7 +71,7 @@ type Trial struct {
 func (t *Trial) Dial() (*client.Client, error) { return t.dial(workload.Harness, t.endpoints()) }
 
 func (t *Trial) dial(id int, endpoints []string) (*client.Client, error) {
-	return client.Dial(client.Config{Endpoints: endpoints, Files: t.Site.Files, DialOptions: t.Site.Through(id)})
+	return client.Dial(client.Config{Endpoints: endpoints, Instance: workload.Instance(), Files: t.Site.Files, DialOptions: t.Site.Through(id)})
 }
 
 func (t *Trial) endpoints() (all []string) {

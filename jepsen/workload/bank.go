@@ -199,7 +199,7 @@ func (b *Bank) another(ctx context.Context, id int, conn *client.Client) *client
 			endpoints = append(endpoints, m.ClientAddress)
 		}
 	}
-	other, err := client.Dial(client.Config{Endpoints: endpoints, Files: b.site.Files, DialOptions: b.site.Through(id)})
+	other, err := client.Dial(client.Config{Endpoints: endpoints, Instance: Instance(), Files: b.site.Files, DialOptions: b.site.Through(id)})
 	if err != nil {
 		return conn
 	}

@@ -5,6 +5,7 @@ package workload
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net"
 	"slices"
@@ -49,12 +50,15 @@ func Dial(
 // of states: what it reads that may be stale is what the node itself has.
 func DialNode(site Site, endpoint string) (*client.Client, error) {
 	return client.Dial(client.Config{
-		Endpoints: []string{endpoint}, Files: site.Files, MaxCachedBytes: -1, DialOptions: []grpc.DialOption{site.Only(Harness, endpoint)},
+		Endpoints: []string{endpoint}, Instance: Instance(), Files: site.Files, MaxCachedBytes: -1, DialOptions: []grpc.DialOption{site.Only(Harness, endpoint)},
 	})
 }
 
 // Harness is the id of connections that belong to no client of a workload.
 const Harness = -100
+
+// Instance returns a new name for a client. The default name has the process id, which no seed repeats.
+func Instance() string { return "harness-" + rand.Text() }
 
 // connect opens a connection of the client id.
 func (s Site) connect(ctx context.Context, id int, network, address string) (net.Conn, error) {

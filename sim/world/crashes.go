@@ -51,6 +51,13 @@ func (h *hit) power(ctx context.Context) {
 	<-ctx.Done()
 }
 
+// pause stops a node's goroutines. Its sockets still take connections and bytes, and its clocks go on.
+func (h *hit) pause(ctx context.Context) {
+	defer h.victims[0].excuse(halt.Hung)() // a sync that it waits for seems to hang
+	defer h.victims[0].pause()()
+	<-ctx.Done()
+}
+
 // stop stops a node gracefully.
 func (h *hit) stop(ctx context.Context) {
 	defer h.victims[0].hold()()
@@ -160,7 +167,7 @@ func (h *hit) flip(ctx context.Context) {
 	h.lose(ctx, func(n *node) {
 		defer n.excuse(halt.Directory, halt.Log, halt.Stable, halt.Engine, halt.Damaged, halt.Level, halt.Diverged, halt.RolledBack)()
 		began := h.recorder.Now()
-		path, _ := n.drive().Rot(nil)
+		path, _ := n.drive().Rot(func(path string) bool { return !strings.HasSuffix(path, "/lock") }) // it has the process id
 		h.log.Warn("a bit has flipped", "file", path)
 		if sleep(ctx, between(h.rng, 0, 2*time.Second)) {
 			n.kill(simdisk.Kill)

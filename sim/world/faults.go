@@ -42,6 +42,8 @@ var kinds = map[string]kind{
 	"kill-majority": {whom: majority, do: (*hit).kill}, "kill-all": {whom: all, do: (*hit).kill},
 	"power-one": {whom: one, do: (*hit).power}, "power-leader": {whom: leader, do: (*hit).power}, "power-all": {whom: all, do: (*hit).power},
 	"stop-one": {whom: one, do: (*hit).stop}, "stop-leader": {whom: leader, do: (*hit).stop},
+	"pause-one": {whom: one, do: (*hit).pause}, "pause-leader": {whom: leader, do: (*hit).pause},
+	"pause-client": {whom: nobody, do: (*hit).pauseClients}, "kill-client": {whom: nobody, do: (*hit).killClients},
 	"stall-leader": {whom: leader, do: (*hit).stall},
 	"transfers":    {whom: nobody, do: (*hit).transfers},
 	"replace-node": {whom: one, do: (*hit).replace},

@@ -10,22 +10,22 @@ package world
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
+	"math/rand/v2"
 	"os"
+	"runtime/metrics"
 	"runtime/pprof"
-	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
 	"github.com/hawserdb/hawser/internal/virtual"
 	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/sim/goruntime"
 )
-
-// BuildFlags returns the flags of the go command for a program that calls [Main].
-func BuildFlags() []string { return []string{"-tags=sim", "-ldflags=-checklinkname=0 -s -w"} }
 
 // Result is what a run has shown.
 type Result struct {
@@ -37,18 +37,30 @@ type Result struct {
 	Virtual time.Duration
 }
 
-// Main runs a plan and ends the process. It prints the [Result] as JSON, logs to standard error, and
-// writes history.jsonl and pictures of violations into the working directory; with profile also cpu.prof.
+// Environment returns all that a process for [Main] may have in its environment, because every byte of
+// that moves the addresses in its memory, and so the order of maps.
+func Environment() []string {
+	// Peers would spend a twentieth of the time on ML-KEM.
+	return []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=3GiB", "GODEBUG=asyncpreemptoff=1,tlsmlkem=0", "TMPDIR=.", "TZ=UTC"}
+}
+
+// MostTime is the processor time after which a run is killed as a loop without end. Real time would not do: the machine may be busy.
+func MostTime(plan Plan) time.Duration { return time.Minute + 3*plan.Duration }
+
+// Main runs a plan and ends the process, which [goruntime.Link] must have made. It prints the [Result] as JSON, logs
+// to standard error, and writes history.jsonl and pictures of violations into the working directory; with profile also cpu.prof.
 func Main(plan Plan, profile bool) {
-	exitOn(idleLocks())
+	if !goruntime.IsLinked() {
+		exitOn(errors.New("a world needs the runtime of sim/goruntime"))
+	}
+	most := uint64(MostTime(plan).Seconds())
+	exitOn(syscall.Setrlimit(syscall.RLIMIT_CPU, &syscall.Rlimit{Cur: most, Max: most}))
 	virtual.Time = true
 	if profile {
 		f, err := os.Create("cpu.prof")
 		exitOn(err)
 		exitOn(pprof.StartCPUProfile(f))
 	}
-	var seconds atomic.Int64
-	go watchdog(&seconds)
 	// This channel is made outside of the bubble, so virtual time stops while the bubble waits for it.
 	results := make(chan Result)
 	go func() {
@@ -57,20 +69,15 @@ func Main(plan Plan, profile bool) {
 		exitOn(json.NewEncoder(os.Stdout).Encode(result))
 		os.Exit(0)
 	}()
-	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin)
-		exitOn(fmt.Errorf("standard input is closed: whoever started seed %d is gone", plan.Seed))
-	}()
 	os.Args = os.Args[:1] // package testing reads flags
 	testing.Main(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{{Name: "World", F: func(t *testing.T) {
 		t.Helper()
+		chance := rand.New(rand.NewPCG(plan.Seed, uint64(plan.Order)))
+		cryptotest.SetGlobalRandom(t, chance.Uint64())
+		goruntime.Seed(chance.Uint64())
 		synctest.Test(t, func(t *testing.T) {
 			t.Helper()
-			go func() {
-				for range time.Tick(time.Second) {
-					seconds.Add(1)
-				}
-			}()
+			go collect(chance)
 			result, err := run(t.Context(), plan)
 			exitOn(err)
 			results <- result
@@ -86,24 +93,17 @@ func exitOn(err error) {
 	}
 }
 
-// spinning is the processor time after which one virtual second counts as a loop without end. Real
-// time would not do: the machine may be busy.
-const spinning = time.Minute
+// garbage is how many bytes are allocated between two collections.
+const garbage = 192 << 20
 
-// watchdog ends the process, with the stacks of all goroutines, when virtual time stands still.
-func watchdog(seconds *atomic.Int64) {
-	var seen int64
-	var since time.Duration
-	for range time.Tick(time.Second) {
-		var usage syscall.Rusage
-		exitOn(syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-		used := time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-		if now := seconds.Load(); now != seen {
-			seen, since = now, used
-		}
-		if used-since > spinning {
-			_ = pprof.Lookup("goroutine").WriteTo(os.Stderr, 2) // the error below says enough
-			exitOn(fmt.Errorf("one virtual second has taken %s of processor time", spinning))
+// collect collects garbage at moments when nothing else happens.
+func collect(chance *rand.Rand) {
+	allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	for next := uint64(garbage); ; time.Sleep(time.Second) {
+		if metrics.Read(allocated); allocated[0].Value.Uint64() > next {
+			synctest.Wait()
+			goruntime.Collect(chance.Uint64())
+			next = allocated[0].Value.Uint64() + garbage
 		}
 	}
 }

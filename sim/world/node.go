@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/internal/simdisk"
 	"github.com/hawserdb/hawser/internal/simnet"
 	"github.com/hawserdb/hawser/jepsen/mutant"
+	"github.com/hawserdb/hawser/sim/goruntime"
 )
 
 // node is a machine with a supervisor, which starts a process whenever none runs and no fault forbids it.
@@ -50,6 +50,7 @@ type process struct {
 	*simnet.Host
 
 	world  *world
+	group  *goruntime.Group
 	opened atomic.Pointer[cluster.Node] // nil until cluster.Open has returned
 	// killed is closed when the process has lost its network and its disk. Whatever its goroutines
 	// still do, nobody sees it.
@@ -80,7 +81,7 @@ func newNode(w *world, i int, tuning cluster.Tuning, rng *rand.Rand) *node {
 	at := func(ip netip.Addr, port uint16) string { return netip.AddrPortFrom(ip, port).String() }
 	name := fmt.Sprint("n", i+1)
 	n.cfg = cluster.Config{
-		Name: name, DataDir: filepath.Join(os.TempDir(), name), SecretFile: secretFile, BootstrapExpect: size, Tuning: tuning,
+		Name: name, DataDir: "/hawser/" + name, SecretFile: secretFile, BootstrapExpect: size, Tuning: tuning,
 		ClientAddr: at(n.ip, 7420), PeerAddr: at(n.ip, 7421), GossipAddr: at(n.ip, 7422), HTTPAddr: at(n.ip, 7480),
 	}
 	for other := range size {
@@ -100,7 +101,9 @@ func (n *node) sends(from, _ netip.Addr) bool { return from == n.ip }
 func (n *node) supervise(ctx context.Context) {
 	for {
 		p, cfg := n.boot()
-		err := p.run(ctx, cfg)
+		ended := make(chan error)
+		p.group.Go(func() { ended <- p.run(ctx, cfg) })
+		err := <-ended
 		n.mu.Lock()
 		hasEnded, excuses := n.process == p, p.excuses
 		if hasEnded {
@@ -128,7 +131,7 @@ func (n *node) boot() (*process, cluster.Config) {
 	for n.held > 0 {
 		n.changed.Wait()
 	}
-	p := &process{Host: n.world.net.Host(n.ip), world: n.world, killed: make(chan struct{}), excuses: slices.Clone(n.excuses)}
+	p := &process{Host: n.world.net.Host(n.ip), world: n.world, group: goruntime.NewGroup(), killed: make(chan struct{}), excuses: slices.Clone(n.excuses)}
 	n.process = p
 	cfg := n.cfg
 	cfg.Tuning.Network, cfg.Tuning.Ports, cfg.Tuning.FS, cfg.Logger = p, p, n.disk.FS(), n.world.logger(p).With("at", n)
@@ -189,6 +192,7 @@ func (n *node) killLocked(loss simdisk.Loss) {
 		n.process = nil
 		close(p.killed)
 		p.Kill()
+		p.group.End()
 	}
 	n.disk.Restart(loss)
 }
@@ -229,6 +233,16 @@ func (n *node) excuse(reasons ...halt.Reason) (end func()) {
 			n.excuses = slices.Delete(n.excuses, i, i+1)
 		}
 	}
+}
+
+// pause stops the present process, if one runs, as SIGSTOP does.
+func (n *node) pause() (resume func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.process == nil {
+		return func() {}
+	}
+	return n.process.group.Pause()
 }
 
 // ended returns a channel that is closed when the present process has ended.

@@ -16,6 +16,9 @@ import (
 // Plan is one run. The seed also decides what clients do, how nodes are tuned, and whom a fault hits.
 type Plan struct {
 	Seed uint64
+	// Order is one of the histories that the plan can have. With the seed it decides the order of goroutines,
+	// ids, and random timeouts.
+	Order int
 	// Duration is how long clients work, in virtual time.
 	Duration time.Duration
 	// Pace is how many times as long as in jepsen clients pause between operations.

@@ -14,9 +14,11 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	gometrics "github.com/armon/go-metrics"
 
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/internal/simnet"
@@ -29,8 +31,8 @@ import (
 
 const (
 	size = 3
-	// clients of each workload: the fewest with which the bank has all its roles.
-	clients = 3
+	// fewestClients of a workload give the bank all its roles. Queues need more, which then pause longer.
+	fewestClients = 3
 
 	secretFile = "secret"
 	judgeAddr  = "127.77.0.100:80"
@@ -49,6 +51,7 @@ type world struct {
 	syncTime time.Duration
 	// losing is held by a fault that takes data from a node, until the cluster is whole again.
 	losing sync.Mutex
+	crew   atomic.Pointer[crew]
 
 	mu      sync.Mutex // guards all below
 	shown   []check.Verdict
@@ -101,7 +104,8 @@ func (w *world) start(ctx context.Context) error {
 	tuning := drawTuning(rng)
 	latency := pick(rng, 0, 2*time.Millisecond, 10*time.Millisecond)
 	w.syncTime = pick(rng, 0, time.Millisecond, 5*time.Millisecond)
-	w.log.Info("tuning", "latency", latency, "sync", w.syncTime, "commit", tuning.Raft.Commit, "short_log", tuning.Retention.KeepBytes != 0)
+	clients := pick(rng, fewestClients, fewestClients, 2*fewestClients)
+	w.log.Info("tuning", "clients", clients, "latency", latency, "sync", w.syncTime, "commit", tuning.Raft.Commit, "short_log", tuning.Retention.KeepBytes != 0)
 	w.net.Spoil(simnet.Fault{Delay: latency, Hits: func(netip.Addr, netip.Addr) bool { return true }})
 	for i := range size {
 		w.nodes = append(w.nodes, newNode(w, i, tuning, rng))
@@ -120,8 +124,8 @@ func (w *world) start(ctx context.Context) error {
 
 	site := workload.Site{Judge: judgeAddr, Connect: w.connect}
 	w.trial = &trial.Trial{
-		Seed: w.Seed, Cluster: w, Recorder: w.recorder, Log: w.log, Site: site, Clients: clients, Samples: 30,
-		Workloads: slices.DeleteFunc(workload.All(w.recorder, site), func(l workload.Workload) bool { return !slices.Contains(w.Workloads, l.Name()) }),
+		Seed: w.Seed, Cluster: w, Recorder: w.recorder, Log: w.log, Site: site, Clients: clients, Crewed: true, Samples: 30,
+		Workloads: w.workloads(site),
 	}
 	return nil
 }
@@ -132,12 +136,16 @@ func (w *world) try(ctx context.Context) error {
 	if err := w.Ready(founding); err != nil {
 		return &trial.ShownError{What: "the cluster does not begin", Err: err}
 	}
+	// The metrics of libraries would take a thirtieth of the time.
+	if _, err := gometrics.NewGlobal(new(gometrics.Config), new(gometrics.BlackholeSink)); err != nil {
+		return err
+	}
 	stop, err := w.trial.Watch(ctx)
 	defer stop()
 	if err != nil {
 		return err
 	}
-	if err := w.trial.Work(workload.Slowed(ctx, w.Pace), w.Duration, w.inject); err != nil {
+	if err := w.trial.Work(workload.Slowed(ctx, w.Pace*w.trial.Clients/fewestClients), w.Duration, w.inject); err != nil {
 		return err
 	}
 	return w.trial.Inspect(ctx)
@@ -146,6 +154,7 @@ func (w *world) try(ctx context.Context) error {
 // inject lets each fault happen at its time, and returns when ctx has ended and all are healed.
 func (w *world) inject(ctx context.Context) error {
 	var faults sync.WaitGroup
+	faults.Go(func() { w.superviseCrews(ctx) })
 	for _, f := range w.Faults {
 		faults.Go(func() {
 			if !sleep(ctx, f.At) {
