@@ -122,7 +122,7 @@ func (c *Claim) check() error {
 // which must wait for it. The owner's writes are refused from then on; the
 // other one gets the agent when the owner has stopped, or its TTL is over.
 func (a *Agent) Handover(ctx context.Context, to, reason string) error {
-	found, err := a.owned(ctx)
+	found, err := a.Owner(ctx)
 	if err != nil {
 		return err
 	}
@@ -134,7 +134,7 @@ func (a *Agent) Handover(ctx context.Context, to, reason string) error {
 // Unclaim takes the agent from its owner, if it has one, and opens it to writes
 // without a claim until it is claimed again. Who waits for it still gets it.
 func (a *Agent) Unclaim(ctx context.Context, reason string) error {
-	found, err := a.owned(ctx)
+	found, err := a.Owner(ctx)
 	if err != nil {
 		return err
 	}
@@ -143,13 +143,10 @@ func (a *Agent) Unclaim(ctx context.Context, reason string) error {
 	return err
 }
 
-// owned describes who holds the agent.
-func (a *Agent) owned(ctx context.Context) (hawser.Holding, error) {
+// Owner describes who owns the agent and who waits for it.
+func (a *Agent) Owner(ctx context.Context) (hawser.Holding, error) {
 	if a.err != nil {
 		return hawser.Holding{}, a.err
 	}
 	return a.client.holding(ctx, claimOf(a.id))
 }
-
-// Owner describes who owns the agent and who waits for it.
-func (a *Agent) Owner(ctx context.Context) (hawser.Holding, error) { return a.owned(ctx) }

@@ -30,7 +30,7 @@ type shared struct {
 	*conn
 
 	cache   *cache
-	keeper  *keeper
+	renewer *renewer
 	effects effectGate
 	// receipts outlive claims: the next owner may be this client again.
 	receipts receipts
@@ -56,8 +56,8 @@ func Dial(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{cfg: cfg, shared: &shared{conn: conn, cache: newCache(cfg.MaxCachedBytes)}}
-	c.keeper, c.senders = newKeeper(c), newSenders(c)
-	c.moved = c.keeper.loseAll
+	c.renewer, c.senders = newRenewer(c), newSenders(c)
+	c.moved = c.renewer.loseAll
 	return c, nil
 }
 
@@ -85,7 +85,7 @@ func (c *Client) Close() error {
 	if c.borrowed {
 		return nil
 	}
-	c.keeper.close()
+	c.renewer.close()
 	c.disconnect()
 	return nil
 }

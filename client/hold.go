@@ -43,8 +43,16 @@ func NoWait() HoldOption { return func(o *holdOptions) { o.noWait = true } }
 // it must say the same. It means nothing to a claim.
 func Capacity(n uint32) HoldOption { return func(o *holdOptions) { o.capacity = n } }
 
-// hold is the common part of a claim and a lock. It has a lease of its own, or
-// is one of many under a shared lease: then lease.under is set. An inherited claim has no lease.
+// hold is one claim or one lock of this process. These types own each other:
+//
+//	renewer      one for each client; renews all its leases on one stream
+//	lease        the sign of life that the cluster counts down; when it ends, its holds end
+//	holdTable    the holds of a shared lease, which programs know as a [Lease]
+//	hold         one resource under a lease, with its fence
+//	Claim, Lock  a hold of an agent, and a hold of a name, as programs see them
+//
+// Without [Under] a hold has a lease of its own, and that lease has no table. An inherited claim has no
+// lease. A hawser.Holding is the cluster's view of a resource: all who hold it or wait for it.
 type hold struct {
 	lease    *lease
 	resource hawser.Resource
@@ -68,7 +76,7 @@ type hold struct {
 
 func (l *lease) newHold(name hawser.Resource) *hold {
 	h := &hold{lease: l, resource: name, ctx: l.ctx, cancel: l.cancel}
-	if l.under != nil {
+	if l.holds != nil {
 		h.ctx, h.cancel = context.WithCancelCause(l.ctx)
 		h.gone = make(chan struct{})
 	}
@@ -86,8 +94,8 @@ func (c *Client) acquire(ctx context.Context, name hawser.Resource, o holdOption
 	waiting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(h.ctx, func() { cancel(context.Cause(h.ctx)) })() //nolint:contextcheck // it is the lease that ends
-	if l.under != nil {
-		if err := l.under.admit(waiting, h, o.noWait); err != nil {
+	if l.holds != nil {
+		if err := l.holds.admit(waiting, h, o.noWait); err != nil {
 			return nil, err
 		}
 	}
@@ -123,11 +131,11 @@ func (c *Client) leaseFor(ctx context.Context, name hawser.Resource, o holdOptio
 // giveUp gives back in the background what was, or may be, acquired.
 func (h *hold) giveUp() {
 	h.lose("it was given up")
-	if h.lease.under == nil {
+	if h.lease.holds == nil {
 		h.lease.client.background(h.lease.end)
 		return
 	}
-	h.lease.under.giveBack(h)
+	h.lease.holds.giveBack(h)
 }
 
 // wait returns when the resource is granted.
@@ -220,7 +228,7 @@ func (h *hold) live() bool { return (h.lease == nil || h.lease.live()) && h.ctx.
 // lose ends the hold on this side. If functions run under it, the cluster learns
 // of that when the last of them returns.
 func (h *hold) lose(why string) {
-	if h.lease.under == nil {
+	if h.lease.holds == nil {
 		h.lease.lose(why)
 		return
 	}
@@ -256,7 +264,7 @@ func (h *hold) leave() {
 	}
 	h.mu.Unlock()
 	if ack {
-		h.lease.under.giveBack(h)
+		h.lease.holds.giveBack(h)
 	}
 	h.lease.leave()
 }
@@ -299,10 +307,10 @@ func (h *hold) Release(ctx context.Context) error {
 		h.cancel(nil)
 		return nil
 	}
-	if h.lease.under == nil {
+	if h.lease.holds == nil {
 		return h.lease.release(ctx)
 	}
-	return h.lease.under.release(ctx, h)
+	return h.lease.holds.release(ctx, h)
 }
 
 // Lock is a lock or a place in a semaphore that this process holds. Safe for

@@ -26,7 +26,7 @@ func (c *Client) local(name string) string {
 // ended. Waiting for the agent would never end. The claim has no lease here: its holder renews
 // it, and stops this process when it is lost.
 func (a *Agent) inherit(ctx context.Context) (*Claim, error) {
-	found, err := a.owned(ctx)
+	found, err := a.Owner(ctx)
 	if err != nil || len(found.Holders) == 0 || found.Holders[0].Token != a.token || found.Holders[0].Ending {
 		return nil, err
 	}

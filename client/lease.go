@@ -45,8 +45,8 @@ type lease struct {
 	ack    bool
 	// awaited are the agents that this process waits for under it.
 	awaited map[hawser.AgentID]struct{}
-	// under has the holds of a shared lease; nil for a lease of one hold, which ends with it.
-	under *holds
+	// holds is the table of a shared lease; nil for a lease of one hold, which ends with that hold.
+	holds *holdTable
 	// reporting are those whose reports go with the renewals.
 	reporting []*reporting
 }
@@ -62,7 +62,7 @@ func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Re
 	l := &lease{client: c, id: hawser.NewLeaseID(), ttl: ttl}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	if of == nil {
-		l.under = &holds{lease: l, of: make(map[hawser.Resource]*hold)}
+		l.holds = &holdTable{lease: l, of: make(map[hawser.Resource]*hold)}
 	}
 	req := &hawserv1.OpenLeaseRequest{Lease: l.id[:], Ttl: durationpb.New(ttl), Instance: c.cfg.Instance}
 	// The cluster counts from whichever attempt it executes, and that may be the
@@ -92,7 +92,7 @@ func (c *Client) openLease(ctx context.Context, ttl time.Duration, of *hawser.Re
 	confirmed := l.deadline - bootNow()
 	l.timer = time.AfterFunc(confirmed, l.expire)
 	l.mu.Unlock()
-	if err := c.keeper.add(l, confirmed); err != nil {
+	if err := c.renewer.add(l, confirmed); err != nil {
 		c.background(l.end)
 		return nil, err
 	}
@@ -174,11 +174,11 @@ func (l *lease) follows(yield func(id hawser.AgentID, version uint64) bool) {
 
 // ended notes that somebody else has ended a hold.
 func (l *lease) ended(resource hawser.Resource, token uint64, why string) {
-	if l.under == nil {
+	if l.holds == nil {
 		l.lose(why)
 		return
 	}
-	if h := l.under.find(resource, token); h != nil {
+	if h := l.holds.find(resource, token); h != nil {
 		h.lose(why)
 	}
 }
@@ -207,7 +207,7 @@ func (l *lease) lose(why string) (idle bool) {
 		l.cancel(&hawser.Error{Code: hawser.CodeOwnershipLost, Op: "lease", Key: l.id.String(), Msg: why})
 	}
 	l.mu.Unlock()
-	l.client.keeper.remove(l)
+	l.client.renewer.remove(l)
 	return idle
 }
 
@@ -247,7 +247,7 @@ func (l *lease) release(ctx context.Context) error {
 	}
 	l.ack = false
 	l.mu.Unlock()
-	l.client.keeper.remove(l)
+	l.client.renewer.remove(l)
 	return l.end(ctx)
 }
 

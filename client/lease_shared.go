@@ -88,7 +88,7 @@ func (l *Lease) ClaimAny(ctx context.Context, prefix string, n int) (claims []*C
 	case <-ctx.Done():
 		return nil, 0, notStarted("claim any", prefix, ctx.Err())
 	}
-	resp, err := l.askAny(ctx, prefix, l.lease.under.begin(prefix), n)
+	resp, err := l.askAny(ctx, prefix, l.lease.holds.begin(prefix), n)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -98,7 +98,7 @@ func (l *Lease) ClaimAny(ctx context.Context, prefix string, n int) (claims []*C
 			return claims, int(resp.GetAgents()), err
 		}
 		grant := &hawserv1.AcquireResponse{Header: resp.GetHeader(), Granted: true, Token: m.GetToken(), Head: m.GetHead(), Seen: m.GetSeen()}
-		if h := l.lease.under.adopt(claimOf(id), grant); h != nil {
+		if h := l.lease.holds.adopt(claimOf(id), grant); h != nil {
 			claims = append(claims, l.lease.client.Agent(id.Name).granted(h))
 		}
 	}

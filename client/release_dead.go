@@ -18,7 +18,7 @@ import (
 // process lives, what it writes is refused from then on, but what it does elsewhere
 // may meet what its successor does.
 func (a *Agent) ReleaseDead(ctx context.Context, instance string) (owned bool, err error) {
-	found, err := a.owned(ctx)
+	found, err := a.Owner(ctx)
 	if err != nil {
 		return false, err
 	}

@@ -13,13 +13,13 @@ import (
 // maxRenewals bounds how often one write gets a new request id.
 const maxRenewals = 3
 
-// sender sends one request under an id, with the repetitions that it takes.
+// writeFunc sends one request under an id, with the repetitions that it takes.
 // repeat says that the id was sent before.
-type sender func(ctx context.Context, id hawser.RequestID, repeat bool) (hawser.Version, error)
+type writeFunc func(ctx context.Context, id hawser.RequestID, repeat bool) (hawser.Version, error)
 
 // write sends a request that makes a version, under the id of the options or
 // under ids of its own until one is answered for good. The caller has the turn.
-func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOptions, send sender) (hawser.Version, error) {
+func (a *Agent) write(ctx context.Context, kind hawser.RequestKind, o *writeOptions, send writeFunc) (hawser.Version, error) {
 	if o.id == nil && o.condition == conditionHandle {
 		if err := a.settle(ctx, kind.String()); err != nil {
 			return hawser.Version{}, err

@@ -78,7 +78,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := judged(resp); err != nil {
+		if err := errorOf(resp); err != nil {
 			last = resp
 			return nil, err
 		}
@@ -200,8 +200,8 @@ func bodyOf(resp *http.Response, cancel context.CancelFunc) io.ReadCloser {
 	return b
 }
 
-// judged returns the error that an answer is, nil for none.
-func judged(resp *http.Response) error {
+// errorOf returns the error that an answer is, nil for none.
+func errorOf(resp *http.Response) error {
 	err := &answerError{resp.Status}
 	switch s := resp.StatusCode; s {
 	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests:

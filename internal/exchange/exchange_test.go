@@ -410,9 +410,9 @@ func TestStream_Next(t *testing.T) {
 	var line Line
 	line.mu.Lock()
 	s := newStream(&line, nil)
-	calls := make([]*call, 10)
+	calls := make([]*carried, 10)
 	for i := range calls {
-		calls[i] = &call{message: &hawserv1.ExchangeCall{Request: make([]byte, maxMessage/4)}}
+		calls[i] = &carried{message: &hawserv1.ExchangeCall{Request: make([]byte, maxMessage/4)}}
 		s.takeLocked(calls[i])
 	}
 	line.mu.Unlock()

@@ -37,8 +37,8 @@ type Line struct {
 	unknown map[string]time.Time
 }
 
-// call is one call in a stream, and who waits for it.
-type call struct {
+// carried is one call in a stream, and who waits for it.
+type carried struct {
 	message *hawserv1.ExchangeCall
 	// done has room for one signal, sent once, after what follows is written.
 	done   chan struct{}
@@ -73,7 +73,7 @@ func (l *Line) call(ctx context.Context, method string, req, reply any, conn *gr
 	if !ok || conn.GetState() != connectivity.Ready {
 		return errAlone
 	}
-	c := newCall(ctx, method, req)
+	c := newCarried(ctx, method, req)
 	if c == nil || !l.carry(ctx, conn, c) {
 		return errAlone
 	}
@@ -104,9 +104,9 @@ func carries(method string, opts []grpc.CallOption) (from *peer.Peer, ok bool) {
 	return from, true
 }
 
-// newCall returns the call of a request, nil if it has to go alone: for its length, or because it
+// newCarried returns the call of a request, nil if it has to go alone: for its length, or because it
 // fails anyway.
-func newCall(ctx context.Context, method string, req any) *call {
+func newCarried(ctx context.Context, method string, req any) *carried {
 	m, ok := req.(proto.Message)
 	if !ok || ctx.Err() != nil || proto.Size(m) > maxRequest {
 		return nil
@@ -115,7 +115,7 @@ func newCall(ctx context.Context, method string, req any) *call {
 	if err != nil {
 		return nil
 	}
-	c := &call{message: &hawserv1.ExchangeCall{Method: method, Request: request}, done: make(chan struct{}, 1)}
+	c := &carried{message: &hawserv1.ExchangeCall{Method: method, Request: request}, done: make(chan struct{}, 1)}
 	if deadline, ok := ctx.Deadline(); ok {
 		c.message.Timeout = uint64(max(time.Until(deadline).Microseconds(), 1)) //nolint:gosec // it is positive
 	}
@@ -124,7 +124,7 @@ func newCall(ctx context.Context, method string, req any) *call {
 
 // carry sends a call in a stream and waits for its end. It returns false if the call has to go
 // alone.
-func (l *Line) carry(ctx context.Context, conn *grpc.ClientConn, c *call) bool {
+func (l *Line) carry(ctx context.Context, conn *grpc.ClientConn, c *carried) bool {
 	s := l.take(ctx, conn, c)
 	if s == nil {
 		return false
@@ -155,13 +155,13 @@ func (l *Line) carry(ctx context.Context, conn *grpc.ClientConn, c *call) bool {
 // isNotCarried reports whether the node takes this call alone only, and has not executed it: its
 // answer would be long, or the node is an earlier one, which carries fewer methods. A refusal by
 // a handler of Hawser has a detail.
-func (c *call) isNotCarried() bool {
+func (c *carried) isNotCarried() bool {
 	code := codes.Code(c.answer.GetStatus())
 	return (code == codes.Unimplemented || code == errLong.Code()) && c.answer.GetDetail() == nil
 }
 
 // read returns how an answered call has ended.
-func (c *call) read(reply any) error {
+func (c *carried) read(reply any) error {
 	a := c.answer
 	if a.GetStatus() != uint32(codes.OK) {
 		s := status.New(codes.Code(a.GetStatus()), a.GetMessage())
@@ -184,7 +184,7 @@ func (c *call) read(reply any) error {
 
 // take gives c to a stream with the metadata of ctx, which it opens if need be. It returns nil
 // if c has to go alone.
-func (l *Line) take(ctx context.Context, conn *grpc.ClientConn, c *call) *stream {
+func (l *Line) take(ctx context.Context, conn *grpc.ClientConn, c *carried) *stream {
 	headers, _ := metadata.FromOutgoingContext(ctx)        // a copy
 	if trace := headers.Get(traceParent); len(trace) > 0 { // each call has another one
 		c.message.Trace = trace[0]

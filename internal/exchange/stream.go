@@ -37,8 +37,8 @@ type stream struct {
 
 	// calls are those without an answer, by number. waiting are those of them that were not
 	// sent, oldest first, and left the numbers of those whose callers have left since.
-	calls   map[uint64]*call
-	waiting []*call
+	calls   map[uint64]*carried
+	waiting []*carried
 	left    []uint64
 	last    uint64
 	// closed: it takes no more calls.
@@ -48,7 +48,7 @@ type stream struct {
 }
 
 func newStream(l *Line, headers metadata.MD) *stream {
-	return &stream{line: l, headers: headers, wake: make(chan struct{}, 1), calls: map[uint64]*call{}}
+	return &stream{line: l, headers: headers, wake: make(chan struct{}, 1), calls: map[uint64]*carried{}}
 }
 
 // takesHeaders reports whether a call with these headers can go in the stream, whose calls all
@@ -68,7 +68,7 @@ func (s *stream) takesHeaders(headers metadata.MD) bool {
 	return len(s.headers) == len(headers)+more
 }
 
-func (s *stream) takeLocked(c *call) {
+func (s *stream) takeLocked(c *carried) {
 	s.last++
 	s.used = true
 	c.message.Number = s.last
@@ -94,7 +94,7 @@ func (s *stream) closeLocked() {
 }
 
 // leave gives up a call, and reports false if it has just ended.
-func (s *stream) leave(c *call) bool {
+func (s *stream) leave(c *carried) bool {
 	s.line.mu.Lock()
 	defer s.line.mu.Unlock()
 	number := c.message.GetNumber()
@@ -103,7 +103,7 @@ func (s *stream) leave(c *call) bool {
 	}
 	delete(s.calls, number)
 	if !c.sent {
-		s.waiting = slices.DeleteFunc(s.waiting, func(w *call) bool { return w == c })
+		s.waiting = slices.DeleteFunc(s.waiting, func(w *carried) bool { return w == c })
 		return true
 	}
 	c.peer = unheard

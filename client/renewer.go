@@ -22,7 +22,7 @@ const (
 	renewals = 6
 	// maxFollowed bounds the hints in one message, which may have 512 KiB.
 	maxFollowed = 256
-	// renewTimeout bounds a renewal at one endpoint, at first ([renewing.patience]);
+	// renewTimeout bounds a renewal at one endpoint, at first ([renewStream.patience]);
 	// renewPause is the pause before the next one.
 	renewTimeout = 500 * time.Millisecond
 	renewPause   = 50 * time.Millisecond
@@ -30,9 +30,9 @@ const (
 	maxRenewed = 4096
 )
 
-// keeper renews all leases of a client on one stream, one message at a time.
+// renewer renews all leases of a client on one stream, one message at a time.
 // Its goroutine runs while there are some.
-type keeper struct {
+type renewer struct {
 	client *Client
 	wake   chan struct{}
 
@@ -43,99 +43,99 @@ type keeper struct {
 	closed  bool
 }
 
-func newKeeper(c *Client) *keeper {
-	return &keeper{client: c, wake: make(chan struct{}, 1), leases: make(map[hawser.LeaseID]*lease)}
+func newRenewer(c *Client) *renewer {
+	return &renewer{client: c, wake: make(chan struct{}, 1), leases: make(map[hawser.LeaseID]*lease)}
 }
 
 // add has a lease renewed that is confirmed for so long.
-func (k *keeper) add(l *lease, confirmed time.Duration) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.closed {
+func (r *renewer) add(l *lease, confirmed time.Duration) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed {
 		return errClosed
 	}
-	k.leases[l.id] = l
-	if !k.running {
-		k.running = true
-		k.client.goSome(k.run)
+	r.leases[l.id] = l
+	if !r.running {
+		r.running = true
+		r.client.goSome(r.run)
 	}
-	if confirmed > 2*k.every && k.every > 0 {
+	if confirmed > 2*r.every && r.every > 0 {
 		return nil // the next round comes in time, and renews all
 	}
 	select {
-	case k.wake <- struct{}{}:
+	case r.wake <- struct{}{}:
 	default:
 	}
 	return nil
 }
 
-func (k *keeper) remove(l *lease) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	delete(k.leases, l.id)
+func (r *renewer) remove(l *lease) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.leases, l.id)
 }
 
 // loseAll loses all leases, and does not tell the cluster.
-func (k *keeper) loseAll(why string) {
-	for _, l := range k.clear(false) {
+func (r *renewer) loseAll(why string) {
+	for _, l := range r.clear(false) {
 		l.lose(why)
 	}
 }
 
 // close loses all leases, and tells the cluster of it in the background.
-func (k *keeper) close() {
-	for _, l := range k.clear(true) {
+func (r *renewer) close() {
+	for _, l := range r.clear(true) {
 		if idle := l.lose("the client was closed"); idle { // else what runs under it may go on for a moment
-			k.client.background(l.end)
+			r.client.background(l.end)
 		}
 	}
 }
 
-// clear empties the keeper, for good if closed, and returns the leases that it had.
-func (k *keeper) clear(closed bool) map[hawser.LeaseID]*lease {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.closed = k.closed || closed
-	leases := k.leases
-	k.leases = map[hawser.LeaseID]*lease{}
+// clear empties the renewer, for good if closed, and returns the leases that it had.
+func (r *renewer) clear(closed bool) map[hawser.LeaseID]*lease {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.closed = r.closed || closed
+	leases := r.leases
+	r.leases = map[hawser.LeaseID]*lease{}
 	return leases
 }
 
 // next returns the leases to renew and when the ones after them are due; ok is
 // false when there are none and the goroutine ends.
-func (k *keeper) next() (leases []*lease, every time.Duration, ok bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if len(k.leases) == 0 || k.closed {
-		k.running = false
+func (r *renewer) next() (leases []*lease, every time.Duration, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.leases) == 0 || r.closed {
+		r.running = false
 		return nil, 0, false
 	}
 	every = hawser.MaxTTL
-	for _, l := range k.leases {
+	for _, l := range r.leases {
 		leases = append(leases, l)
 		if every = min(every, l.ttl/renewals); l.reports() {
 			every = min(every, reportEvery)
 		}
 	}
-	k.every = every
+	r.every = every
 	return leases, every, true
 }
 
-func (k *keeper) run() {
-	s := &renewing{client: k.client, tour: tour{leader: true}}
+func (r *renewer) run() {
+	s := &renewStream{client: r.client, tour: tour{leader: true}}
 	defer s.closeSpare()
 	defer s.end()
 	for {
-		leases, every, ok := k.next()
+		leases, every, ok := r.next()
 		if !ok {
 			return
 		}
 		pause := every
 		for len(leases) > 0 {
 			n := min(maxRenewed, len(leases))
-			again, err := s.renew(k.client.ctx, leases[:n])
+			again, err := s.renew(r.client.ctx, leases[:n])
 			if err != nil {
-				k.client.cfg.Logger.Debug("leases were not renewed", "error", err)
+				r.client.cfg.Logger.Debug("leases were not renewed", "error", err)
 				for _, l := range leases {
 					l.refuse(err)
 				}
@@ -146,8 +146,8 @@ func (k *keeper) run() {
 		}
 		select {
 		case <-time.After(pause):
-		case <-k.wake:
-		case <-k.client.ctx.Done():
+		case <-r.wake:
+		case <-r.client.ctx.Done():
 			return
 		}
 	}
@@ -162,8 +162,8 @@ func pauseAfter(err error, every time.Duration) time.Duration {
 	return min(every, renewPause)
 }
 
-// renewing is the stream on which leases are renewed.
-type renewing struct {
+// renewStream is the stream on which leases are renewed.
+type renewStream struct {
 	client   *Client
 	tour     tour
 	endpoint *endpoint
@@ -173,14 +173,14 @@ type renewing struct {
 	// late counts renewals that were given up because no answer came in time, since the last
 	// quick answer.
 	late int
-	// spare is a second connection to a node, or nil; see [renewing.way].
+	// spare is a second connection to a node, or nil; see [renewStream.way].
 	spare *endpoint
 }
 
 // patience is how long one renewal may take. A frozen node must not cost a lease, and a
 // cluster that is slow must not cost all: after two late answers it grows, up to a third of
 // the shortest TTL.
-func (r *renewing) patience(leases []*lease) time.Duration {
+func (r *renewStream) patience(leases []*lease) time.Duration {
 	most := hawser.MaxTTL
 	for _, l := range leases {
 		most = min(most, l.ttl/3)
@@ -190,7 +190,7 @@ func (r *renewing) patience(leases []*lease) time.Duration {
 
 // renew renews leases, on the stream that is there or a new one. It returns those of
 // which one message did not carry all reports.
-func (r *renewing) renew(ctx context.Context, leases []*lease) (again []*lease, err error) {
+func (r *renewStream) renew(ctx context.Context, leases []*lease) (again []*lease, err error) {
 	patience := r.patience(leases)
 	if r.stream == nil {
 		if err := r.open(ctx, patience); err != nil {
@@ -252,7 +252,7 @@ func (r *renewing) renew(ctx context.Context, leases []*lease) (again []*lease, 
 
 // take confirms the leases that have not expired, less what the answer says was
 // ended.
-func (r *renewing) take(resp *hawserv1.KeepAliveResponse, asked []*lease, sent time.Duration) {
+func (r *renewStream) take(resp *hawserv1.KeepAliveResponse, asked []*lease, sent time.Duration) {
 	expired := make(map[hawser.LeaseID]bool)
 	const size = len(hawser.LeaseID{})
 	for packed := resp.GetExpired(); len(packed) >= size; packed = packed[size:] {
@@ -276,7 +276,7 @@ func (r *renewing) take(resp *hawserv1.KeepAliveResponse, asked []*lease, sent t
 	}
 }
 
-func (r *renewing) open(ctx context.Context, patience time.Duration) error {
+func (r *renewStream) open(ctx context.Context, patience time.Duration) error {
 	e, _, err := r.client.router.pick(&r.tour)
 	if err != nil {
 		return err
@@ -305,7 +305,7 @@ func (r *renewing) open(ctx context.Context, patience time.Duration) error {
 
 // way returns the connection on which to renew at e. On a slow line a renewal waits behind up to
 // megabytes of a state. So after a late answer during a transfer, renewals get their own connection.
-func (r *renewing) way(e *endpoint) *endpoint {
+func (r *renewStream) way(e *endpoint) *endpoint {
 	isClogged := r.late > 0 && r.client.router.transfers.Load() > 0
 	if !isClogged || r.spare != nil && (r.spare.address != e.address || r.spare.index != e.index) {
 		r.closeSpare()
@@ -318,7 +318,7 @@ func (r *renewing) way(e *endpoint) *endpoint {
 	return cmp.Or(r.spare, e)
 }
 
-func (r *renewing) closeSpare() {
+func (r *renewStream) closeSpare() {
 	if r.spare != nil {
 		r.spare.close()
 		r.spare = nil
@@ -327,7 +327,7 @@ func (r *renewing) closeSpare() {
 
 // drop gives the stream up; the next one goes where the leader is said to be, or
 // elsewhere.
-func (r *renewing) drop(err error) {
+func (r *renewStream) drop(err error) {
 	if wire.Detailed(err) {
 		r.client.router.answered(r.endpoint, &r.tour, wire.HintOf(err), false)
 	} else {
@@ -338,7 +338,7 @@ func (r *renewing) drop(err error) {
 }
 
 // end ends the stream, with which nothing is wrong.
-func (r *renewing) end() {
+func (r *renewStream) end() {
 	if r.stream == nil {
 		return
 	}

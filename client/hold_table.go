@@ -23,15 +23,14 @@ const (
 	straggling = 5 * time.Second
 )
 
-// holds are what one lease holds, waits for, or has given back without the
-// cluster's word for it. There is one hold of a resource at a time.
-type holds struct {
+// holdTable lists the holds of a shared lease: granted, waiting, or given back without the
+// cluster's confirmation. A resource has one hold at a time.
+type holdTable struct {
 	lease *lease
 
 	mu sync.Mutex
 	of map[hawser.Resource]*hold
-	// returns are to be given back again. A goroutine of the keeper does that
-	// while there are some.
+	// returns are to be given back again. One goroutine does that while there are some.
 	returns   []giving
 	returning bool
 	// removed are the fences of what was forgotten since the last ClaimAny began.
@@ -47,10 +46,10 @@ type giving struct {
 }
 
 // find returns the hold of a resource with that fence, nil for none.
-func (u *holds) find(name hawser.Resource, token uint64) *hold {
-	u.mu.Lock()
-	h := u.of[name]
-	u.mu.Unlock()
+func (t *holdTable) find(name hawser.Resource, token uint64) *hold {
+	t.mu.Lock()
+	h := t.of[name]
+	t.mu.Unlock()
 	if h == nil || h.fence() != token {
 		return nil
 	}
@@ -58,14 +57,14 @@ func (u *holds) find(name hawser.Resource, token uint64) *hold {
 }
 
 // admit waits until the lease has nothing of the resource, and enters the hold.
-func (u *holds) admit(ctx context.Context, h *hold, noWait bool) error {
+func (t *holdTable) admit(ctx context.Context, h *hold, noWait bool) error {
 	for {
-		u.mu.Lock()
-		other := u.of[h.resource]
+		t.mu.Lock()
+		other := t.of[h.resource]
 		if other == nil {
-			u.of[h.resource] = h
+			t.of[h.resource] = h
 		}
-		u.mu.Unlock()
+		t.mu.Unlock()
 		switch {
 		case other == nil:
 			return nil
@@ -81,30 +80,30 @@ func (u *holds) admit(ctx context.Context, h *hold, noWait bool) error {
 }
 
 // forget notes that the lease no longer holds the resource of h, or waits for it.
-func (u *holds) forget(h *hold) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
+func (t *holdTable) forget(h *hold) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	select {
 	case <-h.gone:
 		return
 	default:
 		close(h.gone)
 	}
-	if u.of[h.resource] == h {
-		delete(u.of, h.resource)
+	if t.of[h.resource] == h {
+		delete(t.of, h.resource)
 	}
-	if u.removed != nil {
-		u.removed[h.resource] = max(u.removed[h.resource], h.fence())
+	if t.removed != nil {
+		t.removed[h.resource] = max(t.removed[h.resource], h.fence())
 	}
 }
 
 // begin counts the claims of agents below a prefix, and has what is forgotten
 // noted from then on.
-func (u *holds) begin(prefix string) (known int) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.removed = make(map[hawser.Resource]uint64)
-	for name := range u.of {
+func (t *holdTable) begin(prefix string) (known int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.removed = make(map[hawser.Resource]uint64)
+	for name := range t.of {
 		if name.Kind == hawser.ResourceClaim && isBelow(name.Name.Name, prefix) {
 			known++
 		}
@@ -120,11 +119,11 @@ func isBelow(name, prefix string) bool {
 
 // adopt returns the hold of a claim that the cluster says the lease has, nil for
 // one that is known here, or was given back while the cluster answered.
-func (u *holds) adopt(name hawser.Resource, grant *hawserv1.AcquireResponse) *hold {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	known := u.removed[name]
-	if h := u.of[name]; h != nil {
+func (t *holdTable) adopt(name hawser.Resource, grant *hawserv1.AcquireResponse) *hold {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	known := t.removed[name]
+	if h := t.of[name]; h != nil {
 		token := h.fence()
 		if token == 0 { // it asks for the agent, and will be told
 			return nil
@@ -134,84 +133,84 @@ func (u *holds) adopt(name hawser.Resource, grant *hawserv1.AcquireResponse) *ho
 	if grant.GetToken() <= known {
 		return nil
 	}
-	h := u.lease.newHold(name)
+	h := t.lease.newHold(name)
 	h.grant, h.token = grant, grant.GetToken()
-	u.of[name] = h
+	t.of[name] = h
 	return h
 }
 
 // release gives a hold back. If that fails it is tried again for as long as the
 // lease lasts.
-func (u *holds) release(ctx context.Context, h *hold) error {
+func (t *holdTable) release(ctx context.Context, h *hold) error {
 	h.lose("it was released")
 	h.mu.Lock()
 	h.ack = false
 	h.mu.Unlock()
-	if !u.lease.live() { // it goes with the lease
-		u.forget(h)
+	if !t.lease.live() { // it goes with the lease
+		t.forget(h)
 		return nil
 	}
 	if err := h.tell(ctx); err != nil {
-		u.giveBack(h)
+		t.giveBack(h)
 		return err
 	}
-	u.forget(h)
+	t.forget(h)
 	return nil
 }
 
 // giveBack has a hold given back in the background.
-func (u *holds) giveBack(h *hold) {
+func (t *holdTable) giveBack(h *hold) {
 	g := giving{hold: h}
 	if h.unsure {
 		g.until = time.Now().Add(straggling)
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.returns = append(u.returns, g)
-	if !u.returning {
-		u.returning = true
-		u.lease.client.goSome(u.giveAllBack)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.returns = append(t.returns, g)
+	if !t.returning {
+		t.returning = true
+		t.lease.client.goSome(t.giveAllBack)
 	}
 }
 
 // giveAllBack gives back what is to be, until nothing is left or the lease ends.
-func (u *holds) giveAllBack() {
+func (t *holdTable) giveAllBack() {
 	for {
-		u.mu.Lock()
-		round := u.returns
-		u.returns = nil
-		u.returning = len(round) > 0 && u.lease.ctx.Err() == nil
-		again := u.returning
-		u.mu.Unlock()
+		t.mu.Lock()
+		round := t.returns
+		t.returns = nil
+		t.returning = len(round) > 0 && t.lease.ctx.Err() == nil
+		again := t.returning
+		t.mu.Unlock()
 		if !again {
 			return
 		}
-		left := u.giveRound(round)
+		left := t.giveRound(round)
 		if len(left) == 0 {
 			continue
 		}
-		u.mu.Lock()
-		u.returns = append(u.returns, left...)
-		u.mu.Unlock()
+		t.mu.Lock()
+		t.returns = append(t.returns, left...)
+		t.mu.Unlock()
 		select {
 		case <-time.After(returnPause):
-		case <-u.lease.ctx.Done():
+		case <-t.lease.ctx.Done():
 		}
 	}
 }
 
 // giveRound gives back each hold once, and returns those that are to be given back
 // once more.
-func (u *holds) giveRound(round []giving) (left []giving) {
+func (t *holdTable) giveRound(round []giving) (left []giving) {
 	for _, g := range round {
-		ctx, cancel := context.WithTimeout(u.lease.ctx, endTimeout)
+		ctx, cancel := context.WithTimeout(t.lease.ctx, endTimeout)
 		err := g.tell(ctx)
 		cancel()
 		if err != nil || time.Now().Before(g.until) {
 			left = append(left, g)
 			continue
 		}
-		u.forget(g.hold)
+		t.forget(g.hold)
 	}
 	return left
 }
