@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // followPause is the time between two looks for new entries.
@@ -85,32 +86,22 @@ func (c *Cluster) Audit(ctx context.Context, q AuditQuery) iter.Seq2[AuditEntry,
 	if !q.Before.IsZero() {
 		req.Before = timestamppb.New(q.Before)
 	}
+	entries := list(readOptions{}, func(uint32, string) ([]AuditEntry, string, error) {
+		resp, err := hawserv1.NewClusterClient(c.client.read("audit", q.Agent, readOptions{})).Audit(ctx, req)
+		return convert(resp.GetEntries(), auditFromProto), advance(&req.After, resp.GetLast(), resp.GetMore()), err
+	})
+	if !q.Follow {
+		return entries
+	}
 	return func(yield func(AuditEntry, error) bool) {
-		for {
-			resp, err := hawserv1.NewClusterClient(c.client.read("audit", q.Agent, readOptions{})).Audit(ctx, req)
-			if err != nil {
-				yield(AuditEntry{}, err)
-				return
-			}
-			for _, m := range resp.GetEntries() {
-				if !yield(auditFromProto(m), nil) {
+		for following := true; following; following = sleep.For(ctx, followPause) {
+			for entry, err := range entries {
+				if !yield(entry, err) || err != nil {
 					return
 				}
 			}
-			req.After = resp.GetLast()
-			if resp.GetMore() {
-				continue
-			}
-			if !q.Follow {
-				return
-			}
-			select {
-			case <-ctx.Done():
-				yield(AuditEntry{}, ctx.Err())
-				return
-			case <-time.After(followPause):
-			}
 		}
+		yield(AuditEntry{}, ctx.Err())
 	}
 }
 

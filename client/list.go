@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strconv"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -171,6 +172,14 @@ func list[T any](o readOptions, fetch page[T]) iter.Seq2[T, error] {
 			token = next
 		}
 	}
+}
+
+// advance is for pages that go by sequence numbers. It moves after to last, and returns the token of the next page.
+func advance(after *uint64, last uint64, more bool) string {
+	if *after = max(*after, last); !more {
+		return ""
+	}
+	return strconv.FormatUint(last, 10)
 }
 
 func failed[T any](err error) iter.Seq2[T, error] {

@@ -68,23 +68,10 @@ func (c *Cluster) History(ctx context.Context, q HistoryQuery) iter.Seq2[Moment,
 	if !q.Before.IsZero() {
 		req.Before = timestamppb.New(q.Before)
 	}
-	return func(yield func(Moment, error) bool) {
-		for {
-			resp, err := hawserv1.NewClusterClient(c.client.read("history", q.Agent, readOptions{})).History(ctx, req)
-			if err != nil {
-				yield(Moment{}, err)
-				return
-			}
-			for _, m := range resp.GetMoments() {
-				if !yield(momentFromProto(m), nil) {
-					return
-				}
-			}
-			if req.After = resp.GetLast(); !resp.GetMore() {
-				return
-			}
-		}
-	}
+	return list(readOptions{}, func(uint32, string) ([]Moment, string, error) {
+		resp, err := hawserv1.NewClusterClient(c.client.read("history", q.Agent, readOptions{})).History(ctx, req)
+		return convert(resp.GetMoments(), momentFromProto), advance(&req.After, resp.GetLast(), resp.GetMore()), err
+	})
 }
 
 func momentFromProto(m *hawserv1.Moment) Moment {
