@@ -10,6 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // begin notes where the agent stood when this process began to run it: an end that comes
@@ -27,7 +28,7 @@ func (r *runner[S]) begin(ctx context.Context) error {
 			if pause == firstPause {
 				r.cfg.Logger.Warn("agent: the store does not say whether the agent is done; it is asked again", "agent", r.cfg.Name, "error", err)
 			}
-			_ = sleep(ctx, pause) // then Show says so
+			sleep.For(ctx, pause) // then Show says so
 		}
 	}
 	return nil

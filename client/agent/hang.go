@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/hang"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -98,7 +99,7 @@ func (r *runner[S]) keepListed(ctx context.Context, lost *client.Claim) (stop fu
 	var task sync.WaitGroup
 	task.Go(func() {
 		wait(ctx, lost, nil)
-		for pause := r.cfg.Grace; sleep(ctx, pause) == nil; pause = reportEvery {
+		for pause := r.cfg.Grace; sleep.For(ctx, pause); pause = reportEvery {
 			r.standIn(ctx)
 		}
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/shed"
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // Pool describes this process's part of a fleet: of processes that run the agents
@@ -90,7 +91,7 @@ func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 			return err
 		case err != nil:
 			f.Logger.Warn("pool: this process runs none of its agents", "prefix", f.Prefix, "error", err)
-			_ = sleep(ctx, firstRetry)
+			sleep.For(ctx, firstRetry)
 		}
 	}
 	return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/client/internal/hang"
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // Done is what a step returns that was the agent's last. What the step made of the
@@ -239,7 +240,7 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 		if time.Since(began) > maxPause {
 			pause = firstPause
 		}
-		_ = sleep(ctx, pause) // then own says so
+		sleep.For(ctx, pause) // then own says so
 	}
 }
 

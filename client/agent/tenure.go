@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // tenure is the time in which this process owns the agent.
@@ -115,7 +116,7 @@ func (r *runner[S]) use(ctx, owned context.Context, claim *client.Claim) error {
 func outlast(parent, other context.Context, by time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
 	stop := context.AfterFunc(other, func() {
-		if sleep(ctx, by) == nil {
+		if sleep.For(ctx, by) {
 			cancel()
 		}
 	})
@@ -232,7 +233,7 @@ func (t *tenure[S]) saveInTime(ctx context.Context) {
 		t.mu.Lock()
 		wait := time.Until(t.finished.since.Add(t.cfg.Interval))
 		t.mu.Unlock()
-		if sleep(ctx, max(wait, pause)) != nil {
+		if !sleep.For(ctx, max(wait, pause)) {
 			return
 		}
 		if wait > pause {
@@ -372,7 +373,7 @@ func (t *tenure[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, er
 		} else if t.vitals.holdUp(err) {
 			t.tell(Event{Kind: Stalled, Err: err})
 		}
-		if ended := sleep(ctx, pause/2+rand.N(pause)); ended != nil {
+		if !sleep.For(ctx, pause/2+rand.N(pause)) {
 			if a.unknown {
 				t.unsettled = a
 			}
@@ -438,16 +439,5 @@ func (t *tenure[S]) deliver() {
 		case <-t.ctx.Done():
 			return
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/harmless"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // watchman sees to it that a member of a pool runs its part, for as long as its
@@ -81,7 +82,7 @@ func (w *watchman[S]) enrol(ctx context.Context) {
 			if ctx.Err() == nil && w.lease.Err() == nil {
 				w.Logger.Warn("pool: this process cannot be a member", "prefix", w.Prefix, "error", err)
 			}
-			_ = sleep(ctx, firstRetry)
+			sleep.For(ctx, firstRetry)
 			continue
 		}
 		select {
@@ -106,7 +107,7 @@ func (w *watchman[S]) listen(ctx context.Context) {
 				break
 			}
 		}
-		_ = sleep(ctx, firstRetry)
+		sleep.For(ctx, firstRetry)
 	}
 }
 

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -140,7 +142,7 @@ func patiently(ctx context.Context, try func() error) error {
 		if after <= 0 || time.Now().Add(after).After(giveUp) || ctx.Err() != nil {
 			return err
 		}
-		sleep(ctx, after)
+		sleep.For(ctx, after)
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -81,7 +83,7 @@ func (w *podWatch) run(ctx context.Context) {
 		} else {
 			version = ""
 		}
-		sleep(ctx, lookEvery-time.Since(began))
+		sleep.For(ctx, lookEvery-time.Since(began))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client/internal/kernel"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -52,7 +53,7 @@ func (a *appetite) shortage() string {
 // weigh looks at the memory of the process until ctx ends.
 func (c *Child) weigh(ctx context.Context) {
 	for ctx.Err() == nil {
-		sleep(ctx, weighEvery)
+		sleep.For(ctx, weighEvery)
 		c.mu.Lock()
 		r := c.run
 		runs := r.exit == nil

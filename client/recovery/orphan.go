@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/proctable"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // envSupervisor is what a process has in its environment, and hands down to whatever it
@@ -101,7 +102,7 @@ func (c *Child) endOrphans(ctx context.Context) {
 	const look = 20 * time.Millisecond
 	asked := map[int]bool{}
 	instances := map[string]bool{}
-	for began := time.Now(); ctx.Err() == nil && time.Since(began) < 2*c.Grace; sleep(ctx, look) {
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < 2*c.Grace; sleep.For(ctx, look) {
 		orphans := orphansOf(c.Agent, c.guardian)
 		if len(orphans) == 0 {
 			break

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/internal/kernel"
 	"github.com/hawserdb/hawser/client/internal/shed"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // What a process that runs an agent finds in its environment.
@@ -142,7 +143,7 @@ func (c *Child) watch(ctx context.Context) {
 				c.noteProgress(&batch.Events[i])
 			}
 		}
-		sleep(ctx, observeEvery)
+		sleep.For(ctx, observeEvery)
 	}
 }
 

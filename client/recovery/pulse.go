@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/hang"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -70,7 +71,7 @@ func (p *pulse) start(ctx context.Context) (stop func()) {
 	task.Go(func() {
 		for ctx.Err() == nil {
 			p.look(ctx)
-			sleep(ctx, pulseEvery)
+			sleep.For(ctx, pulseEvery)
 		}
 	})
 	return func() {

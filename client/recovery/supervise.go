@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // Config says what to supervise, and how.
@@ -91,7 +92,7 @@ func Supervise(ctx context.Context, cfg Config) error {
 			if s.mayComplain() {
 				s.Logger.Warn("recovery: the agent cannot be observed", "agent", s.Agent, "error", err)
 			}
-			sleep(ctx, blindPause)
+			sleep.For(ctx, blindPause)
 			continue
 		case done && s.isStartedAgain(ctx): // and looked after as before
 		case done, kind == Stuck && s.pulse.isOver():
@@ -143,7 +144,7 @@ func (s *supervisor) finish(ctx context.Context) error {
 		if s.mayComplain() {
 			s.Logger.Warn("recovery: the agent is done, and may be started again", "agent", s.Agent, "error", err)
 		}
-		sleep(ctx, s.Pause)
+		sleep.For(ctx, s.Pause)
 	}
 	return nil
 }
@@ -186,15 +187,6 @@ func (s *supervisor) wait(ctx context.Context, d time.Duration) {
 	select {
 	case <-timer.C:
 	case <-s.Subject.Changed():
-	case <-ctx.Done():
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
 	case <-ctx.Done():
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/shed"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // Instance is one that is registered.
@@ -125,7 +126,7 @@ func (d *Directory) listen(ctx context.Context) {
 				break
 			}
 		}
-		_ = sleep(ctx, retryPause)
+		sleep.For(ctx, retryPause)
 	}
 }
 
@@ -138,7 +139,7 @@ func (d *Directory) keep(ctx context.Context) {
 		select {
 		case <-ticker.C:
 		case <-d.changed:
-			_ = sleep(ctx, lookPause) // for what comes with it
+			sleep.For(ctx, lookPause) // for what comes with it
 		case <-ctx.Done():
 			return
 		}
@@ -172,7 +173,7 @@ func (d *Directory) look(ctx context.Context) error {
 		return err
 	}
 	list = slices.DeleteFunc(list, func(i Instance) bool { return i.Address == "" })
-	d.judge(ctx, list)
+	d.addHealth(ctx, list)
 	d.take(list)
 	return nil
 }
@@ -268,10 +269,9 @@ func (d *Directory) locateOne(ctx context.Context, i *Instance) error {
 	return nil
 }
 
-// judge adds how the instances do. What the leader does not tell is what the log says, and
-// of loads what was told last: a new leader has not heard of all of them, and those must
-// not look idle.
-func (d *Directory) judge(ctx context.Context, list []Instance) {
+// addHealth adds the state and the load that the leader knows of each instance. An instance that a
+// new leader has not heard of keeps the state from the log and its last load, so that it does not look idle.
+func (d *Directory) addHealth(ctx context.Context, list []Instance) {
 	byAgent := make(map[string]*Instance, len(list))
 	for i := range list {
 		byAgent[agentOf(d.service, list[i].Name)] = &list[i]

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/client/internal/shed"
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // Registration is what an instance tells others.
@@ -93,7 +94,7 @@ func Register(ctx context.Context, c *client.Client, r Registration) error {
 			return err
 		}
 		r.Logger.Warn("registry: this instance is not registered; it tries again", "service", r.Service, "instance", c.Instance(), "error", err)
-		_ = sleep(ctx, retryPause)
+		sleep.For(ctx, retryPause)
 	}
 	return nil
 }
@@ -200,15 +201,4 @@ func (r *Registration) report() hawser.HealthReport {
 		report.Problem = strings.Join(r.Health.Report().Unhealthy(), "; ")
 	}
 	return report
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser/internal/archives"
 	"github.com/hawserdb/hawser/internal/seal"
-	"github.com/hawserdb/hawser/internal/throttle"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -108,7 +108,7 @@ func Start(cfg Config) *Schedule {
 				s.note(err)
 			}
 			if !more {
-				_ = throttle.Sleep(ctx, s.pause())
+				sleep.For(ctx, s.pause())
 			}
 		}
 	})

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/backup"
 	"github.com/hawserdb/hawser/internal/archives"
 	"github.com/hawserdb/hawser/internal/seal"
-	"github.com/hawserdb/hawser/internal/throttle"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -214,7 +214,8 @@ func start(s *shelf, before int, takes time.Duration) *node {
 		},
 		Rest: func(ctx context.Context, _ int64) error {
 			n.set(func() { n.rested++ })
-			return throttle.Sleep(ctx, 10*time.Millisecond)
+			sleep.For(ctx, 10*time.Millisecond)
+			return context.Cause(ctx)
 		},
 		Write: func(ctx context.Context, f io.Writer, _ time.Time) error {
 			for end := time.Now().Add(n.takes); time.Now().Before(end); { // it grows all the time

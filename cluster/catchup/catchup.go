@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/seal"
-	"github.com/hawserdb/hawser/internal/throttle"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -179,7 +179,7 @@ func (c *CatchUp) begin(ctx context.Context) {
 		case err == nil:
 			c.done()
 			return
-		case c.fetch.readManifest() == nil || len(c.wake) > 0 || throttle.Sleep(ctx, firstBackoff) != nil:
+		case c.fetch.readManifest() == nil || len(c.wake) > 0 || !sleep.For(ctx, firstBackoff):
 			return
 		}
 	}
@@ -241,7 +241,7 @@ func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 			c.giveUp(err)
 			return
 		}
-		if throttle.Sleep(ctx, backoff) != nil {
+		if !sleep.For(ctx, backoff) {
 			return
 		}
 		backoff = min(2*backoff, 8*time.Second)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/policy"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -70,7 +71,7 @@ func (d *Detector) keepLine(ctx context.Context, to target) {
 			d.setLine(to, policy.LineRefused)
 		}
 		if err != nil {
-			pause(ctx, redialPause)
+			sleep.For(ctx, redialPause)
 			continue
 		}
 		opened := time.Now()
@@ -81,7 +82,7 @@ func (d *Detector) keepLine(ctx context.Context, to target) {
 		line.Close()
 		d.setLine(to, policy.LineNone)
 		if time.Since(opened) < redialPause { // it accepts, and hangs up
-			pause(ctx, redialPause)
+			sleep.For(ctx, redialPause)
 		}
 	}
 }
@@ -138,21 +139,12 @@ func (d *Detector) ping(ctx context.Context, to target) {
 	defer cancel()
 	err := d.cfg.Ping(limit, to.leader)
 	if err != nil { // one that fails at once is not repeated at once
-		pause(ctx, retryEvery-time.Since(asked))
+		sleep.For(ctx, retryEvery-time.Since(asked))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.pinging = false
 	if err == nil && d.of == to {
 		d.mute = time.Time{}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -312,7 +313,7 @@ func (m *Manager) Run(ctx context.Context, term lead.Term) {
 		case <-m.wake:
 		}
 		for m.flush(ctx, term) {
-			if sleep(ctx, flushPause) != nil {
+			if !sleep.For(ctx, flushPause) {
 				return
 			}
 		}
@@ -446,15 +447,4 @@ func bounded(s string) string {
 		s = strings.ToValidUTF8(s[:hawser.MaxReason], "")
 	}
 	return s
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

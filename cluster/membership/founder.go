@@ -16,6 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // Dialer asks nodes, by address, that may not belong to the same cluster yet.
@@ -114,7 +115,7 @@ func (f *Founder) Run(ctx context.Context) error {
 			return err
 		}
 		report.say(f.Waiting())
-		if !sleep(ctx, jitter(foundEvery)) {
+		if !sleep.For(ctx, jitter(foundEvery)) {
 			return ctx.Err()
 		}
 	}

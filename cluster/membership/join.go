@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // maxHops bounds how often one round of a join follows hints to the leader.
@@ -97,7 +98,7 @@ func (j *Joiner) Run(ctx context.Context) error {
 		waiting := strings.Join(problems, "; ")
 		j.waiting.Store(&waiting)
 		report.say(waiting)
-		if !sleep(ctx, jitter(backoff)) {
+		if !sleep.For(ctx, jitter(backoff)) {
 			return ctx.Err()
 		}
 	}

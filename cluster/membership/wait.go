@@ -4,7 +4,6 @@
 package membership
 
 import (
-	"context"
 	"log/slog"
 	"math/rand/v2"
 	"time"
@@ -26,18 +25,6 @@ func orDiscard(l *slog.Logger) *slog.Logger {
 
 // jitter returns d, give or take a quarter.
 func jitter(d time.Duration) time.Duration { return d*3/4 + rand.N(d/2+1) }
-
-// sleep waits for d, and reports whether ctx lasted.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
-}
 
 // reporter logs what something waits for, at most once per interval and at
 // once when it changed.

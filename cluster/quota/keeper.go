@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // Machine is the part of the state machine that a Keeper reads.
@@ -196,7 +197,10 @@ func (s *limitedStream) pay(m any) error {
 	if meters == nil {
 		return nil
 	}
-	return sleep(s.Context(), charge(*meters, size(m)))
+	if d := charge(*meters, size(m)); d != 0 && !sleep.For(s.Context(), d) {
+		return s.Context().Err()
+	}
+	return nil
 }
 
 // SendMsg implements grpc.ServerStream.

@@ -4,7 +4,6 @@
 package quota
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"time"
@@ -123,20 +122,5 @@ func end(meters []*meter) {
 		m.mu.Lock()
 		m.streams--
 		m.mu.Unlock()
-	}
-}
-
-// sleep waits, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	if d == 0 {
-		return nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
 	}
 }

@@ -18,6 +18,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -284,12 +285,6 @@ func fromLeader(err error) error {
 
 // pause waits a moment, or until ctx ends.
 func pause(ctx context.Context) error {
-	timer := time.NewTimer(routePause/2 + rand.N(routePause))
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
+	sleep.For(ctx, routePause/2+rand.N(routePause))
+	return ctx.Err()
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/pacer"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -47,20 +48,6 @@ func (t *Throttle) Wait(ctx context.Context, n int64) error {
 	delay := max(t.next.Sub(now), t.pacer.Rest(min(now.Sub(t.last), maxPiece)))
 	t.last = now.Add(delay)
 	t.mu.Unlock()
-	return Sleep(ctx, delay)
-}
-
-// Sleep waits for d, or returns ctx's cause.
-func Sleep(ctx context.Context, d time.Duration) error {
-	if d <= 0 || ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	sleep.For(ctx, delay)
+	return context.Cause(ctx)
 }
