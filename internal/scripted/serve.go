@@ -164,7 +164,9 @@ func (n *node) newExchange() *exchange.Server {
 		}
 		state.Methods = append(state.Methods, unary)
 	}
-	server := exchange.NewServer(carried{})
+	server := exchange.NewServer(carried{}, func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		return handle(ctx, request)
+	})
 	server.RegisterService(&state, carried{node: n})
 	return server
 }
