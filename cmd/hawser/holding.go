@@ -124,6 +124,7 @@ Examples:
 			var f *finish
 			return p.hold(c, func(ctx context.Context, conn *client.Client) (held, string, error) {
 				if f == nil {
+					p.tellIfWithin(envAgent, conn.Agent(c.Args().First()).ID().String())
 					var err error
 					if f, err = beginFinish(c, conn); err != nil {
 						return nil, "", err
@@ -187,10 +188,19 @@ Examples:
 		Action: func(c *cli.Context) error {
 			return p.hold(c, func(ctx context.Context, conn *client.Client) (held, string, error) {
 				name := c.Args().First()
+				p.tellIfWithin(envLock, conn.Namespace()+"/"+name)
 				lock, err := conn.Lock(ctx, name, append(holdOptions(c), client.Capacity(uint32(min(c.Uint64(flagCapacity), math.MaxUint32))))...)
 				return lock, envLock + "=" + conn.Namespace() + "/" + name, err
 			})
 		},
+	}
+}
+
+// tellIfWithin warns if this process was started under the lock or claim that it asks for. That is no
+// error: a lock may have room for more, and the outer command may end without waiting for this one.
+func (p *program) tellIfWithin(variable, name string) {
+	if p.getenv(variable) == name {
+		say(p.stderr, "hawser: the command that started this one holds %q ($%s); if it waits for this one, both can wait for ever\n", name, variable)
 	}
 }
 

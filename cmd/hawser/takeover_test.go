@@ -484,6 +484,12 @@ func TestHolding_Commands(t *testing.T) {
 		t.Errorf("the command under a claim that was taken away ended with code %d after %v", code, time.Since(begin))
 	}
 	f.want(t, 5, "", "lock", "l", "--", "sh", "-c", "exit 5")
+	for _, hold := range [][]string{{"lock", "within"}, {"agent", "run", "within"}} {
+		twice := slices.Concat(hold, []string{"--ttl", "1m", "--", f.bin}, hold, []string{"--no-wait", "--", "true"})
+		if got := f.want(t, 4, "", twice...); strings.Count(got.stderr, `the command that started this one holds "default/within"`) != 1 {
+			t.Errorf("%v within itself says %q", hold, got.stderr)
+		}
+	}
 	f.want(t, 137, "", "lock", "l", "--", "sh", "-c", "kill -9 $$")
 	f.want(t, 2, "", "lock", "l", "--ttl", "1ms", "--", "true")
 	f.want(t, 2, "", "lock", "l", "--", "no-such-command-anywhere")
