@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -225,6 +226,31 @@ func TestList_ErrorMidway(t *testing.T) {
 		}
 		for _, err := range c.Agent("nobody").Versions(t.Context()) {
 			wantError(t, err, hawser.ErrNotFound)
+		}
+	})
+}
+
+// Claim: the audit trail goes on behind the last sequence number of each page, also while it follows.
+func TestAudit_PagesAndFollows(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		cluster, c := start(t, 1)
+		cluster.SetFault(scripted.Always("Audit", func(_ context.Context, call scripted.Call) (any, error) {
+			next := call.Request.(*hawserv1.AuditRequest).GetAfter() + 1
+			return &hawserv1.AuditResponse{Entries: []*hawserv1.AuditEntry{{Sequence: next}}, Last: next, More: next < 3}, nil
+		}))
+		for follow, want := range map[bool][]uint64{false: {1, 2, 3}, true: {1, 2, 3, 4, 5}} {
+			ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+			var got []uint64
+			var last error
+			for entry, err := range c.Cluster().Audit(ctx, client.AuditQuery{Follow: follow}) {
+				if last = err; err == nil {
+					got = append(got, entry.Sequence)
+				}
+			}
+			cancel()
+			if !slices.Equal(got, want) || follow != errors.Is(last, context.DeadlineExceeded) {
+				t.Errorf("follow %v: entries %v, then %v", follow, got, last)
+			}
 		}
 	})
 }
