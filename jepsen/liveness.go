@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/nemesis"
@@ -169,7 +170,7 @@ func (h *holding) live(ctx context.Context, r *rig.Rig, f nemesis.Lasting, rng *
 		cancel()
 		return l
 	}
-	sleep(ctx, time.Second)
+	sleep.For(ctx, time.Second)
 	injury, err := f.Begin(ctx, r, rng)
 	if err != nil {
 		cancel()
@@ -180,7 +181,7 @@ func (h *holding) live(ctx context.Context, r *rig.Rig, f nemesis.Lasting, rng *
 	}
 	begin := h.recorder.Now()
 	l.what = injury.What
-	sleep(ctx, max(h.hold, l.within+time.Second))
+	sleep.For(ctx, max(h.hold, l.within+time.Second))
 	l.saves, l.first, l.gap = p.judge(begin, h.recorder.Now())
 	cancel()
 	if injury.Proof != nil {
@@ -220,7 +221,7 @@ func (p *probing) start(ctx context.Context, r *rig.Rig) error {
 
 // run saves until ctx ends.
 func (p *probing) run(ctx context.Context, id int, agent *client.Agent) {
-	for sleep(ctx, probePause) {
+	for sleep.For(ctx, probePause) {
 		if op := workload.Save(ctx, p.recorder, id, agent); op.Outcome == history.OK {
 			p.mu.Lock()
 			p.saves[id] = append(p.saves[id], answered{op.Call, p.recorder.Now()})
@@ -290,14 +291,4 @@ func (h *holding) text() string {
 	p("")
 	h.report.printVerdicts(&b)
 	return b.String()
-}
-
-// sleep reports whether the time passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

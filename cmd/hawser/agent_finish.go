@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const flagOnce = "once"
@@ -75,7 +76,7 @@ func (f *finish) record(ctx context.Context) error {
 	d := agent.Decision{At: time.Now(), By: f.conn.Instance(), Action: finished, Outcome: "the command has ended well"}
 	for {
 		_, err := agent.WriteRecord(ctx, f.conn, f.name, agent.Record{Last: d})
-		if err == nil || !passes(err) || !pause(ctx, restartPause) {
+		if err == nil || !passes(err) || !sleep.For(ctx, restartPause) {
 			return err
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // When a command is run again.
@@ -71,7 +72,7 @@ func (p *program) runAgain(c *cli.Context, conn *client.Client, claim *client.Cl
 			return s.err
 		}
 		say(p.stderr, "hawser: the command has ended, and is run again after %v\n", restartPause)
-		if pause(ctx, restartPause) {
+		if sleep.For(ctx, restartPause) {
 			_ = s.Act(ctx, recovery.Restart, agent.Decision{}) // what hinders it is observed next
 		}
 	}
@@ -236,16 +237,4 @@ func (p *program) witnessed(ctx context.Context, child *exec.Cmd, h held, limit 
 	}
 	w.Started(child.Process.Pid)
 	return p.await(ctx, child, ended, h, limit)
-}
-
-// pause waits, and reports whether ctx has not ended meanwhile.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/archives"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // awaitDoctor runs the doctor until it finds exactly some things. It ignores findings about a busy machine.
@@ -174,7 +175,7 @@ func TestDoctor_AgentSavesOften(t *testing.T) {
 	done := make(chan struct{}, writers)
 	for w := range writers {
 		go func() {
-			for i := 0; pause(ctx, 100*time.Millisecond); i++ {
+			for i := 0; sleep.For(ctx, 100*time.Millisecond); i++ {
 				_, _ = c.Client().Agent("loop").Save(ctx, fmt.Append(nil, w, " ", i), client.Overwrite()) // the doctor tells if they fail
 			}
 			done <- struct{}{}

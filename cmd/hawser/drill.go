@@ -18,6 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -254,7 +255,7 @@ func (d *drill) strike(ctx context.Context, v victim, fault string) error {
 	if err := d.await(ctx, v, fault, began); err != nil {
 		return err
 	}
-	pause(ctx, time.Until(began.Add(d.frozen))) // others may have gone on before
+	sleep.For(ctx, time.Until(began.Add(d.frozen))) // others may have gone on before
 	return ctx.Err()
 }
 
@@ -289,7 +290,7 @@ func (d *drill) await(ctx context.Context, v victim, fault string, began time.Ti
 				"%s and %s show what it waits for",
 				hawser.Suggest("hawser agent claims", left[:1]).InText(), hawser.Suggest("hawser agent health", left[:1]).InText()), err)
 		}
-		if !pause(ctx, drillLook) {
+		if !sleep.For(ctx, drillLook) {
 			return ctx.Err()
 		}
 	}

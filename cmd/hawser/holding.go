@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -250,7 +251,7 @@ func (p *program) acquire(
 			return h, name, err
 		}
 		say(p.stderr, "hawser: %s; it is tried again\n", escapeLines(err.Error()))
-		if !pause(c.Context, restartPause) {
+		if !sleep.For(c.Context, restartPause) {
 			return nil, "", err
 		}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/call"
 	"github.com/hawserdb/hawser/client/recovery"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // What a process of the crew finds in its environment. Lists have commas.
@@ -106,7 +107,7 @@ func orderFrom(c *http.Client, shop, name, scribe string) agent.Step[crewState] 
 		}
 		s.Ordered, s.Waits = s.Ordered+1, true
 		t.Send(scribe, []byte(n))
-		pause(ctx, crewPause)
+		sleep.For(ctx, crewPause)
 		return nil
 	}
 }

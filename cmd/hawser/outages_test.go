@@ -27,6 +27,7 @@ import (
 	"github.com/hawserdb/hawser/client/recovery"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/internal/testseed"
 )
 
@@ -202,7 +203,7 @@ func between(lots *rand.Rand, least, most time.Duration) time.Duration {
 
 // again calls f until ctx ends, each time after a pause.
 func again(ctx context.Context, lots *rand.Rand, least, most time.Duration, f func()) {
-	for pause(ctx, between(lots, least, most)) {
+	for sleep.For(ctx, between(lots, least, most)) {
 		f()
 	}
 }
@@ -219,7 +220,7 @@ func (o *ordeal) troubleShop(ctx context.Context, i int, lots *rand.Rand, longes
 	again(ctx, lots, longest/8+time.Second, longest/3+2*time.Second, func() {
 		kind := shopTroubles[next()]
 		o.during(kind.name, agents, false, func() {
-			o.shops[i].suffer(kind.trouble, func() { pause(ctx, between(lots, time.Second, longest)) })
+			o.shops[i].suffer(kind.trouble, func() { sleep.For(ctx, between(lots, time.Second, longest)) })
 		})
 	})
 }
@@ -234,7 +235,7 @@ func (o *ordeal) troubleCrew(ctx context.Context, lots *rand.Rand, longest time.
 			o.during("process killed", agents, true, func() { o.must(p.signal(syscall.SIGKILL)) })
 			if !isAlone {
 				_ = p.await() // it was killed
-				pause(ctx, time.Second)
+				sleep.For(ctx, time.Second)
 				o.must(p.start())
 			}
 			return
@@ -245,7 +246,7 @@ func (o *ordeal) troubleCrew(ctx context.Context, lots *rand.Rand, longest time.
 		}
 		o.during(kind, agents, !isAlone, func() {
 			o.must(p.signal(syscall.SIGSTOP))
-			pause(ctx, between(lots, time.Second, min(longest, 20*time.Second)))
+			sleep.For(ctx, between(lots, time.Second, min(longest, 20*time.Second)))
 			o.must(p.signal(syscall.SIGCONT))
 		})
 	})
@@ -256,7 +257,7 @@ func (o *ordeal) troubleStore(ctx context.Context, lots *rand.Rand, longest time
 	next, who := shuffled(lots, 2), shuffled(lots, len(o.store.Nodes()))
 	all := slices.Concat(o.callers, o.scribes)
 	again(ctx, lots, longest/4+3*time.Second, longest/2+5*time.Second, func() {
-		i, wait := who(), func() { pause(ctx, between(lots, time.Second, min(longest, 20*time.Second))) }
+		i, wait := who(), func() { sleep.For(ctx, between(lots, time.Second, min(longest, 20*time.Second))) }
 		if next() == 0 {
 			o.during("node killed", all, true, func() { o.must(o.store.Process(i).Kill()); wait() })
 			o.must(o.store.Start(i))
@@ -309,7 +310,7 @@ func (o *ordeal) awaitAll(ctx context.Context, what string, then time.Time) {
 	limit := time.Now().Add(crewPatience)
 	for i, name := range o.callers {
 		for !o.shopOf(i).answeredSince(name, then) {
-			if time.Now().After(limit) || !pause(ctx, 20*time.Millisecond) {
+			if time.Now().After(limit) || !sleep.For(ctx, 20*time.Millisecond) {
 				o.object("%s stands still %s", name, what)
 				break
 			}
@@ -400,7 +401,7 @@ func (o *ordeal) trouble(ctx context.Context) {
 
 // weigh notes how busy the machine is, where Linux tells, until ctx ends.
 func (o *ordeal) weigh(ctx context.Context) {
-	for pause(ctx, time.Second) {
+	for sleep.For(ctx, time.Second) {
 		text, err := os.ReadFile("/proc/loadavg")
 		if err != nil {
 			return

@@ -12,6 +12,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/rig"
 )
 
@@ -77,7 +78,7 @@ func (c *copied) finish(ctx context.Context) error {
 		return &rig.ShownError{What: names([]int{c.node}) + " does not serve again after a copy was made", Err: err}
 	}
 	first := lastIndex(ctx, r, c.node)
-	sleep(ctx, noticedWithin)
+	sleep.For(ctx, noticedWithin)
 	grown := lastIndex(ctx, r, c.node) > first
 	defer r.Damaged(c.node)()
 	if err := r.PutBack(c.node, c.files); err != nil {

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 	"github.com/hawserdb/hawser/jepsen/rig"
 )
@@ -70,7 +71,7 @@ func syncError(name string, times int, who chooser) Fault {
 				if time.Now().After(end) {
 					return &rig.ShownError{What: names([]int{i}) + " goes on although a sync failed"}
 				}
-				sleep(ctx, 10*time.Millisecond)
+				sleep.For(ctx, 10*time.Millisecond)
 			}
 			d.Change(func(f *faultfs.Faults) { f.SyncErrors = 0 })
 			return startAgain(r, []int{i})

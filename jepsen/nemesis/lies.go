@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 	"github.com/hawserdb/hawser/jepsen/rig"
 )
@@ -114,7 +115,7 @@ func (l *liar) grows(ctx context.Context) bool {
 			return true
 		}
 		l.first = max(l.first, last)
-		if !sleep(ctx, 20*time.Millisecond) {
+		if !sleep.For(ctx, 20*time.Millisecond) {
 			return false
 		}
 	}
@@ -134,7 +135,7 @@ func (l *liar) wake(ctx context.Context) error {
 			}
 			return nil
 		}
-		if !sleep(ctx, 20*time.Millisecond) {
+		if !sleep.For(ctx, 20*time.Millisecond) {
 			return &rig.ShownError{What: names([]int{l.node}) + " neither opens its log nor refuses it"}
 		}
 	}

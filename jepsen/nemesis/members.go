@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/rig"
 )
 
@@ -102,7 +103,7 @@ func addRemove() Fault {
 		voted, done := false, false
 		var all steps = func(ctx context.Context, cluster *client.Cluster) {
 			id := joined(ctx, r, cluster, r.Spare())
-			if voted = id != "" && repeat(ctx, func() error { return cluster.Promote(ctx, id) }); !voted || !sleep(ctx, pause) {
+			if voted = id != "" && repeat(ctx, func() error { return cluster.Promote(ctx, id) }); !voted || !sleep.For(ctx, pause) {
 				return
 			}
 			goes, gone := r.Spare(), id
@@ -164,7 +165,7 @@ func (s steps) begin(ctx context.Context, r *rig.Rig) (stop func(context.Context
 // ended. Others may be in the way meanwhile.
 func repeat(ctx context.Context, step func() error) bool {
 	for step() != nil {
-		if !sleep(ctx, stepPause) {
+		if !sleep.For(ctx, stepPause) {
 			return false
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 	"github.com/hawserdb/hawser/jepsen/lan"
 	"github.com/hawserdb/hawser/jepsen/rig"
@@ -38,7 +39,7 @@ func narrowDisks() Fault {
 			d.Change(func(f *faultfs.Faults) { f.Rate = narrowDisk })
 		}
 		heal := func(ctx context.Context) error {
-			sleep(ctx, time.Until(until))
+			sleep.For(ctx, time.Until(until))
 			for _, d := range r.Disks {
 				d.Change(func(f *faultfs.Faults) { f.Rate = 0 })
 			}
@@ -99,7 +100,7 @@ func follows(ctx context.Context, r *rig.Rig, i int) error {
 		if last != 0 && (last >= first+followed || leader >= 0 && last >= lastIndex(ctx, r, leader)) {
 			return nil
 		}
-		if !sleep(ctx, stepPause) {
+		if !sleep.For(ctx, stepPause) {
 			return &rig.ShownError{What: fmt.Sprintf("%s got %d entries over a narrow link in %s", names([]int{i}), last-first, followsWithin)}
 		}
 	}

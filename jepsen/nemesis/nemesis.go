@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/rig"
 )
 
@@ -89,7 +90,7 @@ const (
 // the harness or of a node that does not come back, and ends it early.
 func (n *Nemesis) Run(ctx context.Context) error {
 	for {
-		if !sleep(ctx, between(n.Rng, minPause, maxPause)) {
+		if !sleep.For(ctx, between(n.Rng, minPause, maxPause)) {
 			return nil
 		}
 		count := 1 + n.Rng.IntN(2)
@@ -119,7 +120,7 @@ func (n *Nemesis) strike(ctx context.Context, count int) error {
 		n.Log.Info("fault", "fault", f.Name, "what", injury.What)
 		there = append(there, &injured{Injury: injury, event: n.note(Event{Fault: f.Name, What: injury.What, Begin: begin})})
 	}
-	sleep(ctx, between(n.Rng, minFault, maxFault))
+	sleep.For(ctx, between(n.Rng, minFault, maxFault))
 	healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), healTime)
 	defer cancel()
 	for _, i := range there {
@@ -252,18 +253,6 @@ func Choose(names []string) ([]Fault, error) {
 		chosen = append(chosen, all[i])
 	}
 	return chosen, nil
-}
-
-// sleep reports whether the time passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 func between(rng *rand.Rand, low, high time.Duration) time.Duration {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/rig"
 )
 
@@ -31,7 +32,7 @@ var (
 			if i := r.Leader(ctx); i >= 0 {
 				return []int{i}
 			}
-			if !electable(r) || time.Now().After(end) || !sleep(ctx, 20*time.Millisecond) {
+			if !electable(r) || time.Now().After(end) || !sleep.For(ctx, 20*time.Millisecond) {
 				return nil
 			}
 		}

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -116,7 +117,7 @@ func (c *Client) do(ctx context.Context, r request) (answer, error) {
 			lost = err
 		}
 		c.next.CompareAndSwap(node, node+1)
-		if tooLate || lost != nil && r.once || !sleep(ctx) {
+		if tooLate || lost != nil && r.once || !sleep.For(ctx, pause) {
 			break
 		}
 	}
@@ -132,15 +133,6 @@ var errLost = errors.New("the answer got lost")
 // net/http does not tell: it repeats a request with a key by itself when its connection breaks, and
 // then says why it could not connect again.
 var errUnsent = errors.New("not sent")
-
-func sleep(ctx context.Context) bool {
-	select {
-	case <-time.After(pause):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
 
 // try sends a request to one node. An error that is no *problem does not come from a node.
 func (c *Client) try(ctx context.Context, r request, node string, attempt int) (answer, error) {

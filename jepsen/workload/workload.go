@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/judge"
@@ -233,10 +234,5 @@ func pause(ctx context.Context, rng *rand.Rand, most time.Duration) {
 	if factor, ok := ctx.Value(paceKey{}).(int); ok {
 		most *= time.Duration(factor)
 	}
-	timer := time.NewTimer(time.Duration(rng.Int64N(int64(most))))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+	sleep.For(ctx, time.Duration(rng.Int64N(int64(most))))
 }

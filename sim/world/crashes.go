@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/simdisk"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/trial"
 )
@@ -69,7 +70,7 @@ func (h *hit) stop(ctx context.Context) {
 
 func (h *hit) transfers(ctx context.Context) {
 	h.operate(func(c *client.Cluster) error {
-		for sleep(ctx, 300*time.Millisecond) {
+		for sleep.For(ctx, 300*time.Millisecond) {
 			_ = c.TransferLeadership(ctx, "") // other faults may make it fail
 		}
 		return nil
@@ -108,7 +109,7 @@ func (h *hit) hungDisk(ctx context.Context) {
 // not step down, and clients still reach it when it has a successor.
 func (h *hit) stall(ctx context.Context) {
 	go h.hungDisk(ctx)
-	if sleep(ctx, 200*time.Millisecond) {
+	if sleep.For(ctx, 200*time.Millisecond) {
 		h.cut(ctx)
 	}
 }
@@ -169,7 +170,7 @@ func (h *hit) flip(ctx context.Context) {
 		began := h.recorder.Now()
 		path, _ := n.drive().Rot(func(path string) bool { return !strings.HasSuffix(path, "/lock") }) // it has the process id
 		h.log.Warn("a bit has flipped", "file", path)
-		if sleep(ctx, between(h.rng, 0, 2*time.Second)) {
+		if sleep.For(ctx, between(h.rng, 0, 2*time.Second)) {
 			n.kill(simdisk.Kill)
 		}
 		<-ctx.Done()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/simnet"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -131,7 +132,7 @@ func (h *hit) oneWay(ctx context.Context) {
 }
 
 func (h *hit) flap(ctx context.Context) {
-	for sleep(ctx, between(h.rng, 0, 700*time.Millisecond)) {
+	for sleep.For(ctx, between(h.rng, 0, 700*time.Millisecond)) {
 		down, cancel := context.WithTimeout(ctx, between(h.rng, 50*time.Millisecond, 700*time.Millisecond))
 		h.cut(down)
 		cancel()
@@ -162,7 +163,7 @@ func (h *hit) poorLinks(ctx context.Context) {
 }
 
 func (h *hit) resets(ctx context.Context) {
-	for sleep(ctx, between(h.rng, 0, time.Second)) {
+	for sleep.For(ctx, between(h.rng, 0, time.Second)) {
 		h.net.Reset(one(h)[0].sends)
 	}
 }
@@ -171,9 +172,9 @@ func (h *hit) resets(ctx context.Context) {
 // So clients repeat requests that were executed.
 func (h *hit) lostAnswers(ctx context.Context) {
 	answers := func(from, to netip.Addr) bool { return h.isNode(from) && !h.isNode(to) }
-	for sleep(ctx, between(h.rng, 0, 500*time.Millisecond)) {
+	for sleep.For(ctx, between(h.rng, 0, 500*time.Millisecond)) {
 		mend := h.net.Spoil(simnet.Fault{Cut: true, Hits: answers})
-		sleep(ctx, between(h.rng, 0, 500*time.Millisecond))
+		sleep.For(ctx, between(h.rng, 0, 500*time.Millisecond))
 		h.net.Reset(answers)
 		mend()
 	}

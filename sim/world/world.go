@@ -22,6 +22,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/internal/simnet"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/judge"
@@ -157,7 +158,7 @@ func (w *world) inject(ctx context.Context) error {
 	faults.Go(func() { w.superviseCrews(ctx) })
 	for _, f := range w.Faults {
 		faults.Go(func() {
-			if !sleep(ctx, f.At) {
+			if !sleep.For(ctx, f.At) {
 				return
 			}
 			ctx, cancel := context.WithTimeout(ctx, f.For)
@@ -228,22 +229,13 @@ func (w *world) logger(out io.Writer) *slog.Logger {
 	}}))
 }
 
-// sleep reports whether the time has passed before ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 // retry calls try, for two seconds at most each time, until it succeeds or ctx ends. It returns the last error.
 func retry(ctx context.Context, try func(context.Context) error) error {
 	for {
 		trying, cancel := context.WithTimeout(ctx, 2*time.Second)
 		err := try(trying)
 		cancel()
-		if err == nil || !sleep(ctx, 100*time.Millisecond) {
+		if err == nil || !sleep.For(ctx, 100*time.Millisecond) {
 			return err
 		}
 	}
