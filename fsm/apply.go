@@ -71,6 +71,9 @@ func (m *Machine) apply(s *store, entries []Entry) ([]Applied, error) {
 	before := m.published.Load()
 	p := *before
 	out := make([]Applied, len(entries))
+	if m.state.Level >= table.Level3 {
+		s.db.SeparateLongValues()
+	}
 	batch := s.db.NewBatch()
 	tx := table.NewTx(s.db, m.recent, batch, p.state)
 	tx.MaxLevel = m.opts.MaxLevel

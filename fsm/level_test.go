@@ -5,6 +5,7 @@ package fsm
 
 import (
 	"errors"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/record"
 )
 
 // extendedPin is a [history.Pin] as a later version could have it: with one more field.
@@ -30,6 +32,30 @@ func (p *extendedPin) FieldLevel() uint32 {
 func (p *extendedPin) Fields(f *table.Fields) {
 	if p.Pin.Fields(f); f.More(p.Why != "") {
 		f.String(&p.Why)
+	}
+}
+
+// Parts go to blob files only at level 3, which no older program opens.
+func TestMachine_SeparatesPartsAtLevel3(t *testing.T) {
+	data := make([]byte, record.PartSize)
+	for level, want := range map[uint32]int{table.Level2: 0, table.Level3: 1} {
+		dir := t.TempDir()
+		m, err := Open(dir, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		part := &history.Part{Upload: [16]byte{1}, CRC32C: record.Checksum(data), Data: data}
+		for i, c := range []Command{&RaiseLevel{Level: level}, part} {
+			if _, err := m.Apply([]Entry{{Index: uint64(i + 1), Term: 1, Kind: EntryCommand, Data: encodeBatch(c)}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := m.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if blobs, err := filepath.Glob(filepath.Join(dir, "*", "*.blob")); err != nil || len(blobs) != want {
+			t.Errorf("level %d: %v, %v", level, blobs, err)
+		}
 	}
 }
 

@@ -80,6 +80,9 @@ func Open(dir string, opts Options) (*Machine, error) {
 	if err != nil {
 		return nil, errors.Join(err, db.Discard())
 	}
+	if p.state.Level >= table.Level3 {
+		db.SeparateLongValues()
+	}
 	m := &Machine{opts: opts, home: home, recent: table.NewRecent(opts.AgentBytes), store: newStore(db)}
 	m.publish(&p)
 	return m, nil

@@ -42,10 +42,10 @@ func copyParts(ctx context.Context, files disk.FS, from, to string) error {
 	return nil
 }
 
-// copyFile copies a file. A table of the engine is never written again, so that a
+// copyFile copies a file. A table or blob file of the engine is never written again, so that a
 // second name for it does, where the file system has that.
 func copyFile(files disk.FS, from, to string) error {
-	if strings.HasSuffix(from, ".sst") && files.Link(from, to) == nil {
+	if (strings.HasSuffix(from, ".sst") || strings.HasSuffix(from, ".blob")) && files.Link(from, to) == nil {
 		return nil
 	}
 	in, err := disk.Open(files, from)

@@ -45,6 +45,9 @@ func (b *Batch) Delete(key []byte) {
 func (b *Batch) DeleteRange(from, to []byte) {
 	b.deletes++
 	b.note(pebbleBatch(b).DeleteRange(from, to, nil))
+	if b.d.separates.Load() {
+		b.note(guard(func() error { return b.weighDeleted(from, to) }))
+	}
 }
 
 // Len is the number of bytes in the batch.
@@ -61,6 +64,7 @@ func (b *Batch) Empty() bool { return pebbleBatch(b).Empty() }
 // next flush. An error is a *halt.Error, and whether the writes are visible
 // is then unknown. The batch must not be used any more.
 func (b *Batch) Commit() error {
+	b.d.sinceFlush.Add(int64(b.Len()))
 	err := b.d.do("commit", func() error {
 		if b.err != nil {
 			return b.err

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -55,20 +56,26 @@ func (d *DB) CompactAll(ctx context.Context) error {
 	return d.awaitRemovals(ctx)
 }
 
-// removalPoll and removalWait say how often and how long awaitRemovals looks.
+// removalPoll and removalWait say how often and how long awaitRemovals looks while nothing goes.
 const (
 	removalPoll = 10 * time.Millisecond
 	removalWait = 5 * time.Second
 )
 
-// awaitRemovals waits until the files that compactions replaced are gone,
-// which the store removes a little later. Files that somebody still reads stay.
+// awaitRemovals waits until the files that compactions replaced are gone, and the dropped values
+// in blob files. The store removes both a little later. Files that somebody still reads stay.
 func (d *DB) awaitRemovals(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, removalWait)
-	defer cancel()
 	ticker := time.NewTicker(removalPoll)
 	defer ticker.Stop()
-	for d.check() == nil && pebbleDB(d).Metrics().Table.Local.ObsoleteSize > 0 {
+	for least, end := uint64(math.MaxUint64), time.Now(); d.check() == nil; {
+		m := pebbleDB(d).Metrics()
+		left := m.Table.Local.ObsoleteSize + m.BlobFiles.Local.ObsoleteSize + m.BlobFiles.ValueSize - m.BlobFiles.ReferencedValueSize
+		if left < least {
+			least, end = left, time.Now().Add(removalWait)
+		}
+		if left == 0 && m.BlobFiles.ZombieCount == 0 || time.Now().After(end) {
+			break
+		}
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():

@@ -28,6 +28,12 @@ type DB struct {
 	opening opening
 	// deletes counts the deletes that were committed.
 	deletes atomic.Uint64
+	// sinceFlush counts the bytes that were committed since the last flush began.
+	sinceFlush atomic.Int64
+	// separates is set by [DB.SeparateLongValues].
+	separates atomic.Bool
+	// rewriting is the blob file that is being rewritten, nil for none.
+	rewriting atomic.Pointer[string]
 	// slow is when the disk was called slow last, nil for never.
 	slow atomic.Pointer[time.Time]
 	// failed is closed, after failure was set, by failOnce.
@@ -48,13 +54,7 @@ func open(dir string, opts Options, progress *disk.Progress) (*DB, error) {
 	cache := pebble.NewCache(d.opts.cacheSize())
 	d.cache = cache
 	done := make(chan error, 1)
-	go func() {
-		done <- guard(func() (err error) {
-			d.db, err = pebble.Open(dir, pebbleOptions(d, cache))
-			d.opening.isOver.Store(true)
-			return err
-		})
-	}()
+	go func() { done <- guard(func() error { return openPebble(d, pebbleOptions(d, cache)) }) }()
 	select {
 	case err := <-done:
 		if err != nil {
@@ -191,7 +191,7 @@ func (d *DB) Metrics() Metrics {
 	}
 	for i := range m.Levels {
 		out.FlushedBytes += m.Levels[i].TableBytesFlushed + m.Levels[i].BlobBytesFlushed
-		out.CompactedBytes += m.Levels[i].TableBytesCompacted + m.Levels[i].BlobBytesCompacted
+		out.CompactedBytes += m.Levels[i].TableBytesCompacted + m.Levels[i].BlobBytesCompacted - m.Levels[i].BlobBytesFlushed // Pebble counts those twice
 	}
 	return out
 }

@@ -13,6 +13,12 @@
 // log entry into every batch finds after a crash exactly the state that this
 // index names. [DB.Durable] reads keys as a power cut now would leave them.
 //
+// # Long values
+//
+// After [DB.SeparateLongValues], a flush writes values of 128 KiB and more to blob files, and tables
+// refer to them. Merges leave the values where they are. Snapshots, checkpoints, encryption and
+// compaction treat blob files like tables.
+//
 // # Failure
 //
 // After the first error of a write, flush, compaction or manifest the engine

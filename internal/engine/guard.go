@@ -40,10 +40,15 @@ func (g *guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fil
 		return nil, err
 	}
 	f, err := g.watched(name)(g.FS.Create(name, category))
-	if err == nil && strings.HasSuffix(name, ".sst") {
-		f = &tableFile{File: f}
+	switch {
+	case err != nil:
+		return nil, err
+	case strings.HasSuffix(name, ".sst"):
+		return &tableFile{File: f}, nil
+	case strings.HasSuffix(name, blobSuffix):
+		return &restingFile{File: f, d: g.d, name: name}, nil
 	}
-	return f, err
+	return f, nil
 }
 
 // Remove removes a file.

@@ -99,24 +99,28 @@ func pebbleOptions(d *DB, cache *pebble.Cache) *pebble.Options {
 		MemTableStopWritesThreshold: stopWritesMemTables,
 		ReadOnly:                    o.ReadOnly,
 		EventListener: &pebble.EventListener{
-			BackgroundError: d.backgroundError,
-			CompactionBegin: d.compactionBegin,
-			DataCorruption:  d.dataCorruption,
-			DiskSlow:        d.diskSlow,
-			WriteStallBegin: d.writeStall,
+			BackgroundError:    d.backgroundError,
+			BlobFileRewriteEnd: d.blobRewritten,
+			FlushBegin:         func(pebble.FlushInfo) { d.sinceFlush.Store(0) },
+			CompactionBegin:    d.compactionBegin,
+			DataCorruption:     d.dataCorruption,
+			DiskSlow:           d.diskSlow,
+			WriteStallBegin:    d.writeStall,
 		},
 	}
 	for i := range p.Levels {
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 	}
-	// Long values are not kept in files of their own (ValueSeparationPolicy): Pebble 2.1.7
-	// panics, also on its own goroutines, when such a file is damaged.
+	p.Experimental.ValueSeparationPolicy = d.separation
 	if o.FS == nil || o.FS == FS(disk.OS) {
 		p.WithFSDefaults() // watches for writes that do not return
 	}
+	files := p.FS
+	p.EventListener.BlobFileRewriteBegin = func(info pebble.BlobFileRewriteInfo) { d.blobRewriting(files, info) }
 	p.FS = &guardedFS{FS: p.FS, d: d}
 	if o.Keys != nil {
 		p.FS = &sealedFS{FS: p.FS, keys: o.Keys}
 	}
+	p.FS = &checkedFS{FS: p.FS, d: d}
 	return p
 }

@@ -42,16 +42,18 @@ func TestSealed_KeepsThePromisesOfAPlainStore(t *testing.T) {
 	encrypting = newKeys(t, t.TempDir(), false)
 	defer func() { encrypting = nil }()
 	for name, test := range map[string]func(*testing.T){
-		"reads":      TestDB_ReadsWhatWasCommitted,
-		"durable":    TestDB_DurableAfterFlushOnly,
-		"power cut":  TestDB_PowerCutKeepsPrefix,
-		"fails":      TestDB_FailsForGood,
-		"no retry":   TestDB_DoesNotRetryFlush,
-		"checkpoint": TestDB_Checkpoint,
-		"refuses":    TestOpen_Refuses,
-		"home":       TestHome_Open,
-		"create":     TestHome_CreateIsAtomic,
-		"system":     TestOpenHome_RefusedCallsAreNoDamage,
+		"reads":       TestDB_ReadsWhatWasCommitted,
+		"durable":     TestDB_DurableAfterFlushOnly,
+		"power cut":   TestDB_PowerCutKeepsPrefix,
+		"fails":       TestDB_FailsForGood,
+		"no retry":    TestDB_DoesNotRetryFlush,
+		"checkpoint":  TestDB_Checkpoint,
+		"long values": TestBlob_KeepsWhatWasCommitted,
+		"blob damage": TestBlob_DamageFailsTheEngine,
+		"refuses":     TestOpen_Refuses,
+		"home":        TestHome_Open,
+		"create":      TestHome_CreateIsAtomic,
+		"system":      TestOpenHome_RefusedCallsAreNoDamage,
 	} {
 		t.Run(name, test)
 	}

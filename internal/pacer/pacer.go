@@ -46,6 +46,9 @@ func (p *Pacer) Committed(took time.Duration) {
 	p.last = now
 }
 
+// IsBusy reports whether short entries are being committed.
+func (p *Pacer) IsBusy() bool { return p.Rest(time.Nanosecond) > 0 }
+
 // Rest returns how long to rest after background work that took so long. A nil Pacer has nothing
 // to rest for.
 func (p *Pacer) Rest(took time.Duration) time.Duration {

@@ -28,7 +28,7 @@ var (
 	markFiles   = kind{"mark", []string{"wal/mark", "wal/meta"}}
 	stableFiles = kind{"stable", []string{"stable.db"}}
 	nodeFiles   = kind{"node", []string{"node.json"}}
-	stateFiles  = kind{"state", []string{"state/*/*.sst"}}
+	stateFiles  = kind{"state", []string{"state/*/*.sst", "state/*/*.blob"}}
 	metaFiles   = kind{"meta", []string{"state/current", "state/*/MANIFEST-*", "state/*/OPTIONS-*"}}
 )
 
