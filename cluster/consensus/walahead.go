@@ -23,6 +23,9 @@ type aheadFile struct {
 	size int64
 	// written is where the bytes end that were written once.
 	written int64
+	// bare is up to where appends get no zeros, because a long one came shortly before. The next part
+	// of a large state would go over the zeros, so that its space is written twice.
+	bare int64
 	// isSynced is whether the file was synced once, with its size and, if it is new, its name.
 	isSynced bool
 	// syncName makes the name of a new file durable; nil for a file that is not new.
@@ -38,6 +41,9 @@ func (f *aheadFile) WriteAt(p []byte, off int64) (int, error) {
 	}
 	f.written = end
 	if len(p) > aheadMost {
+		f.bare = end + aheadMost
+	}
+	if end < f.bare {
 		return n, nil
 	}
 	for end = min(end+aheadBytes, f.size); f.written < end; {

@@ -56,11 +56,13 @@ func TestAheadFile_ChangesNoBytes(t *testing.T) {
 // Claim: most short appends go where zeros were written before, and long ones have none written.
 func TestAheadFile_WritesAheadOfShortAppends(t *testing.T) {
 	for _, tt := range []struct {
-		name                     string
-		length, appends, written int
+		name             string
+		lengths          []int
+		appends, written int
 	}{
-		{"short", 1 << 10, 1000, 2 * 1000 << 10},
-		{"long", aheadMost + 1, 10, 10 * (aheadMost + 1)},
+		{"short", []int{1 << 10}, 1000, 2 * 1000 << 10},
+		{"long", []int{aheadMost + 1}, 10, 10 * (aheadMost + 1)},
+		{"short between long", []int{aheadBytes, 1 << 10}, 40, 20 * (aheadBytes + 1<<10)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			counted := &counts{}
@@ -69,10 +71,13 @@ func TestAheadFile_WritesAheadOfShortAppends(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer func() { _ = f.Close() }()
+			at := 0
 			for i := range tt.appends {
-				if _, err := f.WriteAt(make([]byte, tt.length), int64(i*tt.length)); err != nil {
+				n, err := f.WriteAt(make([]byte, tt.lengths[i%len(tt.lengths)]), int64(at))
+				if err != nil {
 					t.Fatal(err)
 				}
+				at += n
 			}
 			if got := int(counted.bytes.Load()); got > tt.written+aheadBytes || got < tt.written-aheadBytes {
 				t.Errorf("%d bytes were written, want %d", got, tt.written)
