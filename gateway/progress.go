@@ -82,6 +82,9 @@ func (p *progress) still() time.Duration {
 func (s *Server) track(r *http.Request) (_ *http.Request, end func()) {
 	var id nonce
 	if text := r.Header.Get("Progress-Id"); text == "" || id.UnmarshalText([]byte(text)) != nil {
+		if r.ContentLength > piece && r.Header.Get("Idempotency-Key") != "" { // an SDK that cannot ask, and gives up by the clock
+			r = r.WithContext(wire.WithPatience(r.Context(), wire.Hurried))
+		}
 		return r, func() {}
 	}
 	p := &progress{}

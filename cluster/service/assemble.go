@@ -16,6 +16,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/record"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -24,6 +25,14 @@ import (
 func (b *Backend) assemble(ctx context.Context, in incoming) (*hawserv1.SaveResponse, error) {
 	if resp, err := b.foresee(ctx, in); resp != nil || err != nil {
 		return resp, err
+	}
+	// Saves that the machine cannot stage together would all fail near their ends. Only the length of
+	// a content that is not packed is known beforehand.
+	if c := in.command.Content; c.Encoding == record.Raw && c.Size <= hawser.MaxStateSize {
+		if !b.staging.Take("", int(c.Size)) {
+			return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Msg: "the cluster takes as many large states as it can; repeat it after a while"}
+		}
+		defer b.staging.Release("", int(c.Size))
 	}
 	upload := uploadOf(in.command)
 	content, err := newCollector(in.command, in.first.GetSave().GetPayload().GetParts())
@@ -47,7 +56,11 @@ func (b *Backend) assemble(ctx context.Context, in incoming) (*hawserv1.SaveResp
 // stageAll reads to the end and returns when all parts are staged and the
 // whole is verified, except for a content of one part, which goes inline.
 func (b *Backend) stageAll(ctx context.Context, in incoming, upload [16]byte, content *collector) error {
-	st := newStager(ctx, b, upload, in.command.Request.Attempt > 0)
+	gap := gapFor(ctx, in.command.Content.Size)
+	if in.vote != nil {
+		gap = 0 // its transaction has a deadline, and locks agents meanwhile
+	}
+	st := newStager(ctx, b, upload, in.command.Request.Attempt > 0, gap)
 	defer st.close()
 	for {
 		m, err := in.next()

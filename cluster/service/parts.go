@@ -90,6 +90,9 @@ func (b *Backend) saveParts(ctx context.Context, in incoming) (*hawserv1.SaveRes
 	}
 	ctx, stop := b.untilReplaced(ctx) // ends the stream to the leader
 	defer stop()
+	if patience, isSaid := wire.PatienceOf(ctx); isSaid {
+		ctx = wire.WithPatience(ctx, patience)
+	}
 	out, err := hawserv1.NewStateClient(conn).SaveParts(ctx)
 	if err != nil {
 		return nil, notRelayed(err)

@@ -18,7 +18,9 @@ import (
 	"github.com/hawserdb/hawser/cluster/lease"
 	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/rebuild"
+	"github.com/hawserdb/hawser/internal/share"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -81,8 +83,10 @@ type Backend struct {
 	// Service adds the header.
 	Describe func() *hawserv1.StatusResponse
 
-	// leaders is made by [Service.Start].
+	// These are made by [Service.Start]. staging counts the bytes that saves in parts have announced.
 	leaders *leaders
+	turn    *turn
+	staging *share.Places
 }
 
 // Disk is a node's use of its disk, in bytes.
@@ -144,7 +148,7 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 
 // Start opens the Service for calls, unless Stop was called.
 func (s *Service) Start(b *Backend) {
-	b.leaders = new(leaders)
+	b.leaders, b.turn, b.staging = new(leaders), newTurn(), share.New(history.MaxStaged, 1)
 	s.backend.Store(b)
 	if s.stopped.Load() {
 		s.backend.Store(nil)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
@@ -25,6 +26,9 @@ type stager struct {
 	// again says that an earlier attempt may have staged some of them.
 	again bool
 	next  uint32
+	// gap is how long a part may wait for its turn, counted from last, when the part before went.
+	gap  time.Duration
+	last time.Time
 	// ctx ends with the first failure, which is its cause.
 	ctx     context.Context //nolint:containedctx // of the goroutines, which close joins
 	fail    context.CancelCauseFunc
@@ -32,12 +36,12 @@ type stager struct {
 	running sync.WaitGroup
 }
 
-func newStager(ctx context.Context, b *Backend, upload [16]byte, again bool) *stager {
+func newStager(ctx context.Context, b *Backend, upload [16]byte, again bool, gap time.Duration) *stager {
 	ctx, fail := context.WithCancelCause(ctx)
-	return &stager{b: b, upload: upload, again: again, ctx: ctx, fail: fail, places: make(chan struct{}, maxStaging)}
+	return &stager{b: b, upload: upload, again: again, gap: gap, last: time.Now(), ctx: ctx, fail: fail, places: make(chan struct{}, maxStaging)}
 }
 
-// put stages the next part. It waits for a place, keeps part until wait or
+// put stages the next part. It waits for a place and its turn, keeps part until wait or
 // close, and returns an earlier part's failure if there is one.
 func (s *stager) put(part []byte) error {
 	select {
@@ -45,10 +49,12 @@ func (s *stager) put(part []byte) error {
 	case <-s.ctx.Done():
 		return context.Cause(s.ctx)
 	}
+	staged := s.b.turn.take(s.ctx, &s.b.Machine.Disk().Pacer, s.last.Add(s.gap))
 	index := s.next
-	s.next++
+	s.next, s.last = s.next+1, time.Now()
 	s.running.Go(func() {
 		defer func() { <-s.places }()
+		defer staged()
 		if s.again && s.b.holds(s.upload, index, part) {
 			return
 		}

@@ -18,8 +18,8 @@ import (
 const (
 	partSize = 128 << 10
 	maxParts = 2056
-	// maxStaged bounds the parts that belong to no content yet, in bytes.
-	maxStaged = 1 << 30
+	// MaxStaged bounds the parts that belong to no content yet, in bytes.
+	MaxStaged = 1 << 30
 	// maxExpire is the most uploads of one [ExpireUploads].
 	maxExpire = 1024
 )
@@ -173,7 +173,7 @@ func (p *Part) Apply(tx *table.Tx) (table.Result, error) {
 		return c.Refuse(uploadError(hawser.CodeRequestMismatch, p.Upload, "it is complete and belongs to a version"))
 	case short && u.open && u.short != 0:
 		return c.Refuse(uploadError(hawser.CodeInvalid, p.Upload, "two parts are shorter than the others"))
-	case c.State.Staged+uint64(len(p.Data)) > maxStaged:
+	case c.State.Staged+uint64(len(p.Data)) > MaxStaged:
 		return c.Refuse(uploadError(hawser.CodeOverloaded, p.Upload, "too much is being uploaded; repeat after a while"))
 	}
 	c.putPart(u, p)

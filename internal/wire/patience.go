@@ -15,6 +15,10 @@ import (
 // caller waits while nothing moves.
 const patienceKey = "hawser-patience"
 
+// Hurried is the patience that stands for a caller who gives up a save below 10 MB/s, although it
+// moves. A node does not slow such a save below twice that rate.
+const Hurried = 1200 * time.Millisecond
+
 // WithPatience returns a context whose calls tell the node how long their caller waits while nothing
 // moves. A deadline cannot say that: it would also end a call that moves.
 func WithPatience(ctx context.Context, d time.Duration) context.Context {
@@ -23,10 +27,18 @@ func WithPatience(ctx context.Context, d time.Duration) context.Context {
 
 // Patience returns what the caller of a server's context said by [WithPatience], but no more than most.
 func Patience(ctx context.Context, most time.Duration) time.Duration {
-	for _, value := range metadata.ValueFromIncomingContext(ctx, patienceKey) {
-		if millis, err := strconv.ParseUint(value, 10, 32); err == nil {
-			return min(time.Duration(millis)*time.Millisecond, most)
-		}
+	if d, isSaid := PatienceOf(ctx); isSaid {
+		return min(d, most)
 	}
 	return most
+}
+
+// PatienceOf returns what the caller of a server's context said first by [WithPatience], if it did.
+func PatienceOf(ctx context.Context) (d time.Duration, isSaid bool) {
+	for _, value := range metadata.ValueFromIncomingContext(ctx, patienceKey) {
+		if millis, err := strconv.ParseUint(value, 10, 32); err == nil {
+			return time.Duration(millis) * time.Millisecond, true
+		}
+	}
+	return 0, false
 }

@@ -1,0 +1,116 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/wire"
+)
+
+// slowLog takes a while for each command, and any number of them at a time.
+type slowLog time.Duration
+
+func (l slowLog) Submit(context.Context, fsm.Command) (fsm.Result, error) {
+	time.Sleep(time.Duration(l))
+	return fsm.Result{}, nil
+}
+
+// Claim: beside short commands the parts of all saves go one at a time with rests, but no save waits
+// longer than its gap. On an idle node four go at a time. Method: saves of 8 parts in virtual time.
+func TestStager_TakesTurns(t *testing.T) {
+	const ms = time.Millisecond
+	for _, tt := range []struct {
+		name      string
+		busy      bool
+		saves     int
+		gap, want time.Duration
+	}{
+		{"idle", false, 1, longestGap, 2 * ms},
+		{"busy", true, 1, longestGap, 15 * ms},
+		{"two saves", true, 2, longestGap, 31 * ms},
+		{"a caller in a hurry", true, 1, 0, 2 * ms},
+	} {
+		s, _ := start(t)
+		b := *s.backend.Load()
+		synctest.Test(t, func(t *testing.T) {
+			b.Proposer, b.turn = slowLog(ms), newTurn()
+			if tt.busy {
+				b.Machine.Disk().Pacer.Committed(ms)
+			}
+			began := time.Now()
+			var saves sync.WaitGroup
+			for range tt.saves {
+				saves.Go(func() {
+					st := newStager(t.Context(), &b, [16]byte{1}, false, tt.gap)
+					defer st.close()
+					for range 8 {
+						_ = st.put([]byte("part")) // wait returns the error
+					}
+					if err := st.wait(); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			saves.Wait()
+			if took := time.Since(began); took != tt.want {
+				t.Errorf("%s: %s, want %s", tt.name, took, tt.want)
+			}
+		})
+	}
+}
+
+// Claim: a save is slowed only as far as its caller waits.
+func TestGapFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		said := func(patience time.Duration) context.Context {
+			md, _ := metadata.FromOutgoingContext(wire.WithPatience(t.Context(), patience))
+			return metadata.NewIncomingContext(t.Context(), md)
+		}
+		bounded, cancel := context.WithTimeout(said(time.Minute), 8*time.Second)
+		defer cancel()
+		for name, tt := range map[string]struct {
+			ctx  context.Context //nolint:containedctx // it is the input
+			want time.Duration
+		}{
+			"patient":        {said(time.Minute), longestGap},
+			"short patience": {said(time.Second), 5 * time.Millisecond},
+			"an old client":  {t.Context(), 6 * time.Millisecond},
+			"a deadline":     {bounded, 5 * time.Millisecond},
+		} {
+			if got := gapFor(tt.ctx, 800*record.PartSize-1); got != tt.want {
+				t.Errorf("%s: %s, want %s", name, got, tt.want)
+			}
+		}
+	})
+}
+
+// Claim: a save that the machine could not stage beside those under way is refused before its first part.
+func TestSaveParts_RefusedAtOnceWithoutRoom(t *testing.T) {
+	s, _ := start(t)
+	state := noise(3*record.PartSize, 1)
+	staging, others := s.backend.Load().staging, history.MaxStaged-len(state)+1
+	staging.Take("", others)
+	stream := &received{ctx: t.Context(), messages: inParts("a", state, 0)}
+	if err := s.SaveParts(stream); !errors.Is(err, hawser.ErrOverloaded) || stream.read != 1 {
+		t.Errorf("%v after %d messages", err, stream.read)
+	}
+	staging.Release("", 1)
+	for _, name := range []string{"a", "b"} { // the first gives its room back
+		if _, err := saveParts(t, s, inParts(name, state, 0)); err != nil {
+			t.Error(err)
+		}
+	}
+}
