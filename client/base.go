@@ -57,7 +57,7 @@ func (a *Agent) copyBase(ctx context.Context, o *saveOptions, size int) {
 		}
 		return
 	}
-	read := readOptions{version: number, stale: known, noMessages: true}
+	read := readOptions{version: number, stale: known, noMessages: true, isForCache: true}
 	cp, generation, err := a.restore(ctx, read)
 	if read.stale && errors.Is(err, hawser.ErrNotFound) { // that node has not heard of it yet
 		read.stale = false

@@ -50,6 +50,8 @@ func (h *held) cost() int64 { return int64(cap(h.state)) + 512 }
 // first.
 type cache struct {
 	max int64 // 0 keeps nothing
+	// copying is held while a large state is copied: copies count only when they are complete.
+	copying sync.Mutex
 
 	mu      sync.Mutex // guards all below and the users of what is held
 	size    int64
@@ -97,6 +99,10 @@ func (c *cache) release(h *held) {
 
 // keep keeps a copy of a version's content, unless a newer one is kept.
 func (c *cache) keep(v versionAt, state []byte) {
+	if int64(len(state)) > c.max/16 {
+		c.copying.Lock()
+		defer c.copying.Unlock()
+	}
 	buf, wanted := c.make(v, len(state))
 	if !wanted {
 		return

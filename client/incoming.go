@@ -15,6 +15,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/internal/delta"
 	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/share"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -42,8 +43,11 @@ type incoming struct {
 	left uint32
 	// effects are those that came with it.
 	effects []hawser.Effect
-	// damage says what is wrong with the answer; asking again would not help.
+	// damage says what is wrong with the answer, or that there is no room for it; asking again would not help.
 	damage error
+	// room grants the memory, nil if nobody bounds it; done is what it returned.
+	room share.Room
+	done func(keeps bool)
 }
 
 // receive reads the stream to its end, or to where it makes no sense, which it
@@ -67,7 +71,9 @@ func (in *incoming) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreRe
 			cl.receiving(min(in.version.Size, hawser.MaxStateSize))
 		}
 		cl.at.countdown.step()
-		in.add(m)
+		if in.damage == nil {
+			in.add(m)
+		}
 	}
 	return nil
 }
@@ -80,6 +86,36 @@ func (in *incoming) begin(m *hawserv1.RestoreResponse) {
 	in.messages, in.moreMessages = convert(m.GetMessages(), wire.MessageFromProto), m.GetMoreMessages()
 	if in.based = m.GetKeyframe() == nil; !in.based {
 		in.content(record.Keyframe, m.GetKeyframe(), record.MaxParts)
+	}
+	if in.room != nil && in.damage == nil {
+		in.done, in.damage = in.room.Restoring(in.memory())
+	}
+}
+
+// memory returns the bytes that the state takes, and those that putting it together takes beside it.
+func (in *incoming) memory() (state, work int) {
+	state, work = int(min(in.version.Size, hawser.MaxStateSize)), int(in.stored.DeltaBytes)
+	if in.stored.Deltas > 1 {
+		work += state // two buffers take turns
+	}
+	if in.based {
+		return state, work
+	}
+	keyframe := in.chain[0]
+	if keyframe.Encoding != record.Raw || in.stored.Deltas > 0 { // else its bytes are the state
+		work += int(in.stored.Keyframe)
+	}
+	if keyframe.Encoding != record.Raw && in.stored.Deltas == 1 {
+		work += state // it is unpacked into the other buffer
+	}
+	return state, work + max(int(min(keyframe.Size, hawser.MaxStateSize))-state, 0)
+}
+
+// end gives back the room, except for that of a state that the caller keeps. in may be nil.
+func (in *incoming) end(keeps bool) {
+	if in != nil && in.done != nil {
+		in.done(keeps)
+		in.done = nil
 	}
 }
 
@@ -131,8 +167,12 @@ func (in *incoming) part(part []byte) {
 	c := &in.chain[in.last]
 	if len(c.Data)+len(part) > cap(c.Data) {
 		// Twice what has come, never more than what was announced: memory that
-		// only an announcement asks for is not taken.
-		c.Data = append(make([]byte, 0, min(max(2*len(c.Data), firstParts), int(c.Parts)*record.PartSize)), c.Data...)
+		// only an announcement asks for is not taken, unless it was granted.
+		size := int(c.Parts) * record.PartSize
+		if in.done == nil {
+			size = min(max(2*len(c.Data), firstParts), size)
+		}
+		c.Data = append(make([]byte, 0, size), c.Data...)
 	}
 	c.Data = append(c.Data, part...)
 }

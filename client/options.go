@@ -109,6 +109,7 @@ type readOptions struct {
 	limit       int    // 0 for all
 	rest        *string
 	noMessages  bool
+	isForCache  bool // the caller drops the state
 	labels      map[string]string
 	before      uint64 // 0 for all
 	base        *held  // what the caller has

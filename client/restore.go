@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/internal/exchange"
+	"github.com/hawserdb/hawser/internal/share"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -138,6 +139,7 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *held, t *tour) (
 		opts = append(opts, exchange.Alone())
 	}
 	var in *incoming
+	defer func() { in.end(false) }()
 	cl := a.client.read("restore", a.id.String(), o)
 	cl.bytes, cl.shape, cl.presumes.missingIsNew, cl.queues = int(a.position().size), transfers, true, true
 	cl.tour.tried, cl.tour.hint = t.tried, t.hint
@@ -146,7 +148,8 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *held, t *tour) (
 		if err != nil {
 			return nil, err
 		}
-		in, cl.fromCopy = new(incoming), false
+		in.end(false) // of the attempt before
+		in, cl.fromCopy = &incoming{room: share.RoomOf(ctx)}, false
 		err = in.receive(stream, cl)
 		return in.header, err
 	})
@@ -167,6 +170,7 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *held, t *tour) (
 	}
 	if difference == nil {
 		a.client.cache.keep(at, state)
+		in.end(!o.isForCache)
 	}
 	return Checkpoint{
 		State: state, Delta: difference, Version: v, Revision: hawser.Revision(in.header.GetRevision()), Messages: in.messages, MoreMessages: in.moreMessages,

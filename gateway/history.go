@@ -157,15 +157,6 @@ func (s *Server) diff(ctx context.Context, in *diffRequest) (*difference, error)
 	if err != nil {
 		return nil, err
 	}
-	for _, number := range []uint64{in.From, in.To} {
-		v, err := a.ShowVersion(ctx, number, in.Consistency.options()...)
-		if err == nil {
-			err = in.share.grow(int(v.Size))
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
 	d, err := a.Diff(ctx, in.From, in.To, in.Consistency.options()...)
 	if err != nil {
 		return nil, err

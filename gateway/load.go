@@ -21,6 +21,10 @@ const (
 	// memory for these.
 	maxStates     = 256
 	maxStateBytes = 1 << 30
+	// mostOfOne is what one request may hold.
+	mostOfOne = maxStateBytes / 4 * 3
+	// Large states leave a sixteenth of the room to those of at most one piece.
+	smallShare = 16
 	// maxJSON is the longest body that is no state.
 	maxJSON = 1 << 20
 	// piece is the memory that a body gets at first.
@@ -33,14 +37,18 @@ const (
 )
 
 // load bounds what requests hold together. One identity gets seven eighths of what the others have left.
-type load struct{ requests, bytes *shares.Places }
+type load struct {
+	requests, bytes *shares.Places
+	// large counts the bytes of those that hold more than a piece once more, against a lower bound.
+	large *shares.Places
+}
 
 func newLoad(requests, bytes int) *load {
 	const weight = 7
-	return &load{shares.New(requests, weight), shares.New(bytes, weight)}
+	return &load{shares.New(requests, weight), shares.New(bytes, weight), shares.New(bytes-bytes/smallShare, weight)}
 }
 
-// share is what one request holds of a load.
+// share is what one request holds of a load. It is for the request's goroutine.
 type share struct {
 	load     *load
 	identity string
@@ -59,32 +67,59 @@ func (l *load) begin(identity string) (*share, error) {
 	return &share{load: l, identity: identity}, nil
 }
 
+// beyondPiece returns how many of the bytes that a request holds count as large.
+func beyondPiece(bytes int) int { return max(bytes-piece, 0) }
+
 // grow takes room for n bytes more.
 func (s *share) grow(n int) error {
-	if n > 0 && !s.load.bytes.Take(s.identity, n) {
+	if n <= 0 {
+		return nil
+	}
+	large := beyondPiece(s.bytes+n) - beyondPiece(s.bytes)
+	if !s.load.large.Take("", large) {
 		return errLoad
 	}
-	s.bytes += max(n, 0)
+	if !s.load.bytes.Take(s.identity, n) {
+		s.load.large.Release("", large)
+		return errLoad
+	}
+	s.bytes += n
 	return nil
 }
 
-// shrink gives back the room that grow took.
-func (s *share) shrink() {
-	s.load.bytes.Release(s.identity, s.bytes)
-	s.bytes = 0
+// shrink gives back the room of n bytes that grow took.
+func (s *share) shrink(n int) {
+	s.load.large.Release("", beyondPiece(s.bytes)-beyondPiece(s.bytes-n))
+	s.load.bytes.Release(s.identity, n)
+	s.bytes -= n
+}
+
+// Restoring implements shares.Room. It asks for no more than a request can get on an idle node, so
+// that every state can be restored.
+func (s *share) Restoring(state, work int) (done func(keeps bool), err error) {
+	all := max(min(state+work, mostOfOne-s.bytes), 0)
+	if err := s.grow(all); err != nil {
+		return nil, err
+	}
+	return func(keeps bool) {
+		if keeps {
+			all -= min(state, all)
+		}
+		s.shrink(all)
+	}, nil
 }
 
 // end gives back everything. It may be called again.
 func (s *share) end() {
 	if s.load != nil {
-		s.shrink()
+		s.shrink(s.bytes)
 		s.load.requests.Release(s.identity, 1)
 		s.load = nil
 	}
 }
 
-// readBody reads a body of at most limit bytes, piece by piece: a client gets memory for what
-// it has sent, not for what it says that it will send. After an error the time for the rest stays
+// readBody reads a body of at most limit bytes. A client gets memory for one piece, and when it has
+// sent that, for all that it has announced, or the answer that there is none. After an error the time for the rest stays
 // bounded: the server reads it before it answers.
 func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]byte, error) {
 	if r.ContentLength > int64(limit) {
@@ -99,6 +134,9 @@ func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]by
 	for due := 0; ; {
 		if len(body) == cap(body) {
 			bigger := min(max(2*cap(body), piece), expected+1) // one more, to meet the end
+			if r.ContentLength >= 0 && body != nil {
+				bigger = expected + 1
+			}
 			if err := s.grow(bigger - cap(body)); err != nil {
 				return nil, err
 			}

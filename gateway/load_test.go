@@ -37,7 +37,7 @@ func (f *failing) Read(b []byte) (int, error) {
 }
 
 // Claim: a body that is too long, stops coming or is cut off is refused with a code of its own,
-// and a client gets memory for what it has sent, whatever it announces. All of it is given back.
+// and a client gets one piece of memory at first, whatever it announces. All of it is given back.
 func TestReadBody(t *testing.T) {
 	const room, limit = 4 * piece, 3 * piece
 	for _, tt := range []struct {
@@ -83,6 +83,31 @@ func TestReadBody(t *testing.T) {
 	r := httptest.NewRequest(http.MethodPut, "/v1/state/x", strings.NewReader(strings.Repeat("x", piece)))
 	if _, err := readBody(httptest.NewRecorder(), r, s, limit); !errors.Is(err, hawser.ErrOverloaded) {
 		t.Errorf("a body without room: %v", err)
+	}
+}
+
+// Claim: a large body gets all its room or is refused after its first piece, and leaves room for short ones.
+func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
+	const room = 32 * piece
+	l := newLoad(3, room)
+	read := func(announced int, body io.Reader) error {
+		s, _ := l.begin("")
+		r := httptest.NewRequest(http.MethodPut, "/v1/state/x", body)
+		r.ContentLength = int64(announced)
+		_, err := readBody(httptest.NewRecorder(), r, s, room)
+		return err
+	}
+	text := strings.Repeat("x", 4*piece)
+	if err := read(27*piece, &failing{strings.NewReader(text), io.ErrUnexpectedEOF}); hawser.CodeOf(err) != hawser.CodeCanceled {
+		t.Fatal(err) // its room is not given back, as if it were under way
+	}
+	body := strings.NewReader(text)
+	if err := read(5*piece, body); !errors.Is(err, hawser.ErrOverloaded) || body.Len() != 3*piece {
+		t.Errorf("%v, with %d bytes unread", err, body.Len())
+	}
+	s, _ := l.begin("")
+	if err := s.grow(piece); err != nil {
+		t.Errorf("a short one: %v", err)
 	}
 }
 

@@ -234,7 +234,8 @@ func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 		if writeBody(w, r, encode(head)) != nil || writeBody(w, r, state) != nil {
 			return
 		}
-		p.request.share.shrink()
+		held := p.request.share
+		held.shrink(max(held.bytes-len(p.last.State), 0))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/httproom"
+	shares "github.com/hawserdb/hawser/internal/share"
 )
 
 // route is one line of the table of routes.
@@ -77,6 +78,9 @@ func on[In, Out any](
 					c.carry(held)
 				} else if waits {
 					held.end() // it carries no state, and may wait for minutes
+				}
+				if held.load != nil {
+					r = r.WithContext(shares.WithRoom(r.Context(), held))
 				}
 				out, err := do(s, r.Context(), in)
 				if err != nil {

@@ -91,10 +91,13 @@ func (s *Server) rebuild(ctx context.Context, a *client.Agent, in *saveRequest) 
 	if err != nil || info.Size > hawser.MaxStateSize || info.BaseSize > hawser.MaxStateSize {
 		return invalid("delta", "the body is none, or of a state that is too large")
 	}
-	if err := in.share.grow(int(info.BaseSize + info.Size)); err != nil {
+	if err := in.share.grow(int(info.Size)); err != nil {
 		return err
 	}
 	base, err := restoreHere(ctx, a, number)
+	if errors.Is(err, errLoad) {
+		return err
+	}
 	if err != nil {
 		return needsWhole(a, fmt.Sprintf("version %d is not there", number))
 	}
@@ -243,21 +246,14 @@ func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base clien
 	if err != nil {
 		return nil, err
 	}
-	// What is asked for is looked up where that says it; else its size is, at this node.
 	var v hawser.Version
 	if len(in.Labels) > 0 || in.Match != nil || in.NoneMatch != nil {
-		v, err = s.find(ctx, a, in)
-	} else {
-		v, _ = a.ShowVersion(ctx, in.Version, client.Stale())
-	}
-	if err != nil {
-		return nil, err
-	}
-	if out, err := s.answerState(a, v, in); err != nil || out.unchanged {
-		return out, err
-	}
-	if err := in.share.grow(int(v.Size) + len(base.State)); err != nil {
-		return nil, err
+		if v, err = s.find(ctx, a, in); err != nil {
+			return nil, err
+		}
+		if out, err := s.answerState(a, v, in); err != nil || out.unchanged {
+			return out, err
+		}
 	}
 	options := []client.RestoreOption{client.WithoutMessages(), client.AtVersion(in.Version), client.FromBase(base)}
 	if callerHasBase {

@@ -82,6 +82,9 @@ func (p *program) runServer(c *cli.Context) error {
 	logConfig(logger, cfg)
 	ctx, cancel := context.WithCancel(c.Context)
 	defer cancel()
+	if p.getenv("GOMEMLIMIT") == "" {
+		defer boundGarbage(ctx)()
+	}
 	if port != 0 {
 		defer openProfiler(ctx, port, logger)()
 	}
