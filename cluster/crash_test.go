@@ -65,6 +65,8 @@ type life struct {
 	t     *testing.T
 	disk  *simdisk.Disk
 	saved atomic.Uint64
+	// size is that of its states.
+	size int
 
 	mu     sync.Mutex // guards each list of points
 	points []point
@@ -72,7 +74,7 @@ type life struct {
 
 func newLife(t *testing.T, seed uint64) *life {
 	t.Helper()
-	l := &life{t: t, disk: simdisk.New(seed)}
+	l := &life{t: t, disk: simdisk.New(seed), size: 16 << 10}
 	l.Cluster = hawsertest.PrepareCluster(t, 1, func(cfg *cluster.Config) {
 		cfg.Tuning = cluster.Tuning{
 			FS: l.disk.FS(), BallastBytes: 1 << 20, CacheBytes: 1 << 20, MemTableBytes: 256 << 10, Stabilise: time.Hour,
@@ -105,9 +107,9 @@ func (l *life) watchDisk(d *simdisk.Disk, points *[]point) {
 	})
 }
 
-// stateOf returns 16 KiB that do not compress.
-func stateOf(version uint64) []byte {
-	state := make([]byte, 16<<10)
+// stateOf returns a state that does not compress.
+func (l *life) stateOf(version uint64) []byte {
+	state := make([]byte, l.size)
 	_, _ = rand.NewChaCha8([32]byte{byte(version)}).Read(state)
 	return state
 }
@@ -120,7 +122,7 @@ func (l *life) saveUntilLogIsCut() {
 		l.t.Fatal(err)
 	}
 	for range 16 {
-		v, err := a.Save(l.t.Context(), stateOf(l.saved.Load()+1))
+		v, err := a.Save(l.t.Context(), l.stateOf(l.saved.Load()+1))
 		if err != nil {
 			l.t.Fatal(err)
 		}
@@ -271,7 +273,7 @@ func (l *life) checkSaved(saved uint64) {
 	}
 	defer func() { _ = c.Close() }()
 	for version := uint64(1); version <= saved; version++ {
-		if cp, err := c.Agent("a").Restore(l.t.Context(), client.AtVersion(version)); err != nil || !slices.Equal(cp.State, stateOf(version)) {
+		if cp, err := c.Agent("a").Restore(l.t.Context(), client.AtVersion(version)); err != nil || !slices.Equal(cp.State, l.stateOf(version)) {
 			l.t.Fatalf("version %d is not what was saved: %v", version, err)
 		}
 	}
@@ -309,6 +311,17 @@ func TestCrash_Alone(t *testing.T) {
 	l := newLife(t, seed)
 	l.liveAlone()
 	l.crashAtSome(seed, 12, "rename n/node.json.tmp", "sync n/stable.db", "sync n/state//.sst", "remove n/wal/-.wal")
+}
+
+// Claim: so it is with states whose parts go to blob files.
+func TestCrash_LargeStates(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	seed := testseed.Of(t)
+	l := newLife(t, seed)
+	l.size = 130 << 10
+	l.liveAlone()
+	l.crashAtSome(seed, 12, "sync n/state//.blob")
 }
 
 // Claim: so it is while a node encrypts the files that it has, and with encrypted files.

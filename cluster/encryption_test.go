@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/hawsertest"
@@ -75,6 +76,10 @@ func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	large := append([]byte(planted), noise(300<<10)...) // its first parts go to a blob file
+	if _, err := c.Client().Agent("large").Save(t.Context(), large); err != nil {
+		t.Fatal(err)
+	}
 	stop := writer(t, c.Client(), "steady")
 	for i := range 3 {
 		if len(inClear(t, c.Config(i).DataDir)) == 0 {
@@ -110,6 +115,9 @@ func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
 	n := stop()
 	for i := range 3 {
 		checkVersions(t, c, i, "steady", n)
+		if cp, err := dial(t, c.Endpoint(i)).Agent("large").Restore(t.Context(), client.Stale()); err != nil || !bytes.Equal(cp.State, large) {
+			t.Errorf("node %d has another large state: %v", i+1, err)
+		}
 	}
 }
 
