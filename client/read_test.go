@@ -309,7 +309,7 @@ func TestDependencies(t *testing.T) {
 	}
 	allowed := []string{
 		"", "/api/hawser/v1", "/client", "/client/internal/harmless", "/internal/access", "/internal/contexts", "/internal/delta", "/internal/diff", "/internal/durable", "/internal/exchange", "/internal/frame",
-		"/internal/patience", "/internal/pemfile", "/internal/record", "/internal/setting", "/internal/sleep", "/internal/strictjson", "/internal/textfile", "/internal/virtual", "/internal/wire",
+		"/internal/patience", "/internal/pemfile", "/internal/record", "/internal/setting", "/internal/share", "/internal/sleep", "/internal/strictjson", "/internal/textfile", "/internal/virtual", "/internal/wire",
 		"/client/internal/stepping", "/client/internal/transient",
 	}
 	found := 0

@@ -71,7 +71,7 @@ func (m *Machine) apply(s *store, entries []Entry) ([]Applied, error) {
 	before := m.published.Load()
 	p := *before
 	out := make([]Applied, len(entries))
-	if m.state.Level >= table.Level3 {
+	if p.state.Level >= table.Level3 {
 		s.db.SeparateLongValues()
 	}
 	batch := s.db.NewBatch()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser/internal/pacer"
 	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/throttle"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -47,7 +47,7 @@ func (t *turn) take(ctx context.Context, p *pacer.Pacer, latest time.Time) (stag
 	case <-ctx.Done():
 		return func() {}
 	case rested := <-t.free:
-		_ = throttle.Sleep(ctx, time.Until(rested)) // cut short at latest
+		_ = sleep.For(ctx, time.Until(rested)) // cut short at latest
 	}
 	began := time.Now()
 	return func() { t.free <- time.Now().Add(p.Rest(time.Since(began))) }

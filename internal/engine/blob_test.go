@@ -146,6 +146,9 @@ func TestBlob_CompactionErases(t *testing.T) {
 	dir := t.TempDir()
 	blobStore(t, dir)
 	d := openLong(t, nil, dir)
+	if size := d.Metrics().DiskBytes; size/longValue != 4 {
+		t.Errorf("the store says that it has %d bytes after a start", size)
+	}
 	deleteRange(t, d, "p2", "p3")
 	must(t, d.CompactAll(t.Context()))
 	must(t, d.Close())

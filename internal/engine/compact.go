@@ -73,7 +73,7 @@ func (d *DB) awaitRemovals(ctx context.Context) error {
 		if left < least {
 			least, end = left, time.Now().Add(removalWait)
 		}
-		if left == 0 && m.BlobFiles.ZombieCount == 0 || time.Now().After(end) {
+		if left == 0 || time.Now().After(end) {
 			break
 		}
 		select {

@@ -179,7 +179,7 @@ func (d *DB) Metrics() Metrics {
 	}
 	m := pebbleDB(d).Metrics()
 	out := Metrics{
-		DiskBytes:     m.DiskSpaceUsage(),
+		DiskBytes:     m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize, // Local leaves out what was there at Open
 		MemTableBytes: m.MemTable.Size,
 		Compactions:   m.Compact.Count,
 		Flushes:       m.Flush.Count,
