@@ -29,21 +29,21 @@ func (v versionAt) before(w versionAt) bool {
 	return v.generation < w.generation || v.generation == w.generation && v.number < w.number
 }
 
-// held is the content of a version. Nobody writes to it while it has users or
+// stateCopy is the content of a version. Nobody writes to it while it has users or
 // is in the cache.
-type held struct {
+type stateCopy struct {
 	versionAt
 	state []byte
 	users int // guarded by the cache's mutex
 }
 
 // vouchesFor reports whether a copy of h's state has the SHA-256 sha, without hashing it again.
-func (h *held) vouchesFor(state []byte, sha hawser.Hash) bool {
+func (h *stateCopy) vouchesFor(state []byte, sha hawser.Hash) bool {
 	return h.crc != 0 && h.sha == sha && h.crc == record.Checksum(state)
 }
 
-// cost returns the memory of a held content and what is around it.
-func (h *held) cost() int64 { return int64(cap(h.state)) + 512 }
+// cost returns the memory of a copy and what is around it.
+func (h *stateCopy) cost() int64 { return int64(cap(h.state)) + 512 }
 
 // cache keeps the content of the newest version that the client saved or
 // restored of each agent, within a bound; what was not used for longest goes
@@ -53,9 +53,9 @@ type cache struct {
 	// copying is held while a large state is copied: copies count only when they are complete.
 	copying sync.Mutex
 
-	mu      sync.Mutex // guards all below and the users of what is held
+	mu      sync.Mutex // guards all below and the users of the copies
 	size    int64
-	entries map[hawser.AgentID]*lru.Element // of *held
+	entries map[hawser.AgentID]*lru.Element // of *stateCopy
 	order   *lru.List                       // most recently used first
 }
 
@@ -63,9 +63,9 @@ func newCache(limit int64) *cache {
 	return &cache{max: max(limit, 0), entries: map[hawser.AgentID]*lru.Element{}, order: lru.New()}
 }
 
-// hold returns what is kept of an agent, nil for nothing. The caller gives it
-// back with release and does not change it.
-func (c *cache) hold(agent hawser.AgentID) *held {
+// borrow returns the copy of an agent's state, or nil. The caller does not change
+// the copy, and returns it with giveBack.
+func (c *cache) borrow(agent hawser.AgentID) *stateCopy {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.entries[agent]
@@ -73,7 +73,7 @@ func (c *cache) hold(agent hawser.AgentID) *held {
 		return nil
 	}
 	c.order.MoveToFront(e)
-	h := e.Value.(*held)
+	h := e.Value.(*stateCopy)
 	h.users++
 	return h
 }
@@ -83,12 +83,12 @@ func (c *cache) newest(agent hawser.AgentID) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[agent]; e != nil {
-		return e.Value.(*held).number
+		return e.Value.(*stateCopy).number
 	}
 	return 0
 }
 
-func (c *cache) release(h *held) {
+func (c *cache) giveBack(h *stateCopy) {
 	if h == nil {
 		return
 	}
@@ -107,11 +107,11 @@ func (c *cache) keep(v versionAt, state []byte) {
 	if !wanted {
 		return
 	}
-	h := &held{versionAt: v, state: append(buf, state...)}
+	h := &stateCopy{versionAt: v, state: append(buf, state...)}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[v.agent]; e != nil { // kept by another handle meanwhile
-		if v.before(e.Value.(*held).versionAt) {
+		if v.before(e.Value.(*stateCopy).versionAt) {
 			return
 		}
 		c.removeLocked(e)
@@ -130,7 +130,7 @@ func (c *cache) make(v versionAt, n int) ([]byte, bool) {
 	defer c.mu.Unlock()
 	var buf []byte
 	if e := c.entries[v.agent]; e != nil {
-		old := e.Value.(*held)
+		old := e.Value.(*stateCopy)
 		switch {
 		case v.before(old.versionAt):
 			return nil, false
@@ -155,10 +155,10 @@ func (c *cache) make(v versionAt, n int) ([]byte, bool) {
 	}
 }
 
-// fork keeps what is held of source for v, if v is equal to it.
+// fork keeps the copy of source for v, if v is equal to it.
 func (c *cache) fork(source hawser.AgentID, v versionAt) {
-	h := c.hold(source)
-	defer c.release(h)
+	h := c.borrow(source)
+	defer c.giveBack(h)
 	if h != nil && h.sha == v.sha && h.generation == v.generation {
 		v.chain = h.chain // they share it
 		c.keep(v, h.state)
@@ -166,13 +166,13 @@ func (c *cache) fork(source hawser.AgentID, v versionAt) {
 }
 
 func (c *cache) removeLocked(e *lru.Element) {
-	h := c.order.Remove(e).(*held)
+	h := c.order.Remove(e).(*stateCopy)
 	c.size -= h.cost()
 	delete(c.entries, h.agent)
 }
 
 // drop forgets h, unless something else is kept in its place.
-func (c *cache) drop(h *held) {
+func (c *cache) drop(h *stateCopy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[h.agent]; e != nil && e.Value == h {

@@ -21,8 +21,8 @@ func at(name string, number uint64) versionAt {
 
 // peek returns the number that is held of an agent, 0 for none.
 func (c *cache) peek(name string) uint64 {
-	h := c.hold(at(name, 0).agent)
-	defer c.release(h)
+	h := c.borrow(at(name, 0).agent)
+	defer c.giveBack(h)
 	if h == nil {
 		return 0
 	}
@@ -37,7 +37,7 @@ func TestCache_IsBounded(t *testing.T) {
 		t.Helper()
 		var size int64
 		for e := c.order.Front(); e != nil; e = e.Next() {
-			size += e.Value.(*held).cost()
+			size += e.Value.(*stateCopy).cost()
 		}
 		if size != c.size || size > limit || len(c.entries) != c.order.Len() {
 			t.Fatalf("%d bytes counted, %d held, %d and %d entries", c.size, size, len(c.entries), c.order.Len())
@@ -83,9 +83,9 @@ func TestCache_KeepsTheNewest(t *testing.T) {
 	if c.peek("a") != 3 {
 		t.Errorf("held: %d", c.peek("a"))
 	}
-	h := c.hold(reborn.agent)
+	h := c.borrow(reborn.agent)
 	c.drop(h)
-	c.release(h)
+	c.giveBack(h)
 	if c.peek("a") != 0 || c.size != 0 {
 		t.Errorf("held after it was dropped: %d, %d bytes", c.peek("a"), c.size)
 	}
@@ -96,12 +96,12 @@ func TestCache_KeepsTheNewest(t *testing.T) {
 func TestCache_ReusesMemory(t *testing.T) {
 	c := newCache(1 << 20)
 	c.keep(at("a", 1), bytes.Repeat([]byte("1"), 1000))
-	h := c.hold(at("a", 1).agent)
+	h := c.borrow(at("a", 1).agent)
 	c.keep(at("a", 2), bytes.Repeat([]byte("2"), 1000))
 	if !bytes.Equal(h.state, bytes.Repeat([]byte("1"), 1000)) {
 		t.Errorf("the content changed in use: %.10q", h.state)
 	}
-	c.release(h)
+	c.giveBack(h)
 	number := uint64(2)
 	state := bytes.Repeat([]byte("3"), 1000)
 	if allocs := testing.AllocsPerRun(100, func() {
@@ -115,21 +115,21 @@ func TestCache_ReusesMemory(t *testing.T) {
 		t.Errorf("the fork is not held: %d", c.peek("b"))
 	}
 	c.keep(at("a", number+1), bytes.Repeat([]byte("4"), 1000))
-	b := c.hold(at("b", 0).agent)
-	defer c.release(b)
+	b := c.borrow(at("b", 0).agent)
+	defer c.giveBack(b)
 	if !bytes.Equal(b.state, state) {
 		t.Errorf("the fork's content changed with its source: %.10q", b.state)
 	}
 }
 
 // Claim: a copy spares the hash only if it is as it was when the client hashed it.
-func TestHeld_VouchesOnlyForAnIntactCopy(t *testing.T) {
+func TestStateCopy_VouchesOnlyForAnIntactCopy(t *testing.T) {
 	state, v := []byte("a state"), at("a", 1)
-	if (&held{versionAt: v}).vouchesFor(nil, v.sha) {
+	if (&stateCopy{versionAt: v}).vouchesFor(nil, v.sha) {
 		t.Error("a copy without a checksum was taken")
 	}
 	v.crc = record.Checksum(state)
-	h := &held{versionAt: v}
+	h := &stateCopy{versionAt: v}
 	if !h.vouchesFor(state, v.sha) || h.vouchesFor([]byte("a stale"), v.sha) || h.vouchesFor(state, hawser.Hash{2}) {
 		t.Error("want the intact copy of this version, and no other")
 	}

@@ -28,7 +28,7 @@ type mark struct {
 
 // digest returns the SHA-256 and the CRC-32C of a state, in one pass. It skips the marks that the state
 // has in common with base, which may be nil: a state that grows at its end is not hashed anew each time.
-func digest(state []byte, base *held) (hawser.Hash, uint32, *marks) {
+func digest(state []byte, base *stateCopy) (hawser.Hash, uint32, *marks) {
 	if len(state) < markEvery {
 		return sha256.Sum256(state), record.Checksum(state), nil
 	}

@@ -26,7 +26,7 @@ func TestDigest(t *testing.T) {
 		other[at]++
 		return other
 	}
-	base := &held{state: state}
+	base := &stateCopy{state: state}
 	_, _, base.marks = digest(state, nil)
 	for name, tc := range map[string]struct {
 		state  []byte
@@ -37,7 +37,7 @@ func TestDigest(t *testing.T) {
 		"changed at the front": {changed(0), 0}, "before a mark": {changed(2*markEvery - 1), 1}, "after a mark": {changed(2 * markEvery), 2},
 		"at the end": {changed(len(state) - 1), 5},
 	} {
-		for _, before := range []*held{nil, {state: state}, base} {
+		for _, before := range []*stateCopy{nil, {state: state}, base} {
 			got, crc, found := digest(tc.state, before)
 			if got != hawser.Hash(sha256.Sum256(tc.state)) || crc != record.Checksum(tc.state) {
 				t.Errorf("%s: wrong hash", name)
@@ -64,7 +64,7 @@ func TestDigest(t *testing.T) {
 // A state of 1 MiB that grew by 1 KiB at its end.
 func BenchmarkDigest(b *testing.B) {
 	state := make([]byte, 1<<20+1<<10)
-	base := &held{state: state[:1<<20]}
+	base := &stateCopy{state: state[:1<<20]}
 	_, _, base.marks = digest(base.state, nil)
 	b.SetBytes(int64(len(state)))
 	for b.Loop() {

@@ -185,7 +185,7 @@ func (in *incoming) damaged(format string, args ...any) {
 
 // state puts the chain together, after base if the node sent only what follows
 // it. The caller may keep the result.
-func (in *incoming) state(base *held) ([]byte, error) {
+func (in *incoming) state(base *stateCopy) ([]byte, error) {
 	if !in.based {
 		return record.Materialise(in.chain, hawser.MaxStateSize)
 	}

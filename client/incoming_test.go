@@ -67,7 +67,7 @@ func unpack(b []byte) []*hawserv1.RestoreResponse {
 // base is not written to, and no more is kept than what came and what its
 // parts announced.
 func FuzzIncoming(f *testing.F) {
-	base := &held{state: bytes.Repeat([]byte("the state before "), 20)}
+	base := &stateCopy{state: bytes.Repeat([]byte("the state before "), 20)}
 	target := append(bytes.Clone(base.state), "and what came"...)
 	keyframe := wire.ContentToProto(record.EncodeKeyframe(base.state))
 	delta, _ := record.EncodeDelta(base.state, target)

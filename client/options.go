@@ -111,10 +111,10 @@ type readOptions struct {
 	noMessages  bool
 	isForCache  bool // the caller drops the state
 	labels      map[string]string
-	before      uint64 // 0 for all
-	base        *held  // what the caller has
-	isDelta     bool   // whether differences to base suffice
-	baseSize    int64  // its length then: its state is not here
+	before      uint64     // 0 for all
+	base        *stateCopy // what the caller has
+	isDelta     bool       // whether differences to base suffice
+	baseSize    int64      // its length then: its state is not here
 }
 
 type writeOption func(o *writeOptions)

@@ -36,8 +36,8 @@ type outgoing struct {
 
 // outgoing returns a state that becomes the agent's.
 func (a *Agent) outgoing(state []byte) *outgoing {
-	base := a.client.cache.hold(a.id)
-	defer a.client.cache.release(base)
+	base := a.client.cache.borrow(a.id)
+	defer a.client.cache.giveBack(base)
 	o := &outgoing{state: state}
 	o.hash, o.crc, o.marks = digest(state, base)
 	return o
@@ -47,8 +47,8 @@ func (a *Agent) outgoing(state []byte) *outgoing {
 // difference to the version that the request is conditional on, if the client
 // holds that and the chain rule allows it, else whole.
 func (o *outgoing) choose(c *cache, id hawser.RequestID) {
-	base := c.hold(id.Agent)
-	defer c.release(base)
+	base := c.borrow(id.Agent)
+	defer c.giveBack(base)
 	if o.whole || base == nil || base.generation != id.Generation || id.Expect != nil && *id.Expect != base.number {
 		o.delta = nil
 		return

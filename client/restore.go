@@ -80,7 +80,7 @@ func (a *Agent) Restore(ctx context.Context, opts ...RestoreOption) (Checkpoint,
 // nearer. It is for those who read many versions: the oldest first, each from the one before.
 func FromBase(cp Checkpoint) RestoreOption {
 	return restoreOption(func(o *readOptions) {
-		o.base = &held{versionAt: versionAt{agent: cp.Version.Agent, number: cp.Version.Number, sha: cp.Version.SHA256}, state: cp.State}
+		o.base = &stateCopy{versionAt: versionAt{agent: cp.Version.Agent, number: cp.Version.Number, sha: cp.Version.SHA256}, state: cp.State}
 	})
 }
 
@@ -90,15 +90,17 @@ func FromBase(cp Checkpoint) RestoreOption {
 // before. Where the cluster keeps no differences from v, or many, the restore returns the state.
 func DeltaFrom(v hawser.Version) RestoreOption {
 	return restoreOption(func(o *readOptions) {
-		o.base = &held{versionAt: versionAt{agent: v.Agent, number: v.Number, sha: v.SHA256}}
+		o.base = &stateCopy{versionAt: versionAt{agent: v.Agent, number: v.Number, sha: v.SHA256}}
 		o.baseSize, o.isDelta = v.Size, true
 	})
 }
 
 // nearest returns the version from which a restore begins: kept, which is that of the cache, the
 // one that the caller has, or nil.
-func (o readOptions) nearest(agent hawser.AgentID, kept *held) *held {
-	fits := func(h *held) bool { return h != nil && h.agent == agent && (o.version == 0 || h.number <= o.version) }
+func (o readOptions) nearest(agent hawser.AgentID, kept *stateCopy) *stateCopy {
+	fits := func(h *stateCopy) bool {
+		return h != nil && h.agent == agent && (o.version == 0 || h.number <= o.version)
+	}
 	if fits(o.base) && (o.isDelta || !fits(kept) || kept.number < o.base.number) {
 		return o.base
 	}
@@ -111,8 +113,8 @@ func (o readOptions) nearest(agent hawser.AgentID, kept *held) *held {
 // restore fetches a version: only what follows the one that the client holds,
 // where it can, else all of it; from another node where one has a damaged copy.
 func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.Generation, error) {
-	kept := a.client.cache.hold(a.id)
-	defer a.client.cache.release(kept)
+	kept := a.client.cache.borrow(a.id)
+	defer a.client.cache.giveBack(kept)
 	base := o.nearest(a.id, kept)
 	var t tour
 	cp, at, err := a.fetch(ctx, o, base, &t)
@@ -129,7 +131,7 @@ func (a *Agent) restore(ctx context.Context, o readOptions) (Checkpoint, hawser.
 
 // fetch asks for a version, beginning where t is, makes it from what arrives, and from
 // base, which may be nil, and keeps a copy.
-func (a *Agent) fetch(ctx context.Context, o readOptions, base *held, t *tour) (Checkpoint, versionAt, error) {
+func (a *Agent) fetch(ctx context.Context, o readOptions, base *stateCopy, t *tour) (Checkpoint, versionAt, error) {
 	req := &hawserv1.RestoreRequest{Agent: wire.AgentToProto(a.id), Version: o.version, Read: o.proto(), Messages: o.version == 0 && !o.noMessages, Effects: true}
 	if base != nil {
 		req.Base = wire.BaseToProto(base.number, base.sha)
@@ -181,7 +183,7 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *held, t *tour) (
 // verify makes the state of what arrived and checks that it is the version that
 // was asked for, byte for byte. Where differences suffice it returns these instead, unverified. The
 // result is the caller's own.
-func (a *Agent) verify(in *incoming, o readOptions, base *held) (state, difference []byte, err error) {
+func (a *Agent) verify(in *incoming, o readOptions, base *stateCopy) (state, difference []byte, err error) {
 	v := in.version
 	corrupt := func(msg string, err error) error {
 		return &hawser.Error{Code: hawser.CodeCorrupt, Op: "restore", Key: fmt.Sprintf("%s@%d", a.id, v.Number), Msg: msg, Err: err}
