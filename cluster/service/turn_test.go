@@ -82,7 +82,7 @@ func TestGapFor(t *testing.T) {
 		bounded, cancel := context.WithTimeout(said(time.Minute), 8*time.Second)
 		defer cancel()
 		for name, tt := range map[string]struct {
-			ctx  context.Context //nolint:containedctx // it is the input
+			ctx  context.Context
 			want time.Duration
 		}{
 			"patient":        {said(time.Minute), longestGap},
