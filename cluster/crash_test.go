@@ -26,6 +26,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/salvage"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/long"
@@ -320,7 +321,17 @@ func TestCrash_LargeStates(t *testing.T) {
 	seed := testseed.Of(t)
 	l := newLife(t, seed)
 	l.size = 130 << 10
-	l.liveAlone()
+	l.Restart(0)
+	l.Eventually("the cluster has the level for blob files", func() error {
+		if level := cluster.FeatureLevel(l.Node(0)); level < table.Level3 {
+			return fmt.Errorf("it has level %d", level)
+		}
+		return nil
+	})
+	l.watch()
+	l.saveUntilLogIsCut()
+	l.Stop(0)
+	l.Restart(0)
 	l.crashAtSome(seed, 12, "sync n/state//.blob")
 }
 
