@@ -21,7 +21,7 @@ import (
 //go:embed added.txt
 var added string
 
-// changes replace texts in files of the runtime. They keep the numbers of all lines.
+// changes replace texts in files of the runtime. They keep the numbers of all lines, and add or remove no closure or static value.
 var changes = []struct{ file, from, to string }{
 	// One thread, no preemption, and nothing that depends on real time. Outside of bubbles it is always 2000-01-01.
 	{"proc.go", "\tif haveSysmon {\n", "\tif simStart(); !mainStarted {\n"},
@@ -53,12 +53,14 @@ func Link(ctx context.Context, dir, main string, flags ...string) (program strin
 	if err != nil {
 		return "", err
 	}
-	changed, err := goCommand(ctx, "list", "-export", "-f", "{{.Export}}", "-overlay", overlay, "runtime")
+	// Without -trimpath the changed files would get other names. These are the Makefile's flags, so the build cache is shared.
+	compile := []string{"list", "-export", "-trimpath", "-gcflags=all=-dwarf=false"}
+	changed, err := goCommand(ctx, slices.Concat(compile, []string{"-f", "{{.Export}}", "-overlay", overlay, "runtime"})...)
 	if err != nil {
 		return "", err
 	}
 	const format = "{{if .Export}}packagefile {{.ImportPath}}={{.Export}}{{end}}"
-	packages, err := goCommand(ctx, slices.Concat([]string{"list", "-export", "-deps", "-f", format}, flags, []string{main})...)
+	packages, err := goCommand(ctx, slices.Concat(compile, flags, []string{"-deps", "-f", format, main})...)
 	if err != nil {
 		return "", err
 	}
@@ -107,7 +109,7 @@ func writeOverlay(ctx context.Context, dir string) (string, error) {
 func goCommand(ctx context.Context, args ...string) (string, error) {
 	var errs bytes.Buffer
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Stderr = &errs
+	cmd.Stderr, cmd.Env = &errs, append(os.Environ(), "CGO_ENABLED=0")
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("go %s: %w\n%s", strings.Join(args, " "), err, &errs)
