@@ -65,11 +65,13 @@ func (t *Trial) audited(ctx context.Context, conn *client.Client, index uint64) 
 		}
 		behind := ""
 		for i, node := range t.Cluster.Nodes() {
-			switch at, err := t.index(ctx, i, "hawser_audited_index"); {
-			case err != nil:
+			at, err := t.index(ctx, i, "hawser_audited_index")
+			if err != nil {
 				return err
-			case at < index:
+			}
+			if at < index {
 				behind = fmt.Sprintf("node %s has compared its state up to entry %d, and not yet up to %d", node.Name, at, index)
+				break
 			}
 		}
 		if behind == "" {

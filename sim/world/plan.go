@@ -97,7 +97,11 @@ func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Pl
 
 // mayOverlap keeps two faults apart if the guarantees do not cover them together. Two wrong clocks
 // are a majority. With one that is behind, the cluster's clock does not make up for a long outage at once.
+// A paused node cannot end in time after a failed sync.
 func mayOverlap(a, b Fault) bool {
+	if both := a.Kind + b.Kind; strings.Contains(both, "sync-error") && strings.Contains(both, "pause") {
+		return false
+	}
 	if kinds[b.Kind].isClock {
 		a, b = b, a
 	}
