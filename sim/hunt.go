@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -16,10 +15,12 @@ import (
 	"github.com/hawserdb/hawser/sim/world"
 )
 
+func mutants() []mutant.Mutant { return append(mutant.All(), mutant.Simulated()...) }
+
 func (o *orders) setMutants(text string) error {
 	for name := range strings.SplitSeq(text, ",") {
 		before := len(o.mutants)
-		for _, m := range mutant.All() {
+		for _, m := range mutants() {
 			if m.Name == name || name == "all" && beyond(m) == "" {
 				o.mutants = append(o.mutants, m)
 			}
@@ -49,15 +50,16 @@ func beyond(m mutant.Mutant) string {
 	return ""
 }
 
-// standIns are kinds that provoke the same as some of jepsen's faults.
-var standIns = map[string]string{"pause-leader": "stall-leader", "pause-client": "unplug-clients", "unplug-leader": "lost-answers"}
+// provoking has more kinds of faults for mutants that jepsen provokes by its load, or by faults of its own.
+var provoking = map[string][]string{
+	"repeat-forgotten": {"lost-answers"}, "repeat-forgotten-by-successor": {"lost-answers", "kill-leader"},
+	"message-repeat-forgotten": {"lost-answers"}, "rollback-repeat-forgotten": {"lost-answers"}, "transfer-done-again": {"lost-answers"},
+	"term-not-begun": {"kill-all", "transfers", "slow-disk-one"},
+}
 
 // kindsFor returns the kinds of faults that a mutant asks for, as far as there are such.
-func kindsFor(m mutant.Mutant) (names []string) {
-	for _, name := range m.Faults {
-		names = append(names, name, standIns[name])
-	}
-	return slices.DeleteFunc(names, func(name string) bool { return !world.IsKind(name) })
+func kindsFor(m mutant.Mutant) []string {
+	return slices.DeleteFunc(slices.Concat(m.Faults, provoking[m.Name]), func(name string) bool { return !world.IsKind(name) })
 }
 
 // finder returns the finding of one who is to find the mutant, "" if there is none.
@@ -86,21 +88,29 @@ func workloadsFor(m mutant.Mutant) []string {
 	return []string{"register"}
 }
 
+// controls is how many seeds run in the program with the mutants while none is on.
+const controls = 3
+
 // hunt builds the simulator with the mutants, switches one on after the other, and prints how long each takes to be found.
 func hunt(ctx context.Context, o *orders, r *runner, out io.Writer) error {
-	root, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", module).Output()
+	root, err := mutant.Root(ctx)
 	if err != nil {
-		return fmt.Errorf("find the module: %w", err)
+		return err
 	}
 	// With the same mutants in every hunt, the build is cached.
-	overlay, err := mutant.Switched(strings.TrimSpace(string(root)), r.dir, slices.DeleteFunc(mutant.All(), func(m mutant.Mutant) bool { return beyond(m) != "" }))
+	overlay, err := mutant.Switched(root, r.dir, slices.DeleteFunc(mutants(), func(m mutant.Mutant) bool { return beyond(m) != "" }))
 	if err != nil {
 		return err
 	}
 	if err := r.build(ctx, "-overlay", overlay); err != nil {
 		return err
 	}
-	say(out, "| mutant | found by | seeds | virtual time | processor time |\n|---|---|---|---|---|")
+	control := *o
+	control.seeds = min(o.seeds, controls)
+	if err := explore(ctx, &control, r.run, out); err != nil {
+		return fmt.Errorf("with no mutant on, so that a hunt would prove nothing: %w", err)
+	}
+	say(out, "\nThat was with no mutant on.\n\n| mutant | found by | seeds | virtual time | processor time |\n|---|---|---|---|---|")
 	var missed []string
 	for _, m := range o.mutants {
 		r.mutant = m.Name

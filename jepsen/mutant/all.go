@@ -3,7 +3,7 @@
 
 package mutant
 
-// All returns every mutant.
+// All returns the mutants that jepsen hunts.
 func All() []Mutant {
 	return []Mutant{
 		{
@@ -273,8 +273,8 @@ func All() []Mutant {
 			Name: "repeat-forgotten-by-successor", Defect: "a request that comes again after a new leader has begun is executed again",
 			By:   []string{"linearizable", "versions"},
 			File: "fsm/history/repeat.go", Change: []string{
-				"const window = 64\n", "const window = 64\n\nvar knownTerm, knownFrom uint64\n",
-				"rec, err := c.find(a, q)\n", "rec, err := c.find(a, q)\n\tif c.State.LeaderTerm != knownTerm {\n\t\tknownTerm, knownFrom = c.State.LeaderTerm, c.State.Revision\n\t}\n\tif rec != nil && uint64(rec.Revision) <= knownFrom {\n\t\trec = nil\n\t}\n",
+				"const window = 64\n", "const window = 64\n\nvar termBegan = map[uint64]uint64{}\n",
+				"rec, err := c.find(a, q)\n", "rec, err := c.find(a, q)\n\tif termBegan[c.State.LeaderTerm] == 0 {\n\t\ttermBegan[c.State.LeaderTerm] = c.State.Revision\n\t}\n\tif rec != nil && uint64(rec.Revision) <= termBegan[c.State.LeaderTerm] {\n\t\trec = nil\n\t}\n",
 			},
 			// A process that begins anew would know another moment than the others.
 			Faults: []string{"pause-leader", "unplug-leader", "transfers"}, Workloads: []string{"register"},

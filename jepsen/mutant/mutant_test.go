@@ -14,7 +14,7 @@ import (
 // product is not what makes one fail to build. Building them takes minutes.
 func TestMutants_FindTheirText(t *testing.T) {
 	names := map[string]bool{}
-	for _, m := range All() {
+	for _, m := range append(All(), Simulated()...) {
 		if names[m.Name] {
 			t.Errorf("two mutants are called %s", m.Name)
 		}
@@ -40,7 +40,7 @@ func TestMutants_FindTheirText(t *testing.T) {
 // can report, a test beside the file. Else a mutant could not be found, or not be built.
 func TestMutants_FindersExist(t *testing.T) {
 	reports := sources(t, "../*.go") + sources(t, "../check/*.go") + sources(t, "../nemesis/*.go") + sources(t, "../rig/*.go") + sources(t, "../trial/*.go")
-	for _, m := range All() {
+	for _, m := range append(All(), Simulated()...) {
 		for _, name := range m.By {
 			if name != Ended && !strings.Contains(reports, name+`"`) {
 				t.Errorf("mutant %s: nothing reports %q", m.Name, name)

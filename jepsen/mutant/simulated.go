@@ -1,0 +1,70 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package mutant
+
+// Simulated returns more mutants, which only the simulator hunts. Their Faults are its kinds.
+func Simulated() []Mutant {
+	return []Mutant{
+		{
+			Name: "snapshot-unflushed", Defect: "the log is cut off before the state is on the disk",
+			By:   []string{Ended},
+			File: "cluster/consensus/fsm.go", Change: []string{`"flush", p.f.machine.Flush)`, `"flush", func() error { return nil })`},
+			Faults: []string{"kill-one"},
+		},
+		{
+			Name: "log-name-unsynced", Defect: "the directory of a new file of the log is not synced",
+			By:   []string{Ended, "versions", "linearizable"},
+			File: "cluster/consensus/walahead.go", Change: []string{"err = f.syncName()", "err = nil"},
+			Faults: []string{"power-all", "power-one"},
+		},
+		{
+			Name: "table-unsynced", Defect: "the tables of the engine are not synced",
+			By:   []string{Ended},
+			File: "internal/engine/table.go", Change: []string{"return f.File.Sync()", "return nil", "return f.File.SyncData()", "return nil"},
+			Faults: []string{"power-all", "power-one"},
+		},
+		{
+			Name: "later-term-confirms", Defect: "a deposed leader reads, because it counts the answer of a voter in a later term",
+			By:   []string{"revisions follow real time", "linearizable"},
+			File: "cluster/read/round.go", Change: []string{"if r.Term > ready {", "if false {", "return r.Term == ready, nil", "return r.Term >= ready, nil"},
+			Faults: []string{"pause-leader"},
+		},
+		{
+			Name: "last-fence-good", Defect: "the fence of the owner before the present one is good",
+			By:   []string{"fencing"},
+			File: "fsm/claim/fence.go", Change: []string{"live == nil || live.Number != number {", "live == nil || live.Number > number+2 {"},
+		},
+		{
+			Name: "inbox-lost-in-snapshot", Defect: "a node that installs a snapshot loses the messages in it",
+			By:   []string{Ended, "messages", "digests are equal"},
+			File: "fsm/swap.go", Change: []string{
+				"batch := db.NewBatch()\n", "batch := db.NewBatch()\n\tbatch.DeleteRange([]byte{table.PrefixInbox}, []byte{table.PrefixInbox + 1})\n",
+			},
+			Faults: []string{"replace-node", "kill-one", "transfers"},
+		},
+		{
+			Name: "lease-trusted-too-long", Defect: "a client trusts its lease for two TTLs",
+			By:   []string{"fencing", "locks"},
+			File: "client/lease.go", Change: []string{"sent+l.ttl-l.ttl/10)", "sent+2*l.ttl)"},
+			Faults: []string{"unplug-clients", "pause-client"},
+		},
+		{
+			Name: "cursor-forgotten", Defect: "a client resumes a watch where it began",
+			By:   []string{"watches"},
+			File: "client/watch.go", Change: []string{"if req.Cursor = m.GetCursor(); !yield", "if !yield"},
+			Faults: []string{"resets", "kill-one"},
+		},
+		{
+			Name: "unknown-told-as-failed", Defect: "a client reports a save as failed whose answer was lost",
+			By:   []string{"versions", "linearizable"},
+			File: "client/life.go", Change: []string{"return &hawser.UnknownOutcomeError{RequestID: cl.id, Err: cause}", "return hawser.ErrUnavailable"},
+			Faults: []string{"lost-answers", "unplug-clients", "power-all"},
+		},
+		{
+			Name: "fence-not-needed", Defect: "an agent that was claimed takes saves without a fence while nobody owns it",
+			By:   []string{"fencing"},
+			File: "fsm/claim/fence.go", Change: []string{"(by.Force || !a.Fenced) {", "(by.Force || !a.Fenced || !a.Busy) {"},
+		},
+	}
+}
