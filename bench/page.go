@@ -15,7 +15,7 @@ const page = `# Beside etcd, NATS and PostgreSQL
 ## Targets
 
 %t
-Missed ones are bold. What stands in the way is processor time: with 64 clients and more, the processors are almost never idle. A log entry costs all nodes together some 1.8 ms, however few saves are in it ([what was tried](decisions/0062-the-engine-merges-less.md)). In histories, more than half of the time is the client's.
+Missed ones are bold. [Performance](performance.md#what-a-save-costs) has the cost of a save by layer. In histories, more than half of the time is the client's.
 
 ## How it is measured
 
