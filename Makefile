@@ -134,10 +134,8 @@ long-some: # run LONG_SHARE (1/12) of the long tests
 fuzz-short: # run the fuzz targets of FUZZ_SHARE (1/4) of the packages, with a fixed number of inputs
 	bash .ci/fuzz 2000x $(or $(FUZZ_SHARE),1/4)
 
-# All faults of the last run must show an effect: it lasts long enough for each of them to come.
-jepsen-short: # run jepsen with the commit's seed, and as without root
-	$(AT_MOST_4M) $(GO) run ./jepsen -duration 40s -seed $(TEST_SEED)
-	$(AT_MOST_4M) $(GO) run ./jepsen -duration 30s -seed 394 -network proxies -workloads register,bank,claims -faults cut-leader,one-way-one,flap-one,slow-links,poor-links
+jepsen-short: # run jepsen with the commit's seed
+	$(AT_MOST_4M) $(GO) run ./jepsen -duration 30s -seed $(TEST_SEED)
 
 # An interrupt lets jepsen clean up.
 AT_MOST_4M := $(if $(shell command -v timeout),timeout --signal=INT --kill-after=20 240)

@@ -27,7 +27,6 @@ import (
 	"github.com/hawserdb/hawser/jepsen/crew"
 	"github.com/hawserdb/hawser/jepsen/judge"
 	"github.com/hawserdb/hawser/jepsen/nemesis"
-	"github.com/hawserdb/hawser/jepsen/rig"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -116,7 +115,6 @@ func parse(args []string) (*orders, error) {
 	flags.StringVar(&faults, "faults", "", "faults by name, separated by commas, all of which must be injected and show an effect (default: those that this machine can inject, by chance; none: none)")
 	flags.StringVar(&o.plan.Program, "program", "", "the hawser executable (default: built from this checkout)")
 	flags.StringVar(&o.plan.Previous, "previous", "", "an executable of an older version, with which the cluster begins and from which it is upgraded (default: the released one, built from git, for -soak and -faults upgrade; else none)")
-	flags.StringVar(&o.plan.Network, "network", "", "what joins the nodes: "+strings.Join(rig.Joints, ", ")+" (default: the first of them that this machine allows)")
 	flags.StringVar(&o.mutants, "mutants", "", "build programs with known defects instead, by name, separated by commas, or all, and find them")
 	flags.DurationVar(&o.soaking, "soak", 0, "repeat with one seed after the other for so long, and write soak.md")
 	flags.BoolVar(&o.lives, "liveness", false, "hold lasting faults instead, one after the other, and judge whether clients go on saving")
@@ -144,8 +142,6 @@ func (o *orders) check() error {
 	case p.Nodes < 1 || p.Clients < 2 || p.Duration <= 0 || o.soaking < 0 || o.hold <= 0:
 		return fmt.Errorf("%d nodes, %d clients, a duration of %v, a soak of %v, a hold of %v: it needs a node, two clients, and times above 0",
 			p.Nodes, p.Clients, p.Duration, o.soaking, o.hold)
-	case p.Network != "" && !slices.Contains(rig.Joints, p.Network):
-		return fmt.Errorf("nodes cannot be joined by %q; %s are possible", p.Network, strings.Join(rig.Joints, ", "))
 	}
 	for _, name := range p.Workloads {
 		if !slices.ContainsFunc(workload.All(nil, workload.Site{}), func(w workload.Workload) bool { return w.Name() == name }) {

@@ -9,14 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/jepsen/nemesis"
 )
 
 // Claim: a run proves nothing of a fault that had no effect, and nothing of any if none had
 // one; unless none was to be there.
 func TestReport_Unproved(t *testing.T) {
-	long.Test(t)
 	events := []nemesis.Event{{Fault: "a"}, {Fault: "a", Error: "no effect was seen"}, {Fault: "b", Error: "no effect was seen"}}
 	for _, test := range []struct {
 		asked  []string

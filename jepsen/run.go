@@ -40,9 +40,7 @@ type Plan struct {
 	// Previous is a program of an older version, "" for none.
 	Previous string
 	Dir      string
-	// Network is what joins the nodes, see [rig.Config].
-	Network string
-	Log     *slog.Logger
+	Log      *slog.Logger
 }
 
 // Again returns the flags that repeat the run.
@@ -59,9 +57,6 @@ func (p *Plan) Again() string {
 	}
 	if p.Previous != "" {
 		flags += " -previous " + p.Previous
-	}
-	if p.Network != "" {
-		flags += " -network " + p.Network
 	}
 	return flags
 }
@@ -102,7 +97,7 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 
 func (p *Plan) rig() rig.Config {
 	return rig.Config{
-		Program: p.Program, Previous: p.Previous, Dir: p.Dir, Nodes: p.Nodes, Seed: p.Seed, Joined: p.Network, Log: p.Log, Secure: p.guarded(),
+		Program: p.Program, Previous: p.Previous, Dir: p.Dir, Nodes: p.Nodes, Seed: p.Seed, Log: p.Log, Secure: p.guarded(),
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -90,12 +89,8 @@ func (c *Cluster) Args(i int) []string {
 	n := nodes[i]
 	args := []string{
 		"server", "--stop-with-stdin", "--name", n.Name, "--data-dir", n.Dir,
-		"--client-addr", n.at(n.Client), "--peer-addr", n.at(n.Peer), "--gossip-addr", n.at(n.Gossip), "--http-addr", n.at(n.HTTP),
+		"--client-addr", n.Client, "--peer-addr", n.Peer, "--gossip-addr", n.Gossip, "--http-addr", n.HTTP,
 		"--cluster-secret-file", c.cfg.SecretFile,
-	}
-	if n.Listens != "" {
-		host, _, _ := net.SplitHostPort(n.Peer)
-		args = append(args, "--advertise-host", host)
 	}
 	if i < c.cfg.Founders {
 		args = append(args, "--bootstrap-expect", strconv.Itoa(c.cfg.Founders))

@@ -238,7 +238,6 @@ func TestCluster_ReadyEndsWithItsContext(t *testing.T) {
 // Claim: nodes that found a cluster together all name all of them; a single
 // one joins nobody.
 func TestCluster_Args(t *testing.T) {
-	long.Test(t)
 	three := strings.Join(local(t, "", 3).Args(1), " ")
 	for _, want := range []string{"server --stop-with-stdin", "--name n2", "--bootstrap-expect 3", "--join 127.0.0.1:", "--cluster-secret-file secret", "--voters 3"} {
 		if !strings.Contains(three, want) {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
@@ -432,7 +431,6 @@ func TestFencing(t *testing.T) {
 }
 
 func TestBank(t *testing.T) {
-	long.Test(t)
 	transfer := history.Op{Kind: history.Transfer, Value: "t", Agents: []string{"a", "b"}, Outcome: history.OK}
 	aborted, open := transfer, transfer
 	aborted.Outcome, open.Outcome = history.Failed, history.Unknown

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
@@ -78,7 +77,6 @@ func TestSerializable(t *testing.T) {
 
 // Claim: whoever asks for a transfer is told the same of it, and it happens once.
 func TestBank_AskedForAgain(t *testing.T) {
-	long.Test(t)
 	op := func(outcome history.Outcome, reason string, numbers ...uint64) history.Op {
 		return history.Op{Kind: history.Transfer, Value: "t", Agents: []string{"a", "b"}, Outcome: outcome, Reason: reason, Numbers: numbers}
 	}

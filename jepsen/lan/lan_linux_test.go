@@ -135,3 +135,6 @@ func TestLAN_SpoilsOneWay(t *testing.T) {
 	mend()
 	fine(first)
 }
+
+// patient is how long an answer may take that is to come, on a busy machine too.
+const patient = 20 * time.Second

@@ -5,9 +5,7 @@
 // some hosts or all.
 //
 // Hosts of a [LAN] are network namespaces, each with a TUN device, and this process
-// carries every packet from one to another. Without the rights for that there are
-// [Proxies]: hosts are addresses of loopback, at which this process accepts
-// connections and datagrams and hands them on. They spoil streams, not packets.
+// carries every packet from one to another.
 package lan
 
 import (
@@ -40,7 +38,7 @@ const maxQueue = 200 * time.Millisecond
 // router.
 const maxUnderWay = 4096
 
-// link carries packets one way, and streams, see stream.go.
+// link carries packets one way.
 type link struct {
 	to            io.Writer
 	quality       atomic.Pointer[Quality] // what all of spoilt comes to
@@ -49,10 +47,9 @@ type link struct {
 	done          chan struct{}
 
 	mu     sync.Mutex
-	free   time.Time     // when a link with a Rate has carried all that was sent; guarded by mu
-	rng    *rand.Rand    // guarded by mu
-	spoilt []*Quality    // guarded by mu
-	change chan struct{} // closed when quality changes; guarded by mu
+	free   time.Time  // when a link with a Rate has carried all that was sent; guarded by mu
+	rng    *rand.Rand // guarded by mu
+	spoilt []*Quality // guarded by mu
 }
 
 type packet struct {
@@ -61,7 +58,7 @@ type packet struct {
 }
 
 func newLink(to io.Writer, rng *rand.Rand) *link {
-	k := &link{to: to, rng: rng, underWay: make(chan packet, maxUnderWay), done: make(chan struct{}), change: make(chan struct{})}
+	k := &link{to: to, rng: rng, underWay: make(chan packet, maxUnderWay), done: make(chan struct{})}
 	k.quality.Store(&Quality{})
 	return k
 }
@@ -91,8 +88,6 @@ func (k *link) sumLocked() {
 		}
 	}
 	k.quality.Store(sum)
-	close(k.change)
-	k.change = make(chan struct{})
 }
 
 // loses reports whether a packet is lost by chance.

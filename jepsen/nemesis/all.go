@@ -3,18 +3,16 @@
 
 package nemesis
 
-// All returns every fault that there is.
+// All returns every fault. A fault is here if it needs a real kernel, process or file, or if a
+// mutant names it. The simulator has the other partitions, kills and slow disks.
 func All() []Fault {
 	faults := []Fault{
-		kill(one), kill(leader), kill(majority), kill(all),
-		stop(one), stop(leader), rolling(),
-		pause(one), pause(leader), pause(majority), pause(all),
-		starve(one), starve(leader),
-		isolate(one), isolate(leader), unplug(one), unplug(leader), oneWay(one), oneWay(leader), bridge(),
-		flap(one), flap(leader), slow(), poor(), narrowLinks(), move(one), move(all),
+		kill(one), kill(leader), rolling(),
+		pause(one), pause(leader), pause(majority), pause(all), starve(one), starve(leader),
+		isolate(one), unplug(leader), oneWay(one), slow(), poor(), narrowLinks(), move(one), move(all),
 		power(exposed), power(all), lostWrites(), putBack(), syncError("sync-error", 1, one), syncError("sync-errors", -1, leader),
-		slowDisk(one), slowDisk(leader), hungDisk(leader), fullDisk(one), fullDisk(all), narrowDisks(),
-		clockJump(one), clockJump(leader), transfers(), replace(), addRemove(), upgrade(),
+		hungDisk(leader), fullDisk(all), narrowDisks(),
+		clockJump(one), clockJump(leader), transfers(), addRemove(), upgrade(),
 		killClient(), pauseClient(), pauseJudge(),
 	}
 	return append(faults, rots()...)

@@ -116,13 +116,6 @@ func disk(name, what string, set func(f *faultfs.Faults, on bool), seen func(fau
 	}}
 }
 
-func slowDisk(who chooser) Fault {
-	return disk("slow-disk", "each sync of %s takes 400 ms", func(f *faultfs.Faults, on bool) {
-		f.SyncDelay = map[bool]time.Duration{true: 400 * time.Millisecond}[on]
-	},
-		func(c faultfs.Counts) uint64 { return c.SlowSyncs }, who)
-}
-
 func hungDisk(who chooser) Fault {
 	return disk("hung-disk", "no sync of %s ends", func(f *faultfs.Faults, on bool) { f.SyncHangs = on },
 		func(c faultfs.Counts) uint64 { return c.HungSyncs }, who)

@@ -53,37 +53,6 @@ func transfers() Fault {
 // stepPause is the time between two attempts of a step.
 const stepPause = 100 * time.Millisecond
 
-// replace puts a new node in the place of one whose disk is lost. The old one is
-// removed when the new one votes.
-func replace() Fault {
-	return Fault{Name: "replace-node", Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
-		i := exposed.choose(ctx, r, rng)[0]
-		if !r.Risk(i) {
-			return nothing("other nodes have lost data, or may")
-		}
-		old := r.ID(i)
-		if err := r.Renew(i); err != nil {
-			return Injury{}, err
-		}
-		var all steps = func(ctx context.Context, cluster *client.Cluster) {
-			if id := joined(ctx, r, cluster, i); id != "" && repeat(ctx, func() error { return cluster.Promote(ctx, id) }) {
-				repeat(ctx, func() error { return cluster.Remove(ctx, old, false) })
-			}
-		}
-		finish := func(ctx context.Context) error {
-			defer r.Safe(i)
-			return r.Whole(ctx)
-		}
-		proof := func() error {
-			if r.ID(i) == old {
-				return fmt.Errorf("the node is still %s", old)
-			}
-			return nil
-		}
-		return Injury{What: old + " and its disk are replaced", Heal: all.begin(ctx, r), Finish: finish, Proof: proof}, nil
-	}}
-}
-
 // addRemove lets a further node join, makes it a voter, and removes it, or the
 // leader: a new node takes its place then.
 func addRemove() Fault {

@@ -97,22 +97,6 @@ func oneWay(who chooser) Fault {
 	})
 }
 
-// bridge leaves one node that sees all, while the others do not see each other.
-func bridge() Fault {
-	return spoil("bridge", cut, func(_ context.Context, r *rig.Rig, rng *rand.Rand) ([][2]int, string) {
-		middle := rng.IntN(r.Size())
-		var links [][2]int
-		for i := range r.Hosts() {
-			for j := range r.Hosts() {
-				if i != j && i != middle && j != middle {
-					links = append(links, [2]int{i, j})
-				}
-			}
-		}
-		return links, fmt.Sprintf("only %s sees the others", names([]int{middle}))
-	})
-}
-
 // slow holds back what the nodes send, poor loses some of it.
 func slow() Fault {
 	return spoil("slow-links", lan.Quality{Delay: 40 * time.Millisecond, Jitter: 120 * time.Millisecond}, everyLink("every packet takes 40 to 160 ms"))
@@ -133,19 +117,6 @@ func everyLink(what string) func(context.Context, *rig.Rig, *rand.Rand) ([][2]in
 		}
 		return links, what
 	}
-}
-
-// flap cuts a node off and connects it again, many times.
-func flap(who chooser) Fault {
-	return Fault{Name: "flap-" + who.name, Network: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
-		i, err := who.node(ctx, r, rng)
-		if err != nil {
-			return nothing("%w", err)
-		}
-		every := between(rng, 50*time.Millisecond, 700*time.Millisecond)
-		what := fmt.Sprintf("the links of %s go and come every %s", names([]int{i}), every.Round(time.Millisecond))
-		return flaps(r, what, around(i, r.Hosts()), every), nil
-	}}
 }
 
 // flaps cuts links and mends them, again and again.

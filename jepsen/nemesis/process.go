@@ -93,33 +93,6 @@ func kill(who chooser) Fault {
 	}}
 }
 
-// stop ends processes gracefully.
-func stop(who chooser) Fault {
-	return Fault{Name: "stop-" + who.name, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
-		nodes := who.choose(ctx, r, rng)
-		stopping, cancel := context.WithTimeout(ctx, healTime)
-		defer cancel()
-		var stopped []int
-		for _, i := range nodes {
-			if !r.Running(i) || r.Stuck(i) {
-				continue // another fault has it
-			}
-			if err := r.Process(i).Stop(stopping); err != nil {
-				return Injury{}, err
-			}
-			if err := r.Explain(i); err != nil {
-				return Injury{}, err
-			}
-			stopped = append(stopped, i)
-		}
-		if len(stopped) == 0 {
-			return nothing("no node runs that can be stopped")
-		}
-		nodes = stopped
-		return Injury{What: fmt.Sprintf("graceful stop of %s", names(nodes)), Heal: func(context.Context) error { return startAgain(r, nodes) }}, nil
-	}}
-}
-
 // rolling stops and starts every node, one after the other.
 func rolling() Fault {
 	return Fault{Name: "rolling-restart", Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {

@@ -42,9 +42,6 @@ type Config struct {
 	Nodes int
 	// Seed decides what links do by chance.
 	Seed uint64
-	// Joined is by what the nodes are joined, one of [Joints]; "" is the first of
-	// them that this machine allows.
-	Joined string
 	// Secure has clients use TLS and prove who they are.
 	Secure bool
 	Log    *slog.Logger
@@ -58,7 +55,7 @@ type Rig struct {
 	// Network joins the nodes, and this process with all others, which is host
 	// Hosts(); nil when they are joined by loopback. Joined says by what, and why by
 	// nothing better.
-	Network Network
+	Network *lan.LAN
 	Joined  string
 	// Disks are those of the nodes; nil when they use the machine's, and
 	// WithoutDisks says why.
