@@ -30,7 +30,9 @@ type Pool struct {
 	running sync.WaitGroup
 	log     *gate
 
-	mu sync.Mutex // serialises Leave and Close, which memberlist does not survive together
+	// turn has capacity 1 and serialises updates, Leave and Close, which memberlist does not survive
+	// together. Its holder waits for the network, and a wait for a mutex would stop virtual time.
+	turn chan struct{}
 	// left and closed are set once.
 	left, closed bool
 }
@@ -88,7 +90,7 @@ func open(ctx context.Context, cfg *Config) (*Pool, error) {
 		_ = t.Shutdown()
 		return nil, fmt.Errorf("gossip at %s: %w", bound, err)
 	}
-	p := &Pool{list: list, keys: keys, delegate: d, address: advertise.String(), updates: make(chan struct{}, 1)}
+	p := &Pool{list: list, keys: keys, delegate: d, address: advertise.String(), updates: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 	p.seeds = &seeder{list: list, table: d.table, seeds: cfg.Seeds, every: cfg.RejoinEvery, log: cfg.Logger, own: []string{bound.String(), advertise.String()}}
 	return p, nil
 }
@@ -133,9 +135,13 @@ func (p *Pool) sendUpdates(ctx context.Context) {
 	}
 }
 
+func (p *Pool) takeTurn() (end func()) {
+	p.turn <- struct{}{}
+	return func() { <-p.turn }
+}
+
 func (p *Pool) sendUpdate() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	defer p.takeTurn()()
 	if p.left || p.closed { // memberlist forgets a node that left, and panics
 		return
 	}
@@ -149,8 +155,7 @@ func (p *Pool) sendUpdate() {
 func (p *Pool) Leave(ctx context.Context) error {
 	p.cancel()
 	p.delegate.setLeaving()
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	defer p.takeTurn()()
 	if p.left || p.closed {
 		return nil
 	}
@@ -181,8 +186,7 @@ func (p *Pool) Close() error {
 }
 
 func (p *Pool) shutdown() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	defer p.takeTurn()()
 	if p.closed {
 		return nil
 	}
