@@ -32,6 +32,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	words "github.com/hawserdb/hawser/internal/access"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -53,7 +54,7 @@ func as(t *testing.T, c *hawsertest.Cluster, i int, token string) *client.Client
 	if token != "" {
 		cfg.DialOptions = []grpc.DialOption{grpc.WithPerRPCCredentials(bearer(token))}
 	}
-	conn, err := client.Dial(cfg)
+	conn, err := simtest.Client(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,14 +94,16 @@ func identity(t *testing.T, admin *client.Client, rule client.AccessRule) string
 
 // Claim: a token and its role are good at every node as soon as they were given at one.
 func TestAccess_NewTokensAreGoodEverywhere(t *testing.T) {
-	c := hawsertest.StartCluster(t, 3)
-	admin := as(t, c, 0, guarded(t, c))
-	for i := range 15 {
-		token := identity(t, admin, client.AccessRule{Identity: fmt.Sprint("agent-", i), Role: "write", Namespace: "default"})
-		if _, err := as(t, c, i%3, token).Agent("a").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {
-			t.Errorf("at node %d: %v", i%3, err)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		admin := as(t, c, 0, guarded(t, c))
+		for i := range 15 {
+			token := identity(t, admin, client.AccessRule{Identity: fmt.Sprint("agent-", i), Role: "write", Namespace: "default"})
+			if _, err := as(t, c, i%3, token).Agent("a").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {
+				t.Errorf("at node %d: %v", i%3, err)
+			}
 		}
-	}
+	})
 }
 
 // Claim: every call of a node needs the role that the table says, whoever makes it, and a call without
@@ -225,87 +228,89 @@ func setString(m protoreflect.Message, f protoreflect.FieldDescriptor, s string)
 // Claim: each agent that a call names is judged by itself: one that the caller has no right for refuses
 // all, and nothing is done. Method: calls on agents of which one is the caller's.
 func TestAccess_InnerOperationsAreJudgedAlone(t *testing.T) {
-	c := hawsertest.StartCluster(t, 3)
-	admin := as(t, c, 0, guarded(t, c))
-	token := identity(t, admin, client.AccessRule{Identity: "ci", Role: "operate", Namespace: "default", Prefix: "crew"})
-	for _, name := range []string{"crew/a", "crew2/a"} {
-		if _, err := admin.Agent(name).Save(t.Context(), []byte(name)); err != nil {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		admin := as(t, c, 0, guarded(t, c))
+		token := identity(t, admin, client.AccessRule{Identity: "ci", Role: "operate", Namespace: "default", Prefix: "crew"})
+		for _, name := range []string{"crew/a", "crew2/a"} {
+			if _, err := admin.Agent(name).Save(t.Context(), []byte(name)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		conn, err := simtest.Conn(c.Endpoint((c.Leader()+1)%3), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithPerRPCCredentials(bearer(token)))
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	conn, err := grpc.NewClient(c.Endpoint((c.Leader()+1)%3), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithPerRPCCredentials(bearer(token)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.Close() }()
-	own, foreign := &hawserv1.Agent{Namespace: "default", Name: "crew/a"}, &hawserv1.Agent{Namespace: "default", Name: "crew2/a"}
-	id := func() *hawserv1.RequestID { n := hawser.NewNonce(); return &hawserv1.RequestID{Nonce: n[:]} }
-	save := func(a *hawserv1.Agent) *hawserv1.SaveRequest { return &hawserv1.SaveRequest{Agent: a, Request: id()} }
-	state, cuts := hawserv1.NewStateClient(conn), hawserv1.NewCutsClient(conn)
-	for name, call := range map[string]func() (proto.Message, error){
-		"save all": func() (proto.Message, error) {
-			return state.SaveAll(t.Context(), &hawserv1.SaveAllRequest{Saves: []*hawserv1.SaveRequest{save(own), save(foreign)}})
-		},
-		"message with a save": func() (proto.Message, error) {
-			r := save(own)
-			r.Emit = []*hawserv1.Emission{{Agent: foreign}}
-			return state.Save(t.Context(), r)
-		},
-		"derived from": func() (proto.Message, error) {
-			r := save(own)
-			r.DerivedFrom = []*hawserv1.VersionRef{{Agent: foreign, Number: 1}}
-			return state.Save(t.Context(), r)
-		},
-		"fork": func() (proto.Message, error) {
-			return state.Fork(t.Context(), &hawserv1.ForkRequest{Agent: &hawserv1.Agent{Namespace: "default", Name: "crew/b"}, Request: id(), Source: foreign})
-		},
-		"heads": func() (proto.Message, error) {
-			return state.Heads(t.Context(), &hawserv1.HeadsRequest{Agents: []*hawserv1.Agent{own, foreign}})
-		},
-		"transaction": func() (proto.Message, error) {
-			stream, err := hawserv1.NewTransactionsClient(conn).Transact(t.Context(), &hawserv1.TransactRequest{
-				Id: &hawserv1.TransactionID{Namespace: "default", Id: "t"}, Participants: []*hawserv1.TransactionTask{{Agent: own}, {Agent: foreign}},
-			})
-			if err != nil {
-				return nil, err
+		defer func() { _ = conn.Close() }()
+		own, foreign := &hawserv1.Agent{Namespace: "default", Name: "crew/a"}, &hawserv1.Agent{Namespace: "default", Name: "crew2/a"}
+		id := func() *hawserv1.RequestID { n := hawser.NewNonce(); return &hawserv1.RequestID{Nonce: n[:]} }
+		save := func(a *hawserv1.Agent) *hawserv1.SaveRequest { return &hawserv1.SaveRequest{Agent: a, Request: id()} }
+		state, cuts := hawserv1.NewStateClient(conn), hawserv1.NewCutsClient(conn)
+		for name, call := range map[string]func() (proto.Message, error){
+			"save all": func() (proto.Message, error) {
+				return state.SaveAll(t.Context(), &hawserv1.SaveAllRequest{Saves: []*hawserv1.SaveRequest{save(own), save(foreign)}})
+			},
+			"message with a save": func() (proto.Message, error) {
+				r := save(own)
+				r.Emit = []*hawserv1.Emission{{Agent: foreign}}
+				return state.Save(t.Context(), r)
+			},
+			"derived from": func() (proto.Message, error) {
+				r := save(own)
+				r.DerivedFrom = []*hawserv1.VersionRef{{Agent: foreign, Number: 1}}
+				return state.Save(t.Context(), r)
+			},
+			"fork": func() (proto.Message, error) {
+				return state.Fork(t.Context(), &hawserv1.ForkRequest{Agent: &hawserv1.Agent{Namespace: "default", Name: "crew/b"}, Request: id(), Source: foreign})
+			},
+			"heads": func() (proto.Message, error) {
+				return state.Heads(t.Context(), &hawserv1.HeadsRequest{Agents: []*hawserv1.Agent{own, foreign}})
+			},
+			"transaction": func() (proto.Message, error) {
+				stream, err := hawserv1.NewTransactionsClient(conn).Transact(t.Context(), &hawserv1.TransactRequest{
+					Id: &hawserv1.TransactionID{Namespace: "default", Id: "t"}, Participants: []*hawserv1.TransactionTask{{Agent: own}, {Agent: foreign}},
+				})
+				if err != nil {
+					return nil, err
+				}
+				return stream.Recv()
+			},
+			"cut": func() (proto.Message, error) {
+				return cuts.MakeCut(t.Context(), &hawserv1.MakeCutRequest{Name: own, Agents: []string{"crew/a", "crew2/a"}})
+			},
+			"cut of all": func() (proto.Message, error) {
+				return cuts.MakeCut(t.Context(), &hawserv1.MakeCutRequest{Name: own, ByPrefix: true})
+			},
+			"watch from a prefix that begins alike": func() (proto.Message, error) {
+				stream, err := hawserv1.NewWatchClient(conn).Watch(t.Context(), &hawserv1.WatchRequest{Namespace: "default", Prefix: "crew2"})
+				if err != nil {
+					return nil, err
+				}
+				return stream.Recv()
+			},
+			"archive of a namespace": func() (proto.Message, error) {
+				stream, err := hawserv1.NewArchiveClient(conn).Export(t.Context(), &hawserv1.ExportRequest{Namespace: "default"})
+				if err != nil {
+					return nil, err
+				}
+				return stream.Recv()
+			},
+			"unspelt name": func() (proto.Message, error) {
+				return state.Show(t.Context(), &hawserv1.ShowRequest{Agent: &hawserv1.Agent{Name: "crew/../crew2/a"}})
+			},
+		} {
+			if _, err := call(); !isRefused(wire.FromStatus(err)) && name != "unspelt name" || err == nil {
+				t.Errorf("%s: %v", name, wire.FromStatus(err))
 			}
-			return stream.Recv()
-		},
-		"cut": func() (proto.Message, error) {
-			return cuts.MakeCut(t.Context(), &hawserv1.MakeCutRequest{Name: own, Agents: []string{"crew/a", "crew2/a"}})
-		},
-		"cut of all": func() (proto.Message, error) {
-			return cuts.MakeCut(t.Context(), &hawserv1.MakeCutRequest{Name: own, ByPrefix: true})
-		},
-		"watch from a prefix that begins alike": func() (proto.Message, error) {
-			stream, err := hawserv1.NewWatchClient(conn).Watch(t.Context(), &hawserv1.WatchRequest{Namespace: "default", Prefix: "crew2"})
-			if err != nil {
-				return nil, err
-			}
-			return stream.Recv()
-		},
-		"archive of a namespace": func() (proto.Message, error) {
-			stream, err := hawserv1.NewArchiveClient(conn).Export(t.Context(), &hawserv1.ExportRequest{Namespace: "default"})
-			if err != nil {
-				return nil, err
-			}
-			return stream.Recv()
-		},
-		"unspelt name": func() (proto.Message, error) {
-			return state.Show(t.Context(), &hawserv1.ShowRequest{Agent: &hawserv1.Agent{Name: "crew/../crew2/a"}})
-		},
-	} {
-		if _, err := call(); !isRefused(wire.FromStatus(err)) && name != "unspelt name" || err == nil {
-			t.Errorf("%s: %v", name, wire.FromStatus(err))
 		}
-	}
-	ci := as(t, c, 0, token)
-	there, gone := ci.Agent("crew2/a"), ci.Agent("crew2/none")
-	_, first := there.Restore(t.Context())
-	_, second := gone.Restore(t.Context())
-	if first == nil || second == nil || strings.ReplaceAll(first.Error(), "crew2/a", "X") != strings.ReplaceAll(second.Error(), "crew2/none", "X") {
-		t.Errorf("an agent that is there and one that is not look different:\n%v\n%v", first, second)
-	}
+		ci := as(t, c, 0, token)
+		there, gone := ci.Agent("crew2/a"), ci.Agent("crew2/none")
+		_, first := there.Restore(t.Context())
+		_, second := gone.Restore(t.Context())
+		if first == nil || second == nil || strings.ReplaceAll(first.Error(), "crew2/a", "X") != strings.ReplaceAll(second.Error(), "crew2/none", "X") {
+			t.Errorf("an agent that is there and one that is not look different:\n%v\n%v", first, second)
+		}
+	})
 }
 
 // Claim: whoever is refused learns what to ask an administrator for, and nothing else. "explain" says the same
@@ -620,63 +625,65 @@ func TestAccess_NamesOfOthersStayHidden(t *testing.T) {
 // Claim: two seconds after its token was revoked an identity gets nothing done at any node, and its
 // open streams end. A second token takes the place of the first one without a gap.
 func TestAccess_RevokedIdentityIsOut(t *testing.T) {
-	c := hawsertest.StartCluster(t, 3)
-	admin := as(t, c, 0, guarded(t, c))
-	first := identity(t, admin, client.AccessRule{Identity: "ci", Role: "write", Namespace: "default", Prefix: "crew"})
-	second, _, err := admin.Access().CreateToken(t.Context(), "ci", time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	watching := make(chan error, 3)
-	for i := range 3 {
-		for _, token := range []string{first, second} {
-			if _, err := as(t, c, i, token).Agent("crew/a").Save(t.Context(), []byte(token[4:8]), client.Overwrite()); err != nil {
-				t.Fatalf("node %d: %v", i, err)
-			}
-		}
-		conn, err := grpc.NewClient(c.Endpoint(i), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithPerRPCCredentials(bearer(first)))
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		admin := as(t, c, 0, guarded(t, c))
+		first := identity(t, admin, client.AccessRule{Identity: "ci", Role: "write", Namespace: "default", Prefix: "crew"})
+		second, _, err := admin.Access().CreateToken(t.Context(), "ci", time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = conn.Close() })
-		stream, err := hawserv1.NewWatchClient(conn).Watch(t.Context(), &hawserv1.WatchRequest{Namespace: "default", Name: "crew/a"})
-		if err == nil {
-			_, err = stream.Recv()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		go func() {
-			for err == nil {
-				_, err = stream.Recv()
+		watching := make(chan error, 3)
+		for i := range 3 {
+			for _, token := range []string{first, second} {
+				if _, err := as(t, c, i, token).Agent("crew/a").Save(t.Context(), []byte(token[4:8]), client.Overwrite()); err != nil {
+					t.Fatalf("node %d: %v", i, err)
+				}
 			}
-			watching <- err
-		}()
-	}
-	state, err := admin.Access().Show(t.Context(), "ci")
-	if err != nil || len(state.Tokens) != 2 {
-		t.Fatalf("%+v, %v", state, err)
-	}
-	for _, token := range state.Tokens {
-		if token.ExpiresAt.IsZero() {
-			if err := admin.Access().RevokeToken(t.Context(), token.ID); err != nil {
+			conn, err := simtest.Conn(c.Endpoint(i), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithPerRPCCredentials(bearer(first)))
+			if err != nil {
 				t.Fatal(err)
 			}
+			t.Cleanup(func() { _ = conn.Close() })
+			stream, err := hawserv1.NewWatchClient(conn).Watch(t.Context(), &hawserv1.WatchRequest{Namespace: "default", Name: "crew/a"})
+			if err == nil {
+				_, err = stream.Recv()
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			go func() {
+				for err == nil {
+					_, err = stream.Recv()
+				}
+				watching <- err
+			}()
 		}
-	}
-	for range 3 {
-		if err := <-watching; !errors.Is(wire.FromStatus(err), hawser.ErrUnauthenticated) {
-			t.Errorf("a watch ends with %v", err)
+		state, err := admin.Access().Show(t.Context(), "ci")
+		if err != nil || len(state.Tokens) != 2 {
+			t.Fatalf("%+v, %v", state, err)
 		}
-	}
-	for i := range 3 {
-		if _, err := as(t, c, i, first).Agent("crew/a").Save(t.Context(), []byte("x"), client.Overwrite()); !errors.Is(err, hawser.ErrUnauthenticated) {
-			t.Errorf("node %d takes a revoked token: %v", i, err)
+		for _, token := range state.Tokens {
+			if token.ExpiresAt.IsZero() {
+				if err := admin.Access().RevokeToken(t.Context(), token.ID); err != nil {
+					t.Fatal(err)
+				}
+			}
 		}
-		if _, err := as(t, c, i, second).Agent("crew/a").Save(t.Context(), []byte("y"), client.Overwrite()); err != nil {
-			t.Errorf("node %d refuses the second token: %v", i, err)
+		for range 3 {
+			if err := <-watching; !errors.Is(wire.FromStatus(err), hawser.ErrUnauthenticated) {
+				t.Errorf("a watch ends with %v", err)
+			}
 		}
-	}
+		for i := range 3 {
+			if _, err := as(t, c, i, first).Agent("crew/a").Save(t.Context(), []byte("x"), client.Overwrite()); !errors.Is(err, hawser.ErrUnauthenticated) {
+				t.Errorf("node %d takes a revoked token: %v", i, err)
+			}
+			if _, err := as(t, c, i, second).Agent("crew/a").Save(t.Context(), []byte("y"), client.Overwrite()); err != nil {
+				t.Errorf("node %d refuses the second token: %v", i, err)
+			}
+		}
+	})
 }
 
 // Claim: until access control is on everybody does everything, and the nodes know whom it would lock
@@ -735,68 +742,70 @@ func TestAccess_SwitchingOn(t *testing.T) {
 // node is back it knows both.
 func TestAccess_BehindAPartition(t *testing.T) {
 	long.Medium(t)
-	c := hawsertest.StartCluster(t, 3)
-	root := guarded(t, c)
-	leader := c.Leader()
-	cut := (leader + 1) % 3
-	admin := as(t, c, leader, root)
-	rule := func(who string) client.AccessRule {
-		return client.AccessRule{Identity: who, Role: "write", Namespace: "default", Prefix: "crew"}
-	}
-	there := as(t, c, cut, identity(t, admin, rule("old"))).Agent("crew/a")
-	if _, err := there.Save(t.Context(), []byte("before")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := there.Restore(t.Context()); err != nil { // so that the node has it
-		t.Fatal(err)
-	}
-	c.CutOff(cut)
-	if err := admin.Access().RevokeTokens(t.Context(), "old"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := admin.Agent("crew/a").Save(t.Context(), []byte("after"), client.Overwrite()); err != nil {
-		t.Fatal(err)
-	}
-	fresh := as(t, c, cut, identity(t, admin, rule("fresh"))).Agent("crew/a")
-	soon := func(call func(context.Context) error) error {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		defer cancel()
-		return call(ctx)
-	}
-	read := func(a *client.Agent, opts ...client.RestoreOption) (state string, err error) {
-		err = soon(func(ctx context.Context) error {
-			cp, err := a.Restore(ctx, opts...)
-			state = string(cp.State)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		root := guarded(t, c)
+		leader := c.Leader()
+		cut := (leader + 1) % 3
+		admin := as(t, c, leader, root)
+		rule := func(who string) client.AccessRule {
+			return client.AccessRule{Identity: who, Role: "write", Namespace: "default", Prefix: "crew"}
+		}
+		there := as(t, c, cut, identity(t, admin, rule("old"))).Agent("crew/a")
+		if _, err := there.Save(t.Context(), []byte("before")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := there.Restore(t.Context()); err != nil { // so that the node has it
+			t.Fatal(err)
+		}
+		c.CutOff(cut)
+		if err := admin.Access().RevokeTokens(t.Context(), "old"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := admin.Agent("crew/a").Save(t.Context(), []byte("after"), client.Overwrite()); err != nil {
+			t.Fatal(err)
+		}
+		fresh := as(t, c, cut, identity(t, admin, rule("fresh"))).Agent("crew/a")
+		soon := func(call func(context.Context) error) error {
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			return call(ctx)
+		}
+		read := func(a *client.Agent, opts ...client.RestoreOption) (state string, err error) {
+			err = soon(func(ctx context.Context) error {
+				cp, err := a.Restore(ctx, opts...)
+				state = string(cp.State)
+				return err
+			})
+			return state, err
+		}
+		c.Eventually("the node that is cut off lets the old identity read", func() error {
+			state, err := read(there, client.Stale())
+			if err == nil && state != "before" {
+				t.Errorf("it reads %q", state)
+			}
 			return err
 		})
-		return state, err
-	}
-	c.Eventually("the node that is cut off lets the old identity read", func() error {
-		state, err := read(there, client.Stale())
-		if err == nil && state != "before" {
-			t.Errorf("it reads %q", state)
+		if state, err := read(there); err == nil {
+			t.Errorf("it reads the newest state, %q", state)
 		}
-		return err
-	})
-	if state, err := read(there); err == nil {
-		t.Errorf("it reads the newest state, %q", state)
-	}
-	if err := soon(func(ctx context.Context) error {
-		_, err := there.Save(ctx, []byte("x"), client.Overwrite())
-		return err
-	}); err == nil {
-		t.Error("it saves")
-	}
-	if _, err := read(fresh, client.Stale()); err == nil || isRefused(err) {
-		t.Errorf("the new identity is told %v", err)
-	}
-	c.Mend()
-	c.Eventually("the node knows both again", func() error {
-		_, first := read(there, client.Stale())
-		_, second := read(fresh, client.Stale())
-		if !errors.Is(first, hawser.ErrUnauthenticated) || second != nil {
-			return fmt.Errorf("the old identity is told %w, the new one %w", first, second)
+		if err := soon(func(ctx context.Context) error {
+			_, err := there.Save(ctx, []byte("x"), client.Overwrite())
+			return err
+		}); err == nil {
+			t.Error("it saves")
 		}
-		return nil
+		if _, err := read(fresh, client.Stale()); err == nil || isRefused(err) {
+			t.Errorf("the new identity is told %v", err)
+		}
+		c.Mend()
+		c.Eventually("the node knows both again", func() error {
+			_, first := read(there, client.Stale())
+			_, second := read(fresh, client.Stale())
+			if !errors.Is(first, hawser.ErrUnauthenticated) || second != nil {
+				return fmt.Errorf("the old identity is told %w, the new one %w", first, second)
+			}
+			return nil
+		})
 	})
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	words "github.com/hawserdb/hawser/internal/access"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // foundedWith has nodes found their cluster with an administrator's token, which it returns.
@@ -43,33 +44,35 @@ func TestAccess_FromTheFounding(t *testing.T) {
 		await bool
 	}{{"one node", 1, false}, {"three nodes", 3, false}, {"for an archive", 1, true}} {
 		t.Run(tt.name, func(t *testing.T) {
-			token, option := foundedWith(t)
-			c := hawsertest.PrepareCluster(t, tt.nodes, option, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.AwaitArchive = tt.await }))
-			var strangers []hawserv1.AccessClient
-			for i := range tt.nodes {
-				c.StartNode(i)
-				conn, err := grpc.NewClient(c.Endpoint(i), grpc.WithTransportCredentials(insecure.NewCredentials()))
-				if err != nil {
-					t.Fatal(err)
-				}
-				t.Cleanup(func() { _ = conn.Close() })
-				strangers = append(strangers, hawserv1.NewAccessClient(conn))
-			}
-			for i := range tt.nodes {
-				c.Eventually("the node is ready", func() error {
-					for _, stranger := range strangers {
-						ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-						if resp, err := stranger.ShowAccess(ctx, &hawserv1.ShowAccessRequest{}); err == nil {
-							t.Fatalf("somebody without a token was served: %v", resp)
-						}
-						cancel()
+			simtest.Run(t, func(t *testing.T) {
+				token, option := foundedWith(t)
+				c := simtest.PrepareCluster(t, tt.nodes, option, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.AwaitArchive = tt.await }))
+				var strangers []hawserv1.AccessClient
+				for i := range tt.nodes {
+					c.StartNode(i)
+					conn, err := simtest.Conn(c.Endpoint(i), grpc.WithTransportCredentials(insecure.NewCredentials()))
+					if err != nil {
+						t.Fatal(err)
 					}
-					return c.Node(i).Ready(t.Context())
-				})
-				if state, err := as(t, c, i, token).Access().Show(t.Context(), ""); err != nil || !state.Enforced || len(state.Tokens) != 1 {
-					t.Errorf("with the token at node %d: %+v, %v", i, state, err)
+					t.Cleanup(func() { _ = conn.Close() })
+					strangers = append(strangers, hawserv1.NewAccessClient(conn))
 				}
-			}
+				for i := range tt.nodes {
+					c.Eventually("the node is ready", func() error {
+						for _, stranger := range strangers {
+							ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+							if resp, err := stranger.ShowAccess(ctx, &hawserv1.ShowAccessRequest{}); err == nil {
+								t.Fatalf("somebody without a token was served: %v", resp)
+							}
+							cancel()
+						}
+						return c.Node(i).Ready(t.Context())
+					})
+					if state, err := as(t, c, i, token).Access().Show(t.Context(), ""); err != nil || !state.Enforced || len(state.Tokens) != 1 {
+						t.Errorf("with the token at node %d: %+v, %v", i, state, err)
+					}
+				}
+			})
 		})
 	}
 }
@@ -77,61 +80,65 @@ func TestAccess_FromTheFounding(t *testing.T) {
 // Claim: where a leader died between the token and access control, the next one goes on with that token.
 // Nobody is locked out of a cluster that is in use: there the file has no effect.
 func TestAccess_FoundingGoesOn(t *testing.T) {
-	for _, isUsed := range []bool{false, true} {
-		c := hawsertest.StartCluster(t, 1)
-		var token string
-		c.Eventually("the cluster knows tokens", func() (err error) {
-			token, _, err = c.Client().Access().CreateAdminToken(t.Context(), "first", 0)
-			return err
-		})
-		if isUsed {
-			if _, err := c.Client().Agent("a").Save(t.Context(), []byte("x")); err != nil {
-				t.Fatal(err)
+	simtest.Run(t, func(t *testing.T) {
+		for _, isUsed := range []bool{false, true} {
+			c := simtest.StartCluster(t, 1)
+			var token string
+			c.Eventually("the cluster knows tokens", func() (err error) {
+				token, _, err = c.Client().Access().CreateAdminToken(t.Context(), "first", 0)
+				return err
+			})
+			if isUsed {
+				if _, err := c.Client().Agent("a").Save(t.Context(), []byte("x")); err != nil {
+					t.Fatal(err)
+				}
+			}
+			c.Stop(0)
+			_, option := foundedWith(t)
+			c.Configure(0, option)
+			c.Restart(0)
+			state, err := as(t, c, 0, token).Access().Show(t.Context(), "")
+			if err != nil || state.Enforced == isUsed || len(state.Tokens) != 1 {
+				t.Errorf("in use %v: %+v, %v", isUsed, state, err)
+			}
+			if _, err := c.Client().Agent("b").Save(t.Context(), []byte("x"), client.Overwrite()); (err == nil) != isUsed {
+				t.Errorf("in use %v, without a token: %v", isUsed, err)
 			}
 		}
-		c.Stop(0)
-		_, option := foundedWith(t)
-		c.Configure(0, option)
-		c.Restart(0)
-		state, err := as(t, c, 0, token).Access().Show(t.Context(), "")
-		if err != nil || state.Enforced == isUsed || len(state.Tokens) != 1 {
-			t.Errorf("in use %v: %+v, %v", isUsed, state, err)
-		}
-		if _, err := c.Client().Agent("b").Save(t.Context(), []byte("x"), client.Overwrite()); (err == nil) != isUsed {
-			t.Errorf("in use %v, without a token: %v", isUsed, err)
-		}
-	}
+	})
 }
 
 // Claim: who would be locked out is listed once, however many nodes it called, also while a node is down, which is named.
 func TestAccess_StrangersOfSeveralNodes(t *testing.T) {
-	c := hawsertest.StartCluster(t, 3)
-	for i := range 3 {
-		if _, err := as(t, c, i, "").Agent("a").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {
-			t.Fatal(err)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		for i := range 3 {
+			if _, err := as(t, c, i, "").Agent("a").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	down := (c.Leader() + 1) % 3
-	_, id := cluster.Term(c.Node(down))
-	c.Stop(down)
-	asked := as(t, c, c.Leader(), "")
-	var found []client.Stranger
-	c.Eventually("an answer without the node", func() (err error) {
-		var silent []string
-		if found, silent, err = asked.Access().Strangers(t.Context()); err == nil && !slices.Equal(silent, []string{id}) {
-			return fmt.Errorf("%v did not answer, want %s", silent, id) // the other one may be busy
+		down := (c.Leader() + 1) % 3
+		_, id := cluster.Term(c.Node(down))
+		c.Stop(down)
+		asked := as(t, c, c.Leader(), "")
+		var found []client.Stranger
+		c.Eventually("an answer without the node", func() (err error) {
+			var silent []string
+			if found, silent, err = asked.Access().Strangers(t.Context()); err == nil && !slices.Equal(silent, []string{id}) {
+				return fmt.Errorf("%v did not answer, want %s", silent, id) // the other one may be busy
+			}
+			return err
+		})
+		callers := map[client.Stranger]bool{}
+		for _, x := range found {
+			who := client.Stranger{Address: x.Address, Instance: x.Instance, Identity: x.Identity}
+			if callers[who] {
+				t.Errorf("%+v is listed twice: %+v", who, found)
+			}
+			callers[who] = true
 		}
-		return err
+		if len(found) == 0 {
+			t.Error("nobody is listed")
+		}
 	})
-	callers := map[client.Stranger]bool{}
-	for _, x := range found {
-		who := client.Stranger{Address: x.Address, Instance: x.Instance, Identity: x.Identity}
-		if callers[who] {
-			t.Errorf("%+v is listed twice: %+v", who, found)
-		}
-		callers[who] = true
-	}
-	if len(found) == 0 {
-		t.Error("nobody is listed")
-	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/engine"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // schema is what the records of the test's versions hold, and what is altered.
@@ -94,68 +95,70 @@ func alterAndSave(t *testing.T, c *hawsertest.Cluster, altered map[int]string) {
 // others go on without it, with a new leader if it led.
 func TestCluster_ReplicaThatDiffersStops(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3)
-	alterAndSave(t, c, map[int]string{1: "schema-of-the-tesT"})
-	wrong, since := c.Node(1), time.Now()
-	select {
-	case <-wrong.Done():
-	case <-time.After(2 * time.Minute):
-		t.Fatal("the node that differs has not stopped")
-	}
-	took := time.Since(since)
-	t.Logf("stopped after %v: %v", took.Round(time.Millisecond), wrong.Err())
-	stopped, ok := errors.AsType[*halt.Error](wrong.Err())
-	if !ok || stopped.Reason != halt.Diverged {
-		t.Fatalf("it stopped with %v", wrong.Err())
-	}
-	c.Kill(1)
-	if text, err := os.ReadFile(filepath.Join(c.Config(1).DataDir, consensus.QuarantineFile)); err != nil || !bytes.Contains(text, []byte("digest")) {
-		t.Errorf("its directory is not closed: %q, %v", text, err)
-	}
-	if _, err := cluster.Open(t.Context(), c.Config(1)); !errors.As(err, &stopped) {
-		t.Errorf("started again: %v", err)
-	}
-	if _, err := c.Client().Agent("b").Save(t.Context(), []byte("the others go on")); err != nil {
-		t.Fatal(err)
-	}
-	for _, i := range []int{0, 2} {
-		if err := c.Node(i).Err(); err != nil {
-			t.Errorf("node %d: %v", i+1, err)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		alterAndSave(t, c, map[int]string{1: "schema-of-the-tesT"})
+		wrong, since := c.Node(1), time.Now()
+		select {
+		case <-wrong.Done():
+		case <-time.After(2 * time.Minute):
+			t.Fatal("the node that differs has not stopped")
 		}
-	}
+		took := time.Since(since)
+		t.Logf("stopped after %v: %v", took.Round(time.Millisecond), wrong.Err())
+		stopped, ok := errors.AsType[*halt.Error](wrong.Err())
+		if !ok || stopped.Reason != halt.Diverged {
+			t.Fatalf("it stopped with %v", wrong.Err())
+		}
+		c.Kill(1)
+		if text, err := os.ReadFile(filepath.Join(c.Config(1).DataDir, consensus.QuarantineFile)); err != nil || !bytes.Contains(text, []byte("digest")) {
+			t.Errorf("its directory is not closed: %q, %v", text, err)
+		}
+		if _, err := cluster.Open(t.Context(), c.Config(1)); !errors.As(err, &stopped) {
+			t.Errorf("started again: %v", err)
+		}
+		if _, err := c.Client().Agent("b").Save(t.Context(), []byte("the others go on")); err != nil {
+			t.Fatal(err)
+		}
+		for _, i := range []int{0, 2} {
+			if err := c.Node(i).Err(); err != nil {
+				t.Errorf("node %d: %v", i+1, err)
+			}
+		}
+	})
 }
 
 // When no two nodes agree none of them is right, and no save is taken.
 func TestCluster_NoMajorityAgreesNoWrites(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3)
-	alterAndSave(t, c, map[int]string{1: "schema-of-the-tesT", 2: "schema-of-the-teST"})
-	c.Eventually("all nodes know that they differ", func() error {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		alterAndSave(t, c, map[int]string{1: "schema-of-the-tesT", 2: "schema-of-the-teST"})
+		c.Eventually("all nodes know that they differ", func() error {
+			for i := range c.Size() {
+				if metric(t, c.Node(i), "hawser_replicas_differ") != 1 {
+					return fmt.Errorf("node %d does not", i+1)
+				}
+			}
+			return nil
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		_, err := c.Client().Agent("b").Save(ctx, []byte("refused"))
+		if err == nil {
+			t.Error("a save was taken while replicas differ")
+		}
+		t.Log(err)
+		if cp, err := c.Client().Agent("b").Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
+			t.Errorf("what a save left while replicas differ: version %d, %v", cp.Version.Number, err)
+		}
+		if _, err := c.Client().Agent("a").Restore(t.Context()); err != nil {
+			t.Errorf("a restore while replicas differ: %v", err)
+		}
 		for i := range c.Size() {
-			if metric(t, c.Node(i), "hawser_replicas_differ") != 1 {
-				return fmt.Errorf("node %d does not", i+1)
+			if err := c.Node(i).Err(); err != nil {
+				t.Errorf("node %d: %v", i+1, err)
 			}
 		}
-		return nil
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
-	_, err := c.Client().Agent("b").Save(ctx, []byte("refused"))
-	if err == nil {
-		t.Error("a save was taken while replicas differ")
-	}
-	t.Log(err)
-	if cp, err := c.Client().Agent("b").Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
-		t.Errorf("what a save left while replicas differ: version %d, %v", cp.Version.Number, err)
-	}
-	if _, err := c.Client().Agent("a").Restore(t.Context()); err != nil {
-		t.Errorf("a restore while replicas differ: %v", err)
-	}
-	for i := range c.Size() {
-		if err := c.Node(i).Err(); err != nil {
-			t.Errorf("node %d: %v", i+1, err)
-		}
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // A node that was wiped joins while saves go on, and the log does not reach
@@ -24,91 +25,92 @@ import (
 // state of the others, without an install by raft.
 func TestCluster_FetchSurvivesKillsOfBothSides(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
-		cfg.Tuning.FetchBytesPerSecond = 1 << 20
-		cfg.Tuning.Stabilise = time.Minute
-		cfg.Tuning.Retention = consensus.Retention{
-			SnapshotBytes: 256 << 10, SnapshotEvery: 300 * time.Millisecond, KeepBytes: 64 << 10, CheckEvery: 100 * time.Millisecond,
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
+			cfg.Tuning.FetchBytesPerSecond = 1 << 20
+			cfg.Tuning.Stabilise = time.Minute
+			cfg.Tuning.Retention = consensus.Retention{
+				SnapshotBytes: 256 << 10, SnapshotEvery: 300 * time.Millisecond, KeepBytes: 64 << 10, CheckEvery: 100 * time.Millisecond,
+			}
+		}))
+		// On a busy machine the nodes may look for a leader for longer than a call waits as a rule.
+		patient, err := simtest.Client(client.Config{Endpoints: []string{c.Endpoint(0), c.Endpoint(1), c.Endpoint(2)}, RequestTimeout: time.Minute})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}))
-	// On a busy machine the nodes may look for a leader for longer than a call waits as a rule.
-	patient, err := client.Dial(client.Config{Endpoints: []string{c.Endpoint(0), c.Endpoint(1), c.Endpoint(2)}, RequestTimeout: time.Minute})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = patient.Close() })
-	const total = 5 << 19
-	saveNoise(t, patient, total)
-	leader := c.Leader()
-	c.Eventually("the log is cut", func() error {
-		if size := metric(t, c.Node(leader), "hawser_log_bytes"); size > total/2 {
-			return fmt.Errorf("it has %v bytes", size)
-		}
-		return nil
-	})
-	newcomer, source := (leader+1)%3, (leader+2)%3
-	term := termOf(t, c, leader)
-	c.Kill(newcomer)
-	c.Wipe(newcomer)
-	stop := writer(t, patient, "steady")
-	c.StartNode(newcomer)
-	fetched := func(atLeast float64) {
-		t.Helper()
-		c.Eventually(fmt.Sprintf("%.0f bytes are fetched", atLeast), func() error {
-			if got := metric(t, c.Node(newcomer), "hawser_fetched_bytes_total"); got < atLeast {
-				return fmt.Errorf("%.0f", got)
+		t.Cleanup(func() { _ = patient.Close() })
+		const total = 5 << 19
+		saveNoise(t, patient, total)
+		leader := c.Leader()
+		c.Eventually("the log is cut", func() error {
+			if size := metric(t, c.Node(leader), "hawser_log_bytes"); size > total/2 {
+				return fmt.Errorf("it has %v bytes", size)
 			}
 			return nil
 		})
-	}
-	fetched(total / 8)
-	id := c.Node(newcomer).ID()
-	c.Eventually("the leader tells of it", func() error {
-		status, err := dial(t, c.Endpoint(leader)).Cluster().Status(t.Context())
-		if err != nil {
-			return err
-		}
-		for _, note := range status.Notes {
-			if strings.Contains(note, id+" is behind: fetching the state from n") {
+		newcomer, source := (leader+1)%3, (leader+2)%3
+		term := termOf(t, c, leader)
+		c.Kill(newcomer)
+		c.Wipe(newcomer)
+		stop := writer(t, patient, "steady")
+		c.StartNode(newcomer)
+		fetched := func(atLeast float64) {
+			t.Helper()
+			c.Eventually(fmt.Sprintf("%.0f bytes are fetched", atLeast), func() error {
+				if got := metric(t, c.Node(newcomer), "hawser_fetched_bytes_total"); got < atLeast {
+					return fmt.Errorf("%.0f", got)
+				}
 				return nil
-			}
+			})
 		}
-		return errors.New(strings.Join(status.Notes, "; "))
-	})
-	if err := c.Node(newcomer).Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "fetching the state from") {
-		t.Errorf("it is ready: %v", err)
-	}
-	c.Kill(source)
-	c.StartNode(source)
-	fetched(total / 4)
-	c.Kill(newcomer)
-	c.StartNode(newcomer)
-	fetched(total / 8)
-	c.AwaitReady(newcomer)
-	if n := metric(t, c.Node(newcomer), "hawser_fetches_total"); n != 1 {
-		t.Errorf("%v checkpoints were taken over", n)
-	}
-	if n := metric(t, c.Node(newcomer), "hawser_installs_total"); n != 0 && termOf(t, c, leader) == term { // a new leader may try that first
-		t.Errorf("%v installs by raft", n)
-	}
-	checkVersions(t, c, newcomer, "steady", stop())
-	c.AwaitReady(newcomer)
-	c.Eventually("all have the same state", func() error {
-		want, err := cluster.Digest(t.Context(), c.Node(leader))
-		if err != nil {
-			return err
-		}
-		for _, i := range []int{newcomer, source} {
-			got, err := cluster.Digest(t.Context(), c.Node(i))
+		fetched(total / 8)
+		id := c.Node(newcomer).ID()
+		c.Eventually("the leader tells of it", func() error {
+			status, err := dial(t, c.Endpoint(leader)).Cluster().Status(t.Context())
 			if err != nil {
 				return err
 			}
-			if got != want {
-				return fmt.Errorf("node %d differs", i+1)
+			for _, note := range status.Notes {
+				if strings.Contains(note, id+" is behind: fetching the state from n") {
+					return nil
+				}
 			}
+			return errors.New(strings.Join(status.Notes, "; "))
+		})
+		if err := c.Node(newcomer).Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "fetching the state from") {
+			t.Errorf("it is ready: %v", err)
 		}
-		return nil
+		c.Kill(source)
+		c.StartNode(source)
+		fetched(total / 4)
+		c.Kill(newcomer)
+		c.StartNode(newcomer)
+		fetched(total / 8)
+		c.AwaitReady(newcomer)
+		if n := metric(t, c.Node(newcomer), "hawser_fetches_total"); n != 1 {
+			t.Errorf("%v checkpoints were taken over", n)
+		}
+		if n := metric(t, c.Node(newcomer), "hawser_installs_total"); n != 0 && termOf(t, c, leader) == term { // a new leader may try that first
+			t.Errorf("%v installs by raft", n)
+		}
+		checkVersions(t, c, newcomer, "steady", stop())
+		c.AwaitReady(newcomer)
+		c.Eventually("all have the same state", func() error {
+			want, err := cluster.Digest(t.Context(), c.Node(leader))
+			if err != nil {
+				return err
+			}
+			for _, i := range []int{newcomer, source} {
+				got, err := cluster.Digest(t.Context(), c.Node(i))
+				if err != nil {
+					return err
+				}
+				if got != want {
+					return fmt.Errorf("node %d differs", i+1)
+				}
+			}
+			return nil
+		})
 	})
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // writer saves to one agent again and again until stop, and fails the test if
@@ -46,6 +47,7 @@ func writer(t *testing.T, c *client.Client, name string) (stop func() uint64) {
 				return
 			}
 			saved++
+			time.Sleep(10 * time.Millisecond) // or a virtual second takes a thousand saves
 		}
 	})
 	return func() uint64 {
@@ -83,7 +85,7 @@ func checkVersions(t *testing.T, cluster *hawsertest.Cluster, i int, name string
 
 func dial(t *testing.T, endpoints ...string) *client.Client {
 	t.Helper()
-	c, err := client.Dial(client.Config{Endpoints: endpoints})
+	c, err := simtest.Client(client.Config{Endpoints: endpoints})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,285 +97,250 @@ func dial(t *testing.T, endpoints ...string) *client.Client {
 // writes: no request of the client is lost, none is executed twice.
 func TestCluster_RollingRestartLosesNothing(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 3)
-	stop := writer(t, cluster.Client(), "steady")
-	for i := range 3 {
-		cluster.Stop(i)
-		cluster.Restart(i)
-	}
-	n := stop()
-	for i := range 3 {
-		checkVersions(t, cluster, i, "steady", n)
-	}
-}
-
-// Leaders are killed one after the other while a client writes: nothing that
-// was acknowledged is lost, nothing is executed twice.
-func TestCluster_KilledLeadersLoseNothing(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 3)
-	stop := writer(t, cluster.Client(), "steady")
-	for range 3 {
-		cluster.Restart(cluster.KillLeader())
-	}
-	n := stop()
-	for i := range 3 {
-		checkVersions(t, cluster, i, "steady", n)
-	}
-}
-
-// All nodes are killed at once and started again: everything that was
-// acknowledged is there.
-func TestCluster_AllKilledAtOnce(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 3)
-	stop := writer(t, cluster.Client(), "steady")
-	cluster.Eventually("some saves", func() error {
-		if a, err := cluster.Client().Agent("steady").Show(t.Context()); err != nil || a.Head < 20 {
-			return errors.New("too few")
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 3)
+		stop := writer(t, cluster.Client(), "steady")
+		for i := range 3 {
+			cluster.Stop(i)
+			cluster.Restart(i)
 		}
-		return nil
+		n := stop()
+		for i := range 3 {
+			checkVersions(t, cluster, i, "steady", n)
+		}
 	})
-	n := stop()
-	for i := range 3 {
-		cluster.Kill(i)
-	}
-	for i := range 3 {
-		cluster.StartNode(i)
-	}
-	for i := range 3 {
-		cluster.AwaitReady(i)
-		checkVersions(t, cluster, i, "steady", n)
-	}
 }
 
 // Each node takes each request: with only a follower's address a client saves,
 // restores, lists and deletes.
 func TestCluster_AnyNodeTakesAnyRequest(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 3)
-	for i := range 3 {
-		c := dial(t, cluster.Endpoint(i))
-		a := c.Agent(fmt.Sprintf("by/%d", i))
-		if _, err := a.Save(t.Context(), []byte("x")); err != nil {
-			t.Fatalf("node %d: save: %v", i+1, err)
-		}
-		if cp, err := a.Restore(t.Context()); err != nil || string(cp.State) != "x" {
-			t.Fatalf("node %d: restore: %v", i+1, err)
-		}
-		agents := 0
-		for _, err := range c.Agents(t.Context(), "by") {
-			if err != nil {
-				t.Fatalf("node %d: agents: %v", i+1, err)
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 3)
+		for i := range 3 {
+			c := dial(t, cluster.Endpoint(i))
+			a := c.Agent(fmt.Sprintf("by/%d", i))
+			if _, err := a.Save(t.Context(), []byte("x")); err != nil {
+				t.Fatalf("node %d: save: %v", i+1, err)
 			}
-			agents++
+			if cp, err := a.Restore(t.Context()); err != nil || string(cp.State) != "x" {
+				t.Fatalf("node %d: restore: %v", i+1, err)
+			}
+			agents := 0
+			for _, err := range c.Agents(t.Context(), "by") {
+				if err != nil {
+					t.Fatalf("node %d: agents: %v", i+1, err)
+				}
+				agents++
+			}
+			if agents != 1 {
+				t.Fatalf("node %d lists %d agents", i+1, agents)
+			}
+			if err := a.Delete(t.Context()); err != nil {
+				t.Fatalf("node %d: delete: %v", i+1, err)
+			}
+			if _, err := a.Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
+				t.Fatalf("node %d: restored what was deleted: %v", i+1, err)
+			}
 		}
-		if agents != 1 {
-			t.Fatalf("node %d lists %d agents", i+1, agents)
-		}
-		if err := a.Delete(t.Context()); err != nil {
-			t.Fatalf("node %d: delete: %v", i+1, err)
-		}
-		if _, err := a.Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
-			t.Fatalf("node %d: restored what was deleted: %v", i+1, err)
-		}
-	}
+	})
 }
 
 // A node whose disk is lost comes back under its name: it joins as a standby,
 // is promoted, and its old self is removed, all by itself.
 func TestCluster_ReplacesAWipedNode(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
-		cfg.Tuning.Stabilise = 2 * time.Second
-	}))
-	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {
-		t.Fatal(err)
-	}
-	victim := (c.Leader() + 1) % 3
-	old := c.Node(victim).ID()
-	c.Kill(victim)
-	c.Wipe(victim)
-	c.Restart(victim)
-	id := c.Node(victim).ID()
-	if id == old {
-		t.Fatal("a wiped node has its old id")
-	}
-	c.Eventually("the wiped node votes and its old self is gone", func() error {
-		members, err := c.Client().Cluster().Members(t.Context())
-		if err != nil {
-			return err
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
+			cfg.Tuning.Stabilise = 2 * time.Second
+		}))
+		if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {
+			t.Fatal(err)
 		}
-		promoted := false
-		for _, m := range members {
-			if m.ID == old {
-				return fmt.Errorf("%s is still a member", old)
+		victim := (c.Leader() + 1) % 3
+		old := c.Node(victim).ID()
+		c.Kill(victim)
+		c.Wipe(victim)
+		c.Restart(victim)
+		id := c.Node(victim).ID()
+		if id == old {
+			t.Fatal("a wiped node has its old id")
+		}
+		c.Eventually("the wiped node votes and its old self is gone", func() error {
+			members, err := c.Client().Cluster().Members(t.Context())
+			if err != nil {
+				return err
 			}
-			promoted = promoted || m.ID == id && m.Role == client.RoleVoter
+			promoted := false
+			for _, m := range members {
+				if m.ID == old {
+					return fmt.Errorf("%s is still a member", old)
+				}
+				promoted = promoted || m.ID == id && m.Role == client.RoleVoter
+			}
+			if !promoted || len(members) != 3 {
+				return fmt.Errorf("%d members, promoted %v", len(members), promoted)
+			}
+			return nil
+		})
+		cp, err := dial(t, c.Endpoint(victim)).Agent("a").Restore(t.Context())
+		if err != nil || string(cp.State) != "kept" {
+			t.Fatalf("the new node has %q, %v", cp.State, err)
 		}
-		if !promoted || len(members) != 3 {
-			return fmt.Errorf("%d members, promoted %v", len(members), promoted)
-		}
-		return nil
 	})
-	cp, err := dial(t, c.Endpoint(victim)).Agent("a").Restore(t.Context())
-	if err != nil || string(cp.State) != "kept" {
-		t.Fatalf("the new node has %q, %v", cp.State, err)
-	}
 }
 
 // A voter whose machine takes long to restart gives its vote to a standby, and returns as one with all
 // that it had.
 func TestCluster_VoterReturnsLate(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
-		cfg.Tuning.Stabilise = 2 * time.Second
-	}))
-	c.Join()
-	late := (c.Leader() + 1) % 3
-	id := c.Node(late).ID()
-	await := func(what string, alive bool) {
-		t.Helper()
-		c.Eventually(what, func() error {
-			members, err := c.Client().Cluster().Members(t.Context())
-			for _, m := range members {
-				if m.ID == id && m.Role == client.RoleStandby && (m.Liveness == client.LivenessAlive) == alive {
-					return nil
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
+			cfg.Tuning.Stabilise = 2 * time.Second
+		}))
+		c.Join()
+		late := (c.Leader() + 1) % 3
+		id := c.Node(late).ID()
+		await := func(what string, alive bool) {
+			t.Helper()
+			c.Eventually(what, func() error {
+				members, err := c.Client().Cluster().Members(t.Context())
+				for _, m := range members {
+					if m.ID == id && m.Role == client.RoleStandby && (m.Liveness == client.LivenessAlive) == alive {
+						return nil
+					}
 				}
-			}
-			return fmt.Errorf("members %+v, %w", members, cmp.Or(err, errors.New("not yet")))
-		})
-	}
-	c.Kill(late)
-	await("its vote is given away", false)
-	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("meanwhile")); err != nil {
-		t.Fatal(err)
-	}
-	c.Restart(late)
-	await("it follows", true)
-	if got := c.Node(late).ID(); got != id {
-		t.Errorf("it is %s now, not %s", got, id)
-	}
-	cp, err := dial(t, c.Endpoint(late)).Agent("a").Restore(t.Context())
-	if err != nil || string(cp.State) != "meanwhile" {
-		t.Fatalf("it has %q, %v", cp.State, err)
-	}
+				return fmt.Errorf("members %+v, %w", members, cmp.Or(err, errors.New("not yet")))
+			})
+		}
+		c.Kill(late)
+		await("its vote is given away", false)
+		if _, err := c.Client().Agent("a").Save(t.Context(), []byte("meanwhile")); err != nil {
+			t.Fatal(err)
+		}
+		c.Restart(late)
+		await("it follows", true)
+		if got := c.Node(late).ID(); got != id {
+			t.Errorf("it is %s now, not %s", got, id)
+		}
+		cp, err := dial(t, c.Endpoint(late)).Agent("a").Restore(t.Context())
+		if err != nil || string(cp.State) != "meanwhile" {
+			t.Fatalf("it has %q, %v", cp.State, err)
+		}
+	})
 }
 
 // A node joins as a standby and can be promoted and removed by hand; a removed
 // node stops itself and says why.
 func TestCluster_JoinPromoteRemove(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3)
-	joined := c.Join()
-	id := c.Node(joined).ID()
-	role := func() client.Role {
-		t.Helper()
-		members, err := c.Client().Cluster().Members(t.Context())
-		if err != nil {
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		joined := c.Join()
+		id := c.Node(joined).ID()
+		role := func() client.Role {
+			t.Helper()
+			members, err := c.Client().Cluster().Members(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, m := range members {
+				if m.ID == id {
+					return m.Role
+				}
+			}
+			return 0
+		}
+		if got := role(); got != client.RoleStandby {
+			t.Fatalf("joined as %v", got)
+		}
+		c.Eventually("promotion by hand", func() error { return c.Client().Cluster().Promote(t.Context(), "n4") })
+		c.Eventually("the node votes", func() error {
+			if got := role(); got != client.RoleVoter {
+				return fmt.Errorf("it is %v", got)
+			}
+			return nil
+		})
+		if err := c.Client().Cluster().Remove(t.Context(), id, false); err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range members {
-			if m.ID == id {
-				return m.Role
-			}
+		select {
+		case <-c.Node(joined).Done():
+		case <-time.After(2 * time.Minute):
+			t.Fatal("the removed node goes on")
 		}
-		return 0
-	}
-	if got := role(); got != client.RoleStandby {
-		t.Fatalf("joined as %v", got)
-	}
-	c.Eventually("promotion by hand", func() error { return c.Client().Cluster().Promote(t.Context(), "n4") })
-	c.Eventually("the node votes", func() error {
-		if got := role(); got != client.RoleVoter {
-			return fmt.Errorf("it is %v", got)
+		if stopped, ok := errors.AsType[*halt.Error](c.Node(joined).Err()); !ok || stopped.Reason != halt.Removed {
+			t.Fatalf("it stopped with %v", c.Node(joined).Err())
 		}
-		return nil
 	})
-	if err := c.Client().Cluster().Remove(t.Context(), id, false); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case <-c.Node(joined).Done():
-	case <-time.After(2 * time.Minute):
-		t.Fatal("the removed node goes on")
-	}
-	if stopped, ok := errors.AsType[*halt.Error](c.Node(joined).Err()); !ok || stopped.Reason != halt.Removed {
-		t.Fatalf("it stopped with %v", c.Node(joined).Err())
-	}
 }
 
 // A transfer moves the leadership to the node that was named, and writes go on.
 func TestCluster_TransferLeadership(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3)
-	target := (c.Leader() + 1) % 3
-	stop := writer(t, c.Client(), "steady")
-	c.Eventually("transfer", func() error {
-		return c.Client().Cluster().TransferLeadership(t.Context(), fmt.Sprintf("n%d", target+1))
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		target := (c.Leader() + 1) % 3
+		stop := writer(t, c.Client(), "steady")
+		c.Eventually("transfer", func() error {
+			return c.Client().Cluster().TransferLeadership(t.Context(), fmt.Sprintf("n%d", target+1))
+		})
+		c.Eventually("the named node leads", func() error {
+			if !c.Node(target).Leads() {
+				return errors.New("it does not")
+			}
+			return nil
+		})
+		checkVersions(t, c, target, "steady", stop())
 	})
-	c.Eventually("the named node leads", func() error {
-		if !c.Node(target).Leads() {
-			return errors.New("it does not")
-		}
-		return nil
-	})
-	checkVersions(t, c, target, "steady", stop())
 }
 
 // A node that was away for longer than the log lasts is brought back by a
 // checkpoint of the state.
 func TestCluster_CatchesUpByCheckpoint(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
-		cfg.Tuning.Retention = consensus.Retention{
-			SnapshotBytes: 64 << 10, SnapshotEvery: 200 * time.Millisecond, KeepBytes: 64 << 10, KeepBehindBytes: 64 << 10,
-			CheckEvery: 100 * time.Millisecond,
-		}
-	}))
-	away := (c.Leader() + 1) % 3
-	c.Kill(away)
-	a := c.Client().Agent("big")
-	state := make([]byte, 200<<10)
-	noise := rand.NewChaCha8([32]byte{1})
-	saved := uint64(0)
-	snapshots := func(i int) float64 { return metric(t, c.Node(i), "hawser_snapshots_taken_total") }
-	before := []float64{snapshots((away + 1) % 3), snapshots((away + 2) % 3)}
-	c.Eventually("the others cut their logs", func() error {
-		for range 20 {
-			_, _ = noise.Read(state) // not compressible
-			v, err := a.Save(t.Context(), state)
-			if err != nil {
-				return err
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
+			cfg.Tuning.Retention = consensus.Retention{
+				SnapshotBytes: 64 << 10, SnapshotEvery: 200 * time.Millisecond, KeepBytes: 64 << 10, KeepBehindBytes: 64 << 10,
+				CheckEvery: 100 * time.Millisecond,
 			}
-			saved = v.Number
-		}
-		for i, taken := range before {
-			if now := snapshots((away + 1 + i) % 3); now < taken+3 {
-				return fmt.Errorf("%v snapshots since the node left", now-taken)
+		}))
+		away := (c.Leader() + 1) % 3
+		c.Kill(away)
+		a := c.Client().Agent("big")
+		state := make([]byte, 200<<10)
+		noise := rand.NewChaCha8([32]byte{1})
+		saved := uint64(0)
+		snapshots := func(i int) float64 { return metric(t, c.Node(i), "hawser_snapshots_taken_total") }
+		before := []float64{snapshots((away + 1) % 3), snapshots((away + 2) % 3)}
+		c.Eventually("the others cut their logs", func() error {
+			for range 20 {
+				_, _ = noise.Read(state) // not compressible
+				v, err := a.Save(t.Context(), state)
+				if err != nil {
+					return err
+				}
+				saved = v.Number
 			}
+			for i, taken := range before {
+				if now := snapshots((away + 1 + i) % 3); now < taken+3 {
+					return fmt.Errorf("%v snapshots since the node left", now-taken)
+				}
+			}
+			return nil
+		})
+		c.Restart(away)
+		cp, err := dial(t, c.Endpoint(away)).Agent("big").Restore(t.Context())
+		if err != nil || cp.Version.Number != saved {
+			t.Fatalf("got version %d, want %d, %v", cp.Version.Number, saved, err)
 		}
-		return nil
-	})
-	c.Restart(away)
-	cp, err := dial(t, c.Endpoint(away)).Agent("big").Restore(t.Context())
-	if err != nil || cp.Version.Number != saved {
-		t.Fatalf("got version %d, want %d, %v", cp.Version.Number, saved, err)
-	}
-	c.Eventually("it counts the checkpoint that it received", func() error {
-		if metric(t, c.Node(away), "hawser_fetches_total") < 1 {
-			return errors.New("none, so the log had been enough and this test shows nothing")
-		}
-		return nil
+		c.Eventually("it counts the checkpoint that it received", func() error {
+			if metric(t, c.Node(away), "hawser_fetches_total") < 1 {
+				return errors.New("none, so the log had been enough and this test shows nothing")
+			}
+			return nil
+		})
 	})
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 )
 
@@ -48,7 +49,7 @@ func (l *lines) String() string {
 
 // conditionsAt returns the conditions that a node tells, with a note for each.
 func conditionsAt(ctx context.Context, n *cluster.Node, alone bool) ([]*hawserv1.Condition, error) {
-	conn, err := grpc.NewClient(n.ClientAddr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := simtest.Conn(n.ClientAddr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return nil, err
 	}
@@ -67,85 +68,90 @@ func conditionsAt(ctx context.Context, n *cluster.Node, alone bool) ([]*hawserv1
 // about. The node itself logs it and has a metric of it.
 func TestConditions_EveryNodeTells(t *testing.T) {
 	long.Test(t)
-	var log lines
-	c := hawsertest.StartCluster(t, 3)
-	c.Stop(1)
-	c.Configure(1, func(cfg *cluster.Config) {
-		cfg.MinFreeDisk, cfg.Logger = 1<<62, slog.New(slog.NewTextHandler(&log, nil))
-	})
-	c.Restart(1)
-	full := c.Node(1)
-	for i := range 3 {
-		c.Eventually(fmt.Sprintf("node %d tells that the disk of another is low", i), func() error {
-			told, err := conditionsAt(t.Context(), c.Node(i), false)
-			for _, held := range told {
-				if held.GetName() == "disk-low" && held.GetNode() == full.ID() && strings.Contains(held.GetText(), "MiB free") {
-					return nil
-				}
-			}
-			return errors.Join(fmt.Errorf("it tells %v", told), err)
+	simtest.Run(t, func(t *testing.T) {
+		var log lines
+		c := simtest.StartCluster(t, 3)
+		c.Stop(1)
+		c.Configure(1, func(cfg *cluster.Config) {
+			cfg.MinFreeDisk, cfg.Logger = 1<<62, slog.New(slog.NewTextHandler(&log, nil))
 		})
-	}
-	told, err := conditionsAt(t.Context(), c.Node(0), true)
-	if err != nil {
-		t.Error(err)
-	}
-	for _, held := range told {
-		if held.GetName() == "disk-low" {
-			t.Errorf("node 0, asked alone, tells of another one: %v", held)
+		c.Restart(1)
+		full := c.Node(1)
+		for i := range 3 {
+			c.Eventually(fmt.Sprintf("node %d tells that the disk of another is low", i), func() error {
+				told, err := conditionsAt(t.Context(), c.Node(i), false)
+				for _, held := range told {
+					if held.GetName() == "disk-low" && held.GetNode() == full.ID() && strings.Contains(held.GetText(), "MiB free") {
+						return nil
+					}
+				}
+				return errors.Join(fmt.Errorf("it tells %v", told), err)
+			})
 		}
-	}
-	if !strings.Contains(log.String(), "condition=disk-low") {
-		t.Errorf("the node's log does not say it:\n%s", &log)
-	}
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+full.HTTPAddr()+"/metrics", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	metrics, err := io.ReadAll(resp.Body)
-	if err != nil || !strings.Contains(string(metrics), `hawser_condition{name="disk-low"} 1`) {
-		t.Errorf("the node's metrics do not say it: %v", err)
-	}
+		told, err := conditionsAt(t.Context(), c.Node(0), true)
+		if err != nil {
+			t.Error(err)
+		}
+		for _, held := range told {
+			if held.GetName() == "disk-low" {
+				t.Errorf("node 0, asked alone, tells of another one: %v", held)
+			}
+		}
+		if !strings.Contains(log.String(), "condition=disk-low") {
+			t.Errorf("the node's log does not say it:\n%s", &log)
+		}
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+full.HTTPAddr()+"/metrics", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = resp.Body.Close() }()
+		metrics, err := io.ReadAll(resp.Body)
+		if err != nil || !strings.Contains(string(metrics), `hawser_condition{name="disk-low"} 1`) {
+			t.Errorf("the node's metrics do not say it: %v", err)
+		}
+	})
 }
 
 // A leader tells which member is gone and that no further one may fail.
 func TestConditions_OneVoterIsGone(t *testing.T) {
 	long.Test(t)
-	c := hawsertest.StartCluster(t, 3)
-	gone := (c.Leader() + 1) % 3
-	id := c.Node(gone).ID()
-	c.Stop(gone)
-	for name, node := range map[string]string{"member-silent": id, "no-voter-to-spare": ""} {
-		c.Eventually("the leader tells "+name, func() error {
-			told, err := conditionsAt(t.Context(), c.Node(c.Leader()), false)
-			for _, held := range told {
-				if held.GetName() == name && held.GetNode() == node {
-					return nil
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		gone := (c.Leader() + 1) % 3
+		id := c.Node(gone).ID()
+		c.Stop(gone)
+		for name, node := range map[string]string{"member-silent": id, "no-voter-to-spare": ""} {
+			c.Eventually("the leader tells "+name, func() error {
+				told, err := conditionsAt(t.Context(), c.Node(c.Leader()), false)
+				for _, held := range told {
+					if held.GetName() == name && held.GetNode() == node {
+						return nil
+					}
 				}
-			}
-			return errors.Join(fmt.Errorf("it tells %v", told), err)
-		})
-	}
+				return errors.Join(fmt.Errorf("it tells %v", told), err)
+			})
+		}
+	})
 }
 
 // A node reads from its certificate for clients when that ends, and has a metric of it.
 func TestConditions_CertificateEnds(t *testing.T) {
-	long.Test(t)
-	certFile, keyFile, _ := selfSigned(t, t.TempDir()) // in the last hour of a day
-	c := hawsertest.PrepareCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
-		cfg.TLSCert, cfg.TLSKey = certFile, keyFile
-	}))
-	c.Restart(0)
-	c.Eventually("the node tells that its certificate ends", func() error {
-		if metric(t, c.Node(0), `hawser_condition{name="certificate-ends"}`) != 1 {
-			return errors.New("it does not")
-		}
-		return nil
+	simtest.Run(t, func(t *testing.T) {
+		certFile, keyFile, _ := selfSigned(t, t.TempDir()) // in the last hour of a day
+		c := simtest.PrepareCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
+			cfg.TLSCert, cfg.TLSKey = certFile, keyFile
+		}))
+		c.Restart(0)
+		c.Eventually("the node tells that its certificate ends", func() error {
+			if metric(t, c.Node(0), `hawser_condition{name="certificate-ends"}`) != 1 {
+				return errors.New("it does not")
+			}
+			return nil
+		})
 	})
 }
 
@@ -187,24 +193,26 @@ func TestConditions_SlowDisk(t *testing.T) {
 
 // A node without a leader names the voters that it misses, with their last addresses.
 func TestConditions_NamesMissingVoters(t *testing.T) {
-	long.Test(t)
-	c := hawsertest.StartCluster(t, 3)
-	if found := cluster.WithoutLeader(c.Node(0)); len(found) > 0 {
-		t.Errorf("with a leader it finds %v", found)
-	}
-	missed := []string{c.Node(1).ID(), c.Config(1).PeerAddr, c.Node(2).ID(), c.Config(2).PeerAddr}
-	c.Kill(1)
-	c.Kill(2)
-	c.Eventually("the last node names the others", func() error {
-		found := cluster.WithoutLeader(c.Node(0))
-		if len(found) != 1 || found[0].Node != c.Node(0).ID() {
-			return fmt.Errorf("it finds %v", found)
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		if found := cluster.WithoutLeader(c.Node(0)); len(found) > 0 {
+			t.Errorf("with a leader it finds %v", found)
 		}
-		for _, want := range append(missed, "1 of 3 voters", "hawser cluster recover") {
-			if !strings.Contains(found[0].Text, want) {
-				return fmt.Errorf("%q lacks %q", found[0].Text, want)
+		missed := []string{c.Node(1).ID(), c.Config(1).PeerAddr, c.Node(2).ID(), c.Config(2).PeerAddr}
+		c.Kill(1)
+		c.Kill(2)
+		c.Eventually("the last node names the others", func() error {
+			found := cluster.WithoutLeader(c.Node(0))
+			if len(found) != 1 || found[0].Node != c.Node(0).ID() {
+				return fmt.Errorf("it finds %v", found)
 			}
-		}
-		return nil
+			for _, want := range append(missed, "1 of 3 voters", "hawser cluster recover") {
+				if !strings.Contains(found[0].Text, want) {
+					return fmt.Errorf("%q lacks %q", found[0].Text, want)
+				}
+			}
+			return nil
+		})
 	})
 }

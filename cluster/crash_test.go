@@ -31,6 +31,7 @@ import (
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/simdisk"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/testseed"
 )
 
@@ -76,7 +77,7 @@ type life struct {
 func newLife(t *testing.T, seed uint64) *life {
 	t.Helper()
 	l := &life{t: t, disk: simdisk.New(seed), size: 16 << 10}
-	l.Cluster = hawsertest.PrepareCluster(t, 1, func(cfg *cluster.Config) {
+	l.Cluster = simtest.PrepareCluster(t, 1, func(cfg *cluster.Config) {
 		cfg.Tuning = cluster.Tuning{
 			FS: l.disk.FS(), BallastBytes: 1 << 20, CacheBytes: 1 << 20, MemTableBytes: 256 << 10, Stabilise: time.Hour,
 			Raft: consensus.Timeouts{Heartbeat: 20 * time.Millisecond, Lease: 20 * time.Millisecond, Hang: time.Hour},
@@ -268,7 +269,7 @@ func (l *life) serve(d *simdisk.Disk, saved uint64) {
 
 func (l *life) checkSaved(saved uint64) {
 	l.t.Helper()
-	c, err := client.Dial(client.Config{Endpoints: []string{l.Endpoint(0)}, RequestTimeout: time.Minute})
+	c, err := simtest.Client(client.Config{Endpoints: []string{l.Endpoint(0)}, RequestTimeout: time.Minute})
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -307,54 +308,57 @@ func (l *life) liveAlone() {
 // starts again with every version that it has acknowledged.
 func TestCrash_Alone(t *testing.T) {
 	long.Medium(t)
-	t.Parallel()
-	seed := testseed.Of(t)
-	l := newLife(t, seed)
-	l.liveAlone()
-	l.crashAtSome(seed, 12, "rename n/node.json.tmp", "sync n/stable.db", "sync n/state//.sst", "remove n/wal/-.wal")
+	simtest.Run(t, func(t *testing.T) {
+		seed := testseed.Of(t)
+		l := newLife(t, seed)
+		l.liveAlone()
+		l.crashAtSome(seed, 12, "rename n/node.json.tmp", "sync n/stable.db", "sync n/state//.sst", "remove n/wal/-.wal")
+	})
 }
 
 // Claim: so it is with states whose parts go to blob files.
 func TestCrash_LargeStates(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	seed := testseed.Of(t)
-	l := newLife(t, seed)
-	l.size = 130 << 10
-	l.Restart(0)
-	l.Eventually("the cluster has the level for blob files", func() error {
-		if level := cluster.FeatureLevel(l.Node(0)); level < table.Level3 {
-			return fmt.Errorf("it has level %d", level)
-		}
-		return nil
+	simtest.Run(t, func(t *testing.T) {
+		seed := testseed.Of(t)
+		l := newLife(t, seed)
+		l.size = 130 << 10
+		l.Restart(0)
+		l.Eventually("the cluster has the level for blob files", func() error {
+			if level := cluster.FeatureLevel(l.Node(0)); level < table.Level3 {
+				return fmt.Errorf("it has level %d", level)
+			}
+			return nil
+		})
+		l.watch()
+		l.saveUntilLogIsCut()
+		l.Stop(0)
+		l.Restart(0)
+		l.crashAtSome(seed, 12, "sync n/state//.blob")
 	})
-	l.watch()
-	l.saveUntilLogIsCut()
-	l.Stop(0)
-	l.Restart(0)
-	l.crashAtSome(seed, 12, "sync n/state//.blob")
 }
 
 // Claim: so it is while a node encrypts the files that it has, and with encrypted files.
 func TestCrash_Encrypting(t *testing.T) {
 	long.Medium(t)
-	t.Parallel()
-	seed := testseed.Of(t)
-	l := newLife(t, seed)
-	l.Restart(0)
-	l.saveUntilLogIsCut()
-	l.Stop(0)
-	l.encrypt()
-	l.watch()
-	l.Restart(0)
-	l.Eventually("the files are encrypted", func() error {
-		if !cluster.IsEncrypted(l.Node(0)) {
-			return errors.New("some are not")
-		}
-		return nil
+	simtest.Run(t, func(t *testing.T) {
+		seed := testseed.Of(t)
+		l := newLife(t, seed)
+		l.Restart(0)
+		l.saveUntilLogIsCut()
+		l.Stop(0)
+		l.encrypt()
+		l.watch()
+		l.Restart(0)
+		l.Eventually("the files are encrypted", func() error {
+			if !cluster.IsEncrypted(l.Node(0)) {
+				return errors.New("some are not")
+			}
+			return nil
+		})
+		l.saveUntilLogIsCut()
+		l.crashAtSome(seed, 8, "rename n/keys.tmp", "rename n/renew/")
 	})
-	l.saveUntilLogIsCut()
-	l.crashAtSome(seed, 8, "rename n/keys.tmp", "rename n/renew/")
 }
 
 // liveTogether is a second node that joins and fetches the state of the first.
@@ -370,55 +374,58 @@ func (l *life) liveTogether() {
 // one gets the state.
 func TestCrash_CatchingUp(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	seed := testseed.Of(t)
-	l := newLife(t, seed)
-	l.liveTogether()
-	l.crashAtSome(seed, 12, "rename n/fetch/files", "remove n/swap-intent")
+	simtest.Run(t, func(t *testing.T) {
+		seed := testseed.Of(t)
+		l := newLife(t, seed)
+		l.liveTogether()
+		l.crashAtSome(seed, 12, "rename n/fetch/files", "remove n/swap-intent")
+	})
 }
 
 // Claim: a cluster that was recovered from a node's directory survives a power cut just after the recovery.
 func TestCrash_AfterRecovery(t *testing.T) {
-	t.Parallel()
-	l := newLife(t, 1)
-	l.Restart(0)
-	l.saveUntilLogIsCut()
-	l.killAll()
-	found, err := salvage.Compare(t.Context(), l.disk.FS(), []string{l.Config(0).DataDir}, "", nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Configure(0, func(cfg *cluster.Config) { cfg.DataDir = filepath.Join(cfg.DataDir+"-next", "data") })
-	_, err = found.Found(l.Config(0).DataDir, "n1")
-	l.disk.Restart(simdisk.PowerCut)
-	if err := errors.Join(err, found.Close()); err != nil {
-		t.Fatal(err)
-	}
-	l.serve(l.disk, l.saved.Load())
+	simtest.Run(t, func(t *testing.T) {
+		l := newLife(t, 1)
+		l.Restart(0)
+		l.saveUntilLogIsCut()
+		l.killAll()
+		found, err := salvage.Compare(t.Context(), l.disk.FS(), []string{l.Config(0).DataDir}, "", nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.Configure(0, func(cfg *cluster.Config) { cfg.DataDir = filepath.Join(cfg.DataDir+"-next", "data") })
+		_, err = found.Found(l.Config(0).DataDir, "n1")
+		l.disk.Restart(simdisk.PowerCut)
+		if err := errors.Join(err, found.Close()); err != nil {
+			t.Fatal(err)
+		}
+		l.serve(l.disk, l.saved.Load())
+	})
 }
 
 // Claim: a power cut does not bring back the request for a new administrator, whose token may be revoked by then.
 func TestCrash_AdministratorIsRecoveredOnce(t *testing.T) {
-	t.Parallel()
-	l := newLife(t, 1)
-	l.Restart(0)
-	l.Stop(0)
-	path := filepath.Join(l.Config(0).DataDir, "administrator")
-	request := fmt.Sprintf(`{"id":"AAAAAAAAAAA=","sha256":"%s=","identity":"ann"}`, strings.Repeat("A", 43))
-	if err := disk.WriteFile(l.disk.FS(), path, []byte(request)); err != nil {
-		t.Fatal(err)
-	}
-	isGone := func() error {
-		if _, err := l.disk.FS().Stat(path); err == nil {
-			return errors.New("the request is there")
+	simtest.Run(t, func(t *testing.T) {
+		l := newLife(t, 1)
+		l.Restart(0)
+		l.Stop(0)
+		path := filepath.Join(l.Config(0).DataDir, "administrator")
+		request := fmt.Sprintf(`{"id":"AAAAAAAAAAA=","sha256":"%s=","identity":"ann"}`, strings.Repeat("A", 43))
+		if err := disk.WriteFile(l.disk.FS(), path, []byte(request)); err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	}
-	l.Restart(0)
-	l.Eventually("the node takes the request", isGone)
-	l.Stop(0)
-	l.disk.Restart(simdisk.PowerCut)
-	if err := isGone(); err != nil {
-		t.Errorf("after a power cut %v", err)
-	}
+		isGone := func() error {
+			if _, err := l.disk.FS().Stat(path); err == nil {
+				return errors.New("the request is there")
+			}
+			return nil
+		}
+		l.Restart(0)
+		l.Eventually("the node takes the request", isGone)
+		l.Stop(0)
+		l.disk.Restart(simdisk.PowerCut)
+		if err := isGone(); err != nil {
+			t.Errorf("after a power cut %v", err)
+		}
+	})
 }

@@ -17,12 +17,13 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // startUpgraded starts a cluster, and waits until its journals take long results.
 func startUpgraded(t *testing.T, nodes int) *hawsertest.Cluster {
 	t.Helper()
-	cluster := hawsertest.StartCluster(t, nodes)
+	cluster := simtest.StartCluster(t, nodes)
 	a := cluster.Client().Agent("probe")
 	if _, err := a.Save(t.Context(), nil); err != nil {
 		t.Fatal(err)
@@ -40,84 +41,86 @@ func startUpgraded(t *testing.T, nodes int) *hawsertest.Cluster {
 // Claim: a long result is kept and comes back through any node. A result beyond the limit is
 // returned and never costs a second call: its own client has it, and others hear that it is gone.
 func TestEffects_LongResults(t *testing.T) {
-	t.Parallel()
 	long.Medium(t)
-	cluster := startUpgraded(t, 3)
-	a := cluster.Client().Agent("reader")
-	if _, err := a.Save(t.Context(), []byte("start")); err != nil {
-		t.Fatal(err)
-	}
-	follower, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint((cluster.Leader() + 1) % 3)}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = follower.Close() }()
-	for _, size := range []int{hawser.MaxEffectResult + 1, 256 << 10, hawser.MaxLongEffectResult, hawser.MaxLongEffectResult + 1} {
-		id, page, calls := fmt.Sprint(size), make([]byte, size), 0
-		_, _ = rand.Read(page)
-		read := func(a *client.Agent) ([]byte, error) {
-			return a.Effect(t.Context(), id, hawser.OnUnknownRetry, func(context.Context, string) ([]byte, error) { calls++; return page, nil })
+	simtest.Run(t, func(t *testing.T) {
+		cluster := startUpgraded(t, 3)
+		a := cluster.Client().Agent("reader")
+		if _, err := a.Save(t.Context(), []byte("start")); err != nil {
+			t.Fatal(err)
 		}
-		for range 2 {
-			if got, err := read(a); err != nil || !bytes.Equal(got, page) {
-				t.Fatalf("%d bytes: got %d, %v", size, len(got), err)
+		follower, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint((cluster.Leader() + 1) % 3)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = follower.Close() }()
+		for _, size := range []int{hawser.MaxEffectResult + 1, 256 << 10, hawser.MaxLongEffectResult, hawser.MaxLongEffectResult + 1} {
+			id, page, calls := fmt.Sprint(size), make([]byte, size), 0
+			_, _ = rand.Read(page)
+			read := func(a *client.Agent) ([]byte, error) {
+				return a.Effect(t.Context(), id, hawser.OnUnknownRetry, func(context.Context, string) ([]byte, error) { calls++; return page, nil })
+			}
+			for range 2 {
+				if got, err := read(a); err != nil || !bytes.Equal(got, page) {
+					t.Fatalf("%d bytes: got %d, %v", size, len(got), err)
+				}
+			}
+			got, err := read(follower.Agent("reader"))
+			if isKept := size <= hawser.MaxLongEffectResult; isKept && !bytes.Equal(got, page) || !isKept && !errors.Is(err, hawser.ErrEffectResultGone) || calls != 1 {
+				t.Errorf("%d bytes: another client got %d, %v; %d calls", size, len(got), err, calls)
 			}
 		}
-		got, err := read(follower.Agent("reader"))
-		if isKept := size <= hawser.MaxLongEffectResult; isKept && !bytes.Equal(got, page) || !isKept && !errors.Is(err, hawser.ErrEffectResultGone) || calls != 1 {
-			t.Errorf("%d bytes: another client got %d, %v; %d calls", size, len(got), err, calls)
+		cp, err := follower.Agent("reader").Restore(t.Context())
+		if err != nil || len(cp.Effects) != 4 || len(cp.Effects[2].Result) != hawser.MaxLongEffectResult || !cp.Effects[3].ResultGone {
+			t.Errorf("a restore lists %d effects: %v", len(cp.Effects), err)
 		}
-	}
-	cp, err := follower.Agent("reader").Restore(t.Context())
-	if err != nil || len(cp.Effects) != 4 || len(cp.Effects[2].Result) != hawser.MaxLongEffectResult || !cp.Effects[3].ResultGone {
-		t.Errorf("a restore lists %d effects: %v", len(cp.Effects), err)
-	}
+	})
 }
 
 // Claim: a receipt is recorded when the cluster is back, though the claim, the context and the
 // time of a call have ended meanwhile. Method: the only node stops inside the function.
 func TestEffects_ReceiptOutlastsOutage(t *testing.T) {
-	t.Parallel()
 	long.Medium(t)
-	cluster := startUpgraded(t, 1)
-	var gaveUp atomic.Bool
-	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}, RequestTimeout: 3 * time.Second, OnCall: func(call client.Call) {
-		if call.Op == "finish effect" && call.Err != nil {
-			gaveUp.Store(true)
+	simtest.Run(t, func(t *testing.T) {
+		cluster := startUpgraded(t, 1)
+		var gaveUp atomic.Bool
+		c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, RequestTimeout: 3 * time.Second, OnCall: func(call client.Call) {
+			if call.Op == "finish effect" && call.Err != nil {
+				gaveUp.Store(true)
+			}
+		}})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close() }()
-	own, err := c.Agent("buyer").Claim(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	paying, ended := make(chan struct{}), make(chan error, 1)
-	go func() {
-		_, err := own.Effect(t.Context(), "pay", hawser.OnUnknownRetry, func(ctx context.Context, _ string) ([]byte, error) {
-			close(paying)
-			<-ctx.Done()
-			return []byte("receipt"), nil
+		defer func() { _ = c.Close() }()
+		own, err := c.Agent("buyer").Claim(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		paying, ended := make(chan struct{}), make(chan error, 1)
+		go func() {
+			_, err := own.Effect(t.Context(), "pay", hawser.OnUnknownRetry, func(ctx context.Context, _ string) ([]byte, error) {
+				close(paying)
+				<-ctx.Done()
+				return []byte("receipt"), nil
+			})
+			ended <- err
+		}()
+		<-paying
+		cluster.Stop(0)
+		cluster.Eventually("a call gives up", func() error {
+			if !gaveUp.Load() {
+				return errors.New("it still tries")
+			}
+			return nil
 		})
-		ended <- err
-	}()
-	<-paying
-	cluster.Stop(0)
-	cluster.Eventually("a call gives up", func() error {
-		if !gaveUp.Load() {
-			return errors.New("it still tries")
+		cluster.Restart(0)
+		if err := <-ended; err != nil {
+			t.Fatal(err)
 		}
-		return nil
+		if e, err := c.Agent("buyer").ShowEffect(t.Context(), "pay"); err != nil || string(e.Result) != "receipt" {
+			t.Errorf("%+v, %v", e, err)
+		}
 	})
-	cluster.Restart(0)
-	if err := <-ended; err != nil {
-		t.Fatal(err)
-	}
-	if e, err := c.Agent("buyer").ShowEffect(t.Context(), "pay"); err != nil || string(e.Result) != "receipt" {
-		t.Errorf("%+v, %v", e, err)
-	}
 }
 
 // Claim: an outcome that comes after the claim has ended is recorded, unless the agent was claimed

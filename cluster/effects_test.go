@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // bank is a payment server. A request with a key that it knows is answered as the
@@ -89,7 +90,7 @@ func dialAs(t *testing.T, c *hawsertest.Cluster, instance string) *client.Client
 	for i := range c.Size() {
 		endpoints = append(endpoints, c.Endpoint(i))
 	}
-	conn, err := client.Dial(client.Config{Endpoints: endpoints, Instance: instance})
+	conn, err := simtest.Client(client.Config{Endpoints: endpoints, Instance: instance})
 	if err != nil {
 		t.Fatal(err)
 	}

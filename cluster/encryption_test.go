@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // planted is an agent's name and a part of its states.
@@ -69,63 +70,64 @@ func awaitEncrypted(t *testing.T, c *hawsertest.Cluster, i int) {
 // whose disk is lost fetches its state from the others, which have other keys. No save is lost.
 func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
 	long.Medium(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3)
-	secret := c.Client().Agent(planted)
-	for range 20 {
-		if _, err := secret.Save(t.Context(), bytes.Repeat([]byte(planted), 100)); err != nil {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		secret := c.Client().Agent(planted)
+		for range 20 {
+			if _, err := secret.Save(t.Context(), bytes.Repeat([]byte(planted), 100)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.Eventually("the cluster has the level for blob files", func() error {
+			if level := cluster.FeatureLevel(c.Node(c.Leader())); level < table.Level3 {
+				return fmt.Errorf("it has level %d", level)
+			}
+			return nil
+		})
+		large := append([]byte(planted), noise(300<<10)...) // its first parts go to a blob file
+		if _, err := c.Client().Agent("large").Save(t.Context(), large); err != nil {
 			t.Fatal(err)
 		}
-	}
-	c.Eventually("the cluster has the level for blob files", func() error {
-		if level := cluster.FeatureLevel(c.Node(c.Leader())); level < table.Level3 {
-			return fmt.Errorf("it has level %d", level)
+		stop := writer(t, c.Client(), "steady")
+		for i := range 3 {
+			if len(inClear(t, c.Config(i).DataDir)) == 0 {
+				t.Fatal("a plain node does not hold the planted text: the test shows nothing")
+			}
+			c.Stop(i)
+			c.Configure(i, func(cfg *cluster.Config) {
+				cfg.EncryptionKeyFile = cfg.DataDir + ".key"
+				writeSecret(t, cfg.EncryptionKeyFile, peer.NewSecret())
+			})
+			c.Restart(i)
 		}
-		return nil
-	})
-	large := append([]byte(planted), noise(300<<10)...) // its first parts go to a blob file
-	if _, err := c.Client().Agent("large").Save(t.Context(), large); err != nil {
-		t.Fatal(err)
-	}
-	stop := writer(t, c.Client(), "steady")
-	for i := range 3 {
-		if len(inClear(t, c.Config(i).DataDir)) == 0 {
-			t.Fatal("a plain node does not hold the planted text: the test shows nothing")
+		for i := range 3 {
+			awaitEncrypted(t, c, i)
 		}
-		c.Stop(i)
-		c.Configure(i, func(cfg *cluster.Config) {
-			cfg.EncryptionKeyFile = cfg.DataDir + ".key"
-			writeSecret(t, cfg.EncryptionKeyFile, peer.NewSecret())
+		next := peer.NewSecret()
+		writeSecret(t, c.Config(0).EncryptionKeyFile, next)
+		was := cluster.EncryptionKeyID(c.Node(0))
+		c.Node(0).Reload()
+		c.Eventually("the node takes the next key", func() error {
+			if cluster.EncryptionKeyID(c.Node(0)) == was {
+				return errors.New("it has the one before")
+			}
+			return nil
 		})
-		c.Restart(i)
-	}
-	for i := range 3 {
-		awaitEncrypted(t, c, i)
-	}
-	next := peer.NewSecret()
-	writeSecret(t, c.Config(0).EncryptionKeyFile, next)
-	was := cluster.EncryptionKeyID(c.Node(0))
-	c.Node(0).Reload()
-	c.Eventually("the node takes the next key", func() error {
-		if cluster.EncryptionKeyID(c.Node(0)) == was {
-			return errors.New("it has the one before")
+		awaitEncrypted(t, c, 0)
+		c.Kill(1)
+		c.Wipe(1)
+		c.Restart(1)
+		awaitEncrypted(t, c, 1)
+		c.Kill(0)
+		c.Restart(0)
+		n := stop()
+		for i := range 3 {
+			checkVersions(t, c, i, "steady", n)
+			if cp, err := dial(t, c.Endpoint(i)).Agent("large").Restore(t.Context(), client.Stale()); err != nil || !bytes.Equal(cp.State, large) {
+				t.Errorf("node %d has another large state: %v", i+1, err)
+			}
 		}
-		return nil
 	})
-	awaitEncrypted(t, c, 0)
-	c.Kill(1)
-	c.Wipe(1)
-	c.Restart(1)
-	awaitEncrypted(t, c, 1)
-	c.Kill(0)
-	c.Restart(0)
-	n := stop()
-	for i := range 3 {
-		checkVersions(t, c, i, "steady", n)
-		if cp, err := dial(t, c.Endpoint(i)).Agent("large").Restore(t.Context(), client.Stale()); err != nil || !bytes.Equal(cp.State, large) {
-			t.Errorf("node %d has another large state: %v", i+1, err)
-		}
-	}
 }
 
 // Claim: a node with a missing or a wrong key stops at once and says which one it needs; the check of

@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/freeport"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // addresses returns n free loopback addresses.
@@ -61,30 +62,30 @@ func wantKept(t *testing.T, c *hawsertest.Cluster) {
 // their start lines: new ones, or each other's old ones.
 func TestCluster_AllAddressesChange(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
 	for name, next := range map[string]func(old, free []string) []string{
 		"new":     func(_, free []string) []string { return free },
 		"rotated": func(old, _ []string) []string { return append(slices.Clone(old[1:]), old[0]) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := hawsertest.StartCluster(t, 3)
-			if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {
-				t.Fatal(err)
-			}
-			var old []string
-			for i := range 3 {
-				old = append(old, c.Config(i).PeerAddr)
-				c.Stop(i)
-			}
-			peers := next(old, addresses(t, len(old)))
-			for i := range 3 {
-				move(t, c, i, peers[i], peers)
-			}
-			for i := range 3 {
-				c.StartNode(i)
-			}
-			wantKept(t, c)
+			simtest.Run(t, func(t *testing.T) {
+				c := simtest.StartCluster(t, 3)
+				if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {
+					t.Fatal(err)
+				}
+				var old []string
+				for i := range 3 {
+					old = append(old, c.Config(i).PeerAddr)
+					c.Stop(i)
+				}
+				peers := next(old, addresses(t, len(old)))
+				for i := range 3 {
+					move(t, c, i, peers[i], peers)
+				}
+				for i := range 3 {
+					c.StartNode(i)
+				}
+				wantKept(t, c)
+			})
 		})
 	}
 }
@@ -92,15 +93,16 @@ func TestCluster_AllAddressesChange(t *testing.T) {
 // A member that moves needs no new start line: the others are where it knows them.
 func TestCluster_MemberMovesWithItsOldStartLine(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3)
-	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {
-		t.Fatal(err)
-	}
-	c.Stop(1)
-	move(t, c, 1, addresses(t, 1)[0], c.Config(1).Join) // four addresses, and three are expected
-	c.StartNode(1)
-	wantKept(t, c)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {
+			t.Fatal(err)
+		}
+		c.Stop(1)
+		move(t, c, 1, addresses(t, 1)[0], c.Config(1).Join) // four addresses, and three are expected
+		c.StartNode(1)
+		wantKept(t, c)
+	})
 }
 
 // Nodes move one after the other while a client writes, and the one that was down
@@ -108,41 +110,42 @@ func TestCluster_MemberMovesWithItsOldStartLine(t *testing.T) {
 // then, with the same secret: neither takes the other for its own.
 func TestCluster_AddressesChangeWhileItWorks(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3)
-	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {
-		t.Fatal(err)
-	}
-	old := []string{c.Config(0).PeerAddr, c.Config(1).PeerAddr, c.Config(2).PeerAddr}
-	peers := append(addresses(t, 2), old[2])
-	for i := range 2 {
-		c.Stop(i)
-		move(t, c, i, peers[i], peers)
-		c.Restart(i)
-	}
-	c.Stop(2)
-	stranger := hawsertest.PrepareCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
-		cfg.SecretFile, cfg.PeerAddr, cfg.Join = c.Config(0).SecretFile, old[0], nil
-	}))
-	stranger.StartNode(0)
-	stranger.AwaitReady(0)
-	for i := range 2 {
-		c.Stop(i)
-	}
-	peers = append(addresses(t, 2), old[2])
-	for i := range 3 {
-		// The start line still names the address that was given away.
-		move(t, c, i, peers[i], append(slices.Clone(peers), old[0]))
-		c.Configure(i, func(cfg *cluster.Config) { cfg.BootstrapExpect = 0 })
-		c.StartNode(i)
-	}
-	wantKept(t, c)
-	for _, one := range []struct {
-		c    *client.Client
-		want int
-	}{{dial(t, c.Endpoint(0)), 3}, {stranger.Client(), 1}} {
-		if members, err := one.c.Cluster().Members(t.Context()); err != nil || len(members) != one.want {
-			t.Errorf("%d members, %v; want %d", len(members), err, one.want)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {
+			t.Fatal(err)
 		}
-	}
+		old := []string{c.Config(0).PeerAddr, c.Config(1).PeerAddr, c.Config(2).PeerAddr}
+		peers := append(addresses(t, 2), old[2])
+		for i := range 2 {
+			c.Stop(i)
+			move(t, c, i, peers[i], peers)
+			c.Restart(i)
+		}
+		c.Stop(2)
+		stranger := simtest.PrepareCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
+			cfg.SecretFile, cfg.PeerAddr, cfg.Join = c.Config(0).SecretFile, old[0], nil
+		}))
+		stranger.StartNode(0)
+		stranger.AwaitReady(0)
+		for i := range 2 {
+			c.Stop(i)
+		}
+		peers = append(addresses(t, 2), old[2])
+		for i := range 3 {
+			// The start line still names the address that was given away.
+			move(t, c, i, peers[i], append(slices.Clone(peers), old[0]))
+			c.Configure(i, func(cfg *cluster.Config) { cfg.BootstrapExpect = 0 })
+			c.StartNode(i)
+		}
+		wantKept(t, c)
+		for _, one := range []struct {
+			c    *client.Client
+			want int
+		}{{dial(t, c.Endpoint(0)), 3}, {stranger.Client(), 1}} {
+			if members, err := one.c.Cluster().Members(t.Context()); err != nil || len(members) != one.want {
+				t.Errorf("%d members, %v; want %d", len(members), err, one.want)
+			}
+		}
+	})
 }

@@ -11,43 +11,44 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: a voter that the leader asks to stand for election is elected at once, while
 // the leader lives; nobody else may ask, and of a term that is over nothing is done.
 func TestStand(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3)
-	leader := c.Leader()
-	other, third := (leader+1)%3, (leader+2)%3
-	term, _ := cluster.Term(c.Node(leader))
-	_, otherID := cluster.Term(c.Node(other))
-	if err := cluster.AskToStand(t.Context(), c.Node(third), otherID, term); !errors.Is(err, hawser.ErrRefused) {
-		t.Errorf("asked by one that does not lead: %v", err)
-	}
-	_ = cluster.AskToStand(t.Context(), c.Node(leader), otherID, term-1) // it is refused, or nothing is done
-	time.Sleep(300 * time.Millisecond)
-	if now, _ := cluster.Term(c.Node(leader)); now != term || c.Leader() != leader {
-		t.Fatalf("node %d leads in term %d, it was %d in %d", c.Leader(), now, leader, term)
-	}
-	// A node loses the election if the leader has just written an entry, so it is asked in each term.
-	var asked uint64
-	c.Eventually("the one that was asked leads", func() error {
-		l := c.Leader()
-		now, _ := cluster.Term(c.Node(l))
-		if l == other && asked != 0 {
-			return nil
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		leader := c.Leader()
+		other, third := (leader+1)%3, (leader+2)%3
+		term, _ := cluster.Term(c.Node(leader))
+		_, otherID := cluster.Term(c.Node(other))
+		if err := cluster.AskToStand(t.Context(), c.Node(third), otherID, term); !errors.Is(err, hawser.ErrRefused) {
+			t.Errorf("asked by one that does not lead: %v", err)
 		}
-		if now != asked {
-			if err := cluster.AskToStand(t.Context(), c.Node(l), otherID, now); err != nil {
-				return fmt.Errorf("node %d asks in term %d: %w", l, now, err)
+		_ = cluster.AskToStand(t.Context(), c.Node(leader), otherID, term-1) // it is refused, or nothing is done
+		time.Sleep(300 * time.Millisecond)
+		if now, _ := cluster.Term(c.Node(leader)); now != term || c.Leader() != leader {
+			t.Fatalf("node %d leads in term %d, it was %d in %d", c.Leader(), now, leader, term)
+		}
+		// A node loses the election if the leader has just written an entry, so it is asked in each term.
+		var asked uint64
+		c.Eventually("the one that was asked leads", func() error {
+			l := c.Leader()
+			now, _ := cluster.Term(c.Node(l))
+			if l == other && asked != 0 {
+				return nil
 			}
-			asked = now
+			if now != asked {
+				if err := cluster.AskToStand(t.Context(), c.Node(l), otherID, now); err != nil {
+					return fmt.Errorf("node %d asks in term %d: %w", l, now, err)
+				}
+				asked = now
+			}
+			return fmt.Errorf("node %d leads, in term %d", l, now)
+		})
+		if _, err := c.Client().Agent("a").Save(t.Context(), []byte("state")); err != nil {
+			t.Errorf("a save after it: %v", err)
 		}
-		return fmt.Errorf("node %d leads, in term %d", l, now)
 	})
-	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("state")); err != nil {
-		t.Errorf("a save after it: %v", err)
-	}
 }

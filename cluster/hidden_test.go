@@ -21,13 +21,14 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
 // connAs returns a connection to node i that shows a token.
 func connAs(t *testing.T, c *hawsertest.Cluster, i int, token string) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient(c.Endpoint(i), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithPerRPCCredentials(bearer(token)))
+	conn, err := simtest.Conn(c.Endpoint(i), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithPerRPCCredentials(bearer(token)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,43 +65,45 @@ func saveEach(t *testing.T, c *client.Client, names ...string) {
 // Claim: no call about a transaction names a hidden participant, or answers differently for a transaction among hidden
 // agents and for a missing one. Method: every such call of the service, at a node that does not lead.
 func TestAccess_TransactionsOfOthersAreLikeNone(t *testing.T) {
-	c := hawsertest.StartCluster(t, 3)
-	root := guarded(t, c)
-	admin := as(t, c, 0, root)
-	conn := connAs(t, c, (c.Leader()+1)%3, identity(t, admin, client.AccessRule{Identity: "ci", Role: "operate", Namespace: "default", Prefix: "crew"}))
-	saveEach(t, admin, "crew/a", "secret/a", "secret/b")
-	begin(t, connAs(t, c, 0, root), "shared", "secret/a", "crew/a")
-	begin(t, connAs(t, c, 0, root), "foreign", "secret/b")
-	methods, tried := hawserv1.File_hawser_v1_transaction_proto.Services().Get(0).Methods(), 0
-	for i := range methods.Len() {
-		m := methods.Get(i)
-		field := m.Input().Fields().ByName("id")
-		if field == nil || m.IsStreamingServer() { // whoever begins a transaction learns that its id is taken
-			continue
-		}
-		tried++
-		ask := func(id string) string {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			req, resp := dynamicpb.NewMessage(m.Input()), dynamicpb.NewMessage(m.Output())
-			fill(req, 0)
-			req.Set(field, protoreflect.ValueOfMessage((&hawserv1.TransactionID{Namespace: "default", Id: id}).ProtoReflect()))
-			if reason := m.Input().Fields().ByName("reason"); reason != nil {
-				req.Set(reason, protoreflect.ValueOfString("a test"))
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		root := guarded(t, c)
+		admin := as(t, c, 0, root)
+		conn := connAs(t, c, (c.Leader()+1)%3, identity(t, admin, client.AccessRule{Identity: "ci", Role: "operate", Namespace: "default", Prefix: "crew"}))
+		saveEach(t, admin, "crew/a", "secret/a", "secret/b")
+		begin(t, connAs(t, c, 0, root), "shared", "secret/a", "crew/a")
+		begin(t, connAs(t, c, 0, root), "foreign", "secret/b")
+		methods, tried := hawserv1.File_hawser_v1_transaction_proto.Services().Get(0).Methods(), 0
+		for i := range methods.Len() {
+			m := methods.Get(i)
+			field := m.Input().Fields().ByName("id")
+			if field == nil || m.IsStreamingServer() { // whoever begins a transaction learns that its id is taken
+				continue
 			}
-			err := wire.FromStatus(conn.Invoke(ctx, fmt.Sprintf("/%s/%s", m.Parent().FullName(), m.Name()), req, resp))
-			return strings.ReplaceAll(fmt.Sprint(resp, err), id, "ID")
+			tried++
+			ask := func(id string) string {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				req, resp := dynamicpb.NewMessage(m.Input()), dynamicpb.NewMessage(m.Output())
+				fill(req, 0)
+				req.Set(field, protoreflect.ValueOfMessage((&hawserv1.TransactionID{Namespace: "default", Id: id}).ProtoReflect()))
+				if reason := m.Input().Fields().ByName("reason"); reason != nil {
+					req.Set(reason, protoreflect.ValueOfString("a test"))
+				}
+				err := wire.FromStatus(conn.Invoke(ctx, fmt.Sprintf("/%s/%s", m.Parent().FullName(), m.Name()), req, resp))
+				return strings.ReplaceAll(fmt.Sprint(resp, err), id, "ID")
+			}
+			if foreign, missing := ask("foreign"), ask("missing"); foreign != missing {
+				t.Errorf("%s tells a hidden transaction from none:\n%s\n%s", m.Name(), foreign, missing)
+			}
+			if got := ask("shared"); strings.Contains(got, "secret") {
+				t.Errorf("%s names a hidden participant: %s", m.Name(), got)
+			}
 		}
-		if foreign, missing := ask("foreign"), ask("missing"); foreign != missing {
-			t.Errorf("%s tells a hidden transaction from none:\n%s\n%s", m.Name(), foreign, missing)
+		if tried < 6 {
+			t.Errorf("only %d calls were tried", tried)
 		}
-		if got := ask("shared"); strings.Contains(got, "secret") {
-			t.Errorf("%s names a hidden participant: %s", m.Name(), got)
-		}
-	}
-	if tried < 6 {
-		t.Errorf("only %d calls were tried", tried)
-	}
+	})
 }
 
 // Claim: a refusal by a limit tells what the namespace stores only to a caller who may read all of it.

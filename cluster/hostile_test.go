@@ -33,6 +33,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	words "github.com/hawserdb/hawser/internal/access"
 	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -273,26 +274,28 @@ func TestAccess_SecretsAreShownNowhere(t *testing.T) {
 
 // Claim: an owner whose token is revoked loses its agent: it cannot renew its lease, and others get the agent.
 func TestAccess_RevokedOwnerLosesItsClaim(t *testing.T) {
-	c := hawsertest.StartCluster(t, 3)
-	admin := as(t, c, 0, guarded(t, c))
-	rule := client.AccessRule{Identity: "owner", Role: "write", Namespace: "default", Prefix: "crew"}
-	claim, err := as(t, c, 0, identity(t, admin, rule)).Agent("crew/a").Claim(t.Context(), client.TTL(time.Second))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := admin.Access().RevokeTokens(t.Context(), "owner"); err != nil {
-		t.Fatal(err)
-	}
-	next, err := admin.Agent("crew/a").Claim(t.Context()) // which waits for it
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := claim.Save(t.Context(), []byte("x"), client.Overwrite()); err == nil {
-		t.Error("it saves as the owner")
-	}
-	if _, err := next.Save(t.Context(), []byte("y"), client.Overwrite()); err != nil {
-		t.Error(err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		admin := as(t, c, 0, guarded(t, c))
+		rule := client.AccessRule{Identity: "owner", Role: "write", Namespace: "default", Prefix: "crew"}
+		claim, err := as(t, c, 0, identity(t, admin, rule)).Agent("crew/a").Claim(t.Context(), client.TTL(time.Second))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := admin.Access().RevokeTokens(t.Context(), "owner"); err != nil {
+			t.Fatal(err)
+		}
+		next, err := admin.Agent("crew/a").Claim(t.Context()) // which waits for it
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := claim.Save(t.Context(), []byte("x"), client.Overwrite()); err == nil {
+			t.Error("it saves as the owner")
+		}
+		if _, err := next.Save(t.Context(), []byte("y"), client.Overwrite()); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // Claim: numbers and times that make no sense are refused as such, and wrap around to nothing.

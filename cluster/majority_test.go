@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // A voter is down while another one is replaced. Then the leader fails and the
@@ -18,32 +19,33 @@ import (
 // majority. That holds as well when both were down and know of no commit.
 func TestCluster_ElectsWithAVoterThatMissedAReplacement(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.Stabilise = 10 * time.Minute }))
-	leader := c.Leader()
-	away, replaced := (leader+1)%3, (leader+2)%3
-	c.Kill(away)
-	added := c.Join()
-	c.Eventually("the new node votes", func() error { return c.Client().Cluster().Promote(t.Context(), "n4") })
-	c.Eventually("a voter is removed", func() error {
-		return c.Client().Cluster().Remove(t.Context(), c.Node(replaced).ID(), false)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.Stabilise = 10 * time.Minute }))
+		leader := c.Leader()
+		away, replaced := (leader+1)%3, (leader+2)%3
+		c.Kill(away)
+		added := c.Join()
+		c.Eventually("the new node votes", func() error { return c.Client().Cluster().Promote(t.Context(), "n4") })
+		c.Eventually("a voter is removed", func() error {
+			return c.Client().Cluster().Remove(t.Context(), c.Node(replaced).ID(), false)
+		})
+		<-c.Node(replaced).Done()
+		a := c.Client().Agent("a")
+		save := func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			_, err := a.Save(ctx, []byte("x"))
+			return err
+		}
+		c.Eventually("a save", save)
+		if leader = c.Leader(); leader == added {
+			c.Eventually("an old voter leads", func() error { return c.Client().Cluster().TransferLeadership(t.Context(), "") })
+			leader = c.Leader()
+		}
+		c.Kill(leader)
+		c.Kill(added)
+		c.StartNode(added)
+		c.StartNode(away)
+		c.Eventually("a save with two of three voters", save)
 	})
-	<-c.Node(replaced).Done()
-	a := c.Client().Agent("a")
-	save := func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-		defer cancel()
-		_, err := a.Save(ctx, []byte("x"))
-		return err
-	}
-	c.Eventually("a save", save)
-	if leader = c.Leader(); leader == added {
-		c.Eventually("an old voter leads", func() error { return c.Client().Cluster().TransferLeadership(t.Context(), "") })
-		leader = c.Leader()
-	}
-	c.Kill(leader)
-	c.Kill(added)
-	c.StartNode(added)
-	c.StartNode(away)
-	c.Eventually("a save with two of three voters", save)
 }

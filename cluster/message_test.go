@@ -24,6 +24,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/testseed"
 )
 
@@ -36,70 +37,71 @@ var (
 // Claim: messages wait in order, come with the restore, and go with the save that
 // consumes them, which sends others: all or nothing, once.
 func TestMessages_MoveWithASave(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3).Client()
-	a, b := c.Agent("a"), c.Agent("b")
-	for _, agent := range []*client.Agent{a, b} {
-		if _, err := agent.Save(t.Context(), []byte("one")); err != nil {
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3).Client()
+		a, b := c.Agent("a"), c.Agent("b")
+		for _, agent := range []*client.Agent{a, b} {
+			if _, err := agent.Save(t.Context(), []byte("one")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s := c.Sender()
+		for i := range 3 {
+			m, err := s.Send(t.Context(), "a", fmt.Appendf(nil, "message %d", i), client.Label("n", fmt.Sprint(i)))
+			if err != nil || m.Number != uint64(i+1) {
+				t.Fatalf("%+v %v", m, err)
+			}
+		}
+		cp, err := a.Restore(t.Context())
+		if err != nil || len(cp.Messages) != 3 || string(cp.Messages[1].Payload) != "message 1" || cp.Messages[1].Labels["n"] != "1" || cp.MoreMessages {
+			t.Fatalf("%+v %v", cp.Messages, err)
+		}
+		if cp, err := a.Restore(t.Context(), client.WithoutMessages()); err != nil || len(cp.Messages) > 0 {
+			t.Errorf("%+v %v", cp.Messages, err)
+		}
+		// Large, so that it goes in parts.
+		large := slices.Repeat([]byte("large and larger "), 100_000)
+		for i := range large {
+			large[i] ^= byte(rand.Uint32())
+		}
+		v, err := a.Save(t.Context(), large, client.Consume(3, 1), client.Emit("b", []byte("from a"), client.Label("k", "v")), client.Emit("a", []byte("to myself")))
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	s := c.Sender()
-	for i := range 3 {
-		m, err := s.Send(t.Context(), "a", fmt.Appendf(nil, "message %d", i), client.Label("n", fmt.Sprint(i)))
-		if err != nil || m.Number != uint64(i+1) {
-			t.Fatalf("%+v %v", m, err)
+		if _, err := a.Save(t.Context(), []byte("again"), client.Consume(2, 3)); !errors.Is(err, hawser.ErrMessageGone) {
+			t.Errorf("consumed twice: %v", err)
 		}
-	}
-	cp, err := a.Restore(t.Context())
-	if err != nil || len(cp.Messages) != 3 || string(cp.Messages[1].Payload) != "message 1" || cp.Messages[1].Labels["n"] != "1" || cp.MoreMessages {
-		t.Fatalf("%+v %v", cp.Messages, err)
-	}
-	if cp, err := a.Restore(t.Context(), client.WithoutMessages()); err != nil || len(cp.Messages) > 0 {
-		t.Errorf("%+v %v", cp.Messages, err)
-	}
-	// Large, so that it goes in parts.
-	large := slices.Repeat([]byte("large and larger "), 100_000)
-	for i := range large {
-		large[i] ^= byte(rand.Uint32())
-	}
-	v, err := a.Save(t.Context(), large, client.Consume(3, 1), client.Emit("b", []byte("from a"), client.Label("k", "v")), client.Emit("a", []byte("to myself")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := a.Save(t.Context(), []byte("again"), client.Consume(2, 3)); !errors.Is(err, hawser.ErrMessageGone) {
-		t.Errorf("consumed twice: %v", err)
-	}
-	cp, err = a.Restore(t.Context())
-	if err != nil || cp.Version.Number != v.Number || len(cp.Messages) != 2 || cp.Messages[0].Number != 2 || string(cp.Messages[1].Payload) != "to myself" {
-		t.Fatalf("%d %+v %v", cp.Version.Number, cp.Messages, err)
-	}
-	cp, err = b.Restore(t.Context())
-	if err != nil || len(cp.Messages) != 1 {
-		t.Fatalf("%+v %v", cp.Messages, err)
-	}
-	if m := cp.Messages[0]; string(m.Payload) != "from a" || m.From != (hawser.VersionRef{Agent: a.ID(), Number: v.Number}) || m.Labels["k"] != "v" || m.Revision != v.Revision {
-		t.Errorf("%+v", m)
-	}
-	if _, err := b.Rollback(t.Context(), 1); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Close(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if m, err := s.Send(t.Context(), "b", nil); err != nil || m.Number != 2 {
-		t.Errorf("after Close: %+v %v", m, err)
-	}
-	if err := b.Delete(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Send(t.Context(), "b", nil); !errors.Is(err, hawser.ErrNotFound) {
-		t.Errorf("to an agent that was deleted: %v", err)
-	}
-	if n := len(collectMessages(t, b)); n != 0 {
-		t.Errorf("%d messages of an agent that was deleted", n)
-	}
+		cp, err = a.Restore(t.Context())
+		if err != nil || cp.Version.Number != v.Number || len(cp.Messages) != 2 || cp.Messages[0].Number != 2 || string(cp.Messages[1].Payload) != "to myself" {
+			t.Fatalf("%d %+v %v", cp.Version.Number, cp.Messages, err)
+		}
+		cp, err = b.Restore(t.Context())
+		if err != nil || len(cp.Messages) != 1 {
+			t.Fatalf("%+v %v", cp.Messages, err)
+		}
+		if m := cp.Messages[0]; string(m.Payload) != "from a" || m.From != (hawser.VersionRef{Agent: a.ID(), Number: v.Number}) || m.Labels["k"] != "v" || m.Revision != v.Revision {
+			t.Errorf("%+v", m)
+		}
+		if _, err := b.Rollback(t.Context(), 1); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Close(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if m, err := s.Send(t.Context(), "b", nil); err != nil || m.Number != 2 {
+			t.Errorf("after Close: %+v %v", m, err)
+		}
+		if err := b.Delete(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Send(t.Context(), "b", nil); !errors.Is(err, hawser.ErrNotFound) {
+			t.Errorf("to an agent that was deleted: %v", err)
+		}
+		if n := len(collectMessages(t, b)); n != 0 {
+			t.Errorf("%d messages of an agent that was deleted", n)
+		}
+	})
 }
 
 func collectMessages(t *testing.T, a *client.Agent) (messages []hawser.Message) {
@@ -115,194 +117,196 @@ func collectMessages(t *testing.T, a *client.Agent) (messages []hawser.Message) 
 
 // What makes no sense is refused with a word that says why, and changes nothing.
 func TestMessages_BadInput(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	c := hawsertest.Start(t)
-	a := c.Agent("a")
-	if _, err := a.Save(t.Context(), []byte("one")); err != nil {
-		t.Fatal(err)
-	}
-	m, err := c.Send(t.Context(), "a", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	huge := make([]byte, hawser.MaxMessage+1)
-	many := make([]uint64, hawser.MaxConsumed+1)
-	for i := range many {
-		many[i] = uint64(i + 1)
-	}
-	save := func(opts ...client.SaveOption) error {
-		_, err := a.Save(t.Context(), []byte("two"), opts...)
-		return err
-	}
-	send := func(agent string, payload []byte, opts ...client.MessageOption) error {
-		_, err := c.Send(t.Context(), agent, payload, opts...)
-		return err
-	}
-	foreign := hawser.MessageID{Session: hawser.NewSessionID(), Sequence: 1}
-	gap := hawser.MessageID{Session: m.ID.Session, Sequence: m.ID.Sequence + 5}
-	emits := func(n, size int) (opts []client.SaveOption) {
-		for range n {
-			opts = append(opts, client.Emit("a", make([]byte, size)))
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		a := c.Agent("a")
+		if _, err := a.Save(t.Context(), []byte("one")); err != nil {
+			t.Fatal(err)
 		}
-		return opts
-	}
-	for _, test := range []struct {
-		what string
-		err  error
-		want error
-	}{
-		{"too large", send("a", huge), hawser.ErrTooLarge},
-		{"nobody", send("nobody", nil), hawser.ErrNotFound},
-		{"bad name", send("a//b", nil), hawser.ErrInvalid},
-		{"label", send("a", nil, client.Label("", "x")), hawser.ErrInvalid},
-		{"foreign session", send("a", nil, client.WithMessageID(foreign)), hawser.ErrRequestExpired},
-		{"gap", send("a", nil, client.WithMessageID(gap)), hawser.ErrInvalid},
-		{"no sequence", send("a", nil, client.WithMessageID(hawser.MessageID{Session: m.ID.Session})), hawser.ErrInvalid},
-		{"another message", send("a", []byte("x"), client.WithMessageID(m.ID)), hawser.ErrRequestMismatch},
-		{"the same again", send("a", nil, client.WithMessageID(m.ID)), nil},
-		{"consume none", save(client.Consume(0)), hawser.ErrInvalid},
-		{"consume twice", save(client.Consume(1, 1)), hawser.ErrInvalid},
-		{"consume absurd", save(client.Consume(1, 1<<63)), hawser.ErrInvalid},
-		{"consume the next", save(client.Consume(2)), hawser.ErrInvalid},
-		{"consume many", save(client.Consume(many...)), hawser.ErrInvalid},
-		{"emit to nobody", save(client.Consume(1), client.Emit("nobody", nil)), hawser.ErrNotFound},
-		{"emit to a bad name", save(client.Emit("../x", nil)), hawser.ErrInvalid},
-		{"emit many", save(emits(hawser.MaxEmitted+1, 0)...), hawser.ErrInvalid},
-		{"emit large", save(emits(1, hawser.MaxMessage+1)...), hawser.ErrTooLarge},
-		{"emit large together", save(emits(2, hawser.MaxMessage)...), hawser.ErrTooLarge},
-	} {
-		if !errors.Is(test.err, test.want) {
-			t.Errorf("%s: %v, want %v", test.what, test.err, test.want)
+		m, err := c.Send(t.Context(), "a", nil)
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if in := collectMessages(t, a); len(in) != 1 || a.Head() != 1 {
-		t.Errorf("%d messages, head %d", len(in), a.Head())
-	}
-	// All that is possible at once fits into an entry.
-	state := make([]byte, 127<<10)
-	for i := range state {
-		state[i] = byte(rand.Uint32())
-	}
-	opts := emits(hawser.MaxEmitted, (hawser.MaxEmittedBytes-hawser.MaxEmitted)/hawser.MaxEmitted)
-	for i := range hawser.MaxLabels {
-		opts = append(opts, client.Label(fmt.Sprint(i, strings.Repeat("k", hawser.MaxLabelKey-2)), strings.Repeat("v", hawser.MaxLabelValue)))
-	}
-	for range hawser.MaxDerivedFrom {
-		opts = append(opts, client.DerivedFrom(hawser.VersionRef{Agent: hawser.AgentID{Namespace: "default", Name: strings.Repeat("n", hawser.MaxAgentName)}, Number: 1 << 60}))
-	}
-	if _, err := a.Save(t.Context(), state, opts...); err != nil {
-		t.Error(err)
-	}
+		huge := make([]byte, hawser.MaxMessage+1)
+		many := make([]uint64, hawser.MaxConsumed+1)
+		for i := range many {
+			many[i] = uint64(i + 1)
+		}
+		save := func(opts ...client.SaveOption) error {
+			_, err := a.Save(t.Context(), []byte("two"), opts...)
+			return err
+		}
+		send := func(agent string, payload []byte, opts ...client.MessageOption) error {
+			_, err := c.Send(t.Context(), agent, payload, opts...)
+			return err
+		}
+		foreign := hawser.MessageID{Session: hawser.NewSessionID(), Sequence: 1}
+		gap := hawser.MessageID{Session: m.ID.Session, Sequence: m.ID.Sequence + 5}
+		emits := func(n, size int) (opts []client.SaveOption) {
+			for range n {
+				opts = append(opts, client.Emit("a", make([]byte, size)))
+			}
+			return opts
+		}
+		for _, test := range []struct {
+			what string
+			err  error
+			want error
+		}{
+			{"too large", send("a", huge), hawser.ErrTooLarge},
+			{"nobody", send("nobody", nil), hawser.ErrNotFound},
+			{"bad name", send("a//b", nil), hawser.ErrInvalid},
+			{"label", send("a", nil, client.Label("", "x")), hawser.ErrInvalid},
+			{"foreign session", send("a", nil, client.WithMessageID(foreign)), hawser.ErrRequestExpired},
+			{"gap", send("a", nil, client.WithMessageID(gap)), hawser.ErrInvalid},
+			{"no sequence", send("a", nil, client.WithMessageID(hawser.MessageID{Session: m.ID.Session})), hawser.ErrInvalid},
+			{"another message", send("a", []byte("x"), client.WithMessageID(m.ID)), hawser.ErrRequestMismatch},
+			{"the same again", send("a", nil, client.WithMessageID(m.ID)), nil},
+			{"consume none", save(client.Consume(0)), hawser.ErrInvalid},
+			{"consume twice", save(client.Consume(1, 1)), hawser.ErrInvalid},
+			{"consume absurd", save(client.Consume(1, 1<<63)), hawser.ErrInvalid},
+			{"consume the next", save(client.Consume(2)), hawser.ErrInvalid},
+			{"consume many", save(client.Consume(many...)), hawser.ErrInvalid},
+			{"emit to nobody", save(client.Consume(1), client.Emit("nobody", nil)), hawser.ErrNotFound},
+			{"emit to a bad name", save(client.Emit("../x", nil)), hawser.ErrInvalid},
+			{"emit many", save(emits(hawser.MaxEmitted+1, 0)...), hawser.ErrInvalid},
+			{"emit large", save(emits(1, hawser.MaxMessage+1)...), hawser.ErrTooLarge},
+			{"emit large together", save(emits(2, hawser.MaxMessage)...), hawser.ErrTooLarge},
+		} {
+			if !errors.Is(test.err, test.want) {
+				t.Errorf("%s: %v, want %v", test.what, test.err, test.want)
+			}
+		}
+		if in := collectMessages(t, a); len(in) != 1 || a.Head() != 1 {
+			t.Errorf("%d messages, head %d", len(in), a.Head())
+		}
+		// All that is possible at once fits into an entry.
+		state := make([]byte, 127<<10)
+		for i := range state {
+			state[i] = byte(rand.Uint32())
+		}
+		opts := emits(hawser.MaxEmitted, (hawser.MaxEmittedBytes-hawser.MaxEmitted)/hawser.MaxEmitted)
+		for i := range hawser.MaxLabels {
+			opts = append(opts, client.Label(fmt.Sprint(i, strings.Repeat("k", hawser.MaxLabelKey-2)), strings.Repeat("v", hawser.MaxLabelValue)))
+		}
+		for range hawser.MaxDerivedFrom {
+			opts = append(opts, client.DerivedFrom(hawser.VersionRef{Agent: hawser.AgentID{Namespace: "default", Name: strings.Repeat("n", hawser.MaxAgentName)}, Number: 1 << 60}))
+		}
+		if _, err := a.Save(t.Context(), state, opts...); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // A full inbox pushes back, and takes more once something is consumed.
 func TestMessages_FullInbox(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	c := hawsertest.Start(t)
-	a := c.Agent("a")
-	if _, err := a.Save(t.Context(), nil); err != nil {
-		t.Fatal(err)
-	}
-	s := c.Sender()
-	full := hawser.MaxInboxBytes / hawser.MaxMessage
-	for i := range full {
-		if _, err := s.Send(t.Context(), "a", make([]byte, hawser.MaxMessage)); err != nil {
-			t.Fatal(i, err)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		a := c.Agent("a")
+		if _, err := a.Save(t.Context(), nil); err != nil {
+			t.Fatal(err)
 		}
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	if _, err := s.Send(ctx, "a", []byte("x")); !errors.Is(err, hawser.ErrOverloaded) {
-		t.Errorf("%v", err)
-	}
-	if cp, err := a.Restore(t.Context()); err != nil || !cp.MoreMessages || len(cp.Messages) != 4 {
-		t.Errorf("%d messages, more %t: %v", len(cp.Messages), cp.MoreMessages, err)
-	}
-	if n := len(collectMessages(t, a)); n != full {
-		t.Errorf("listed %d of %d", n, full)
-	}
-	// What a save consumes is room for what it sends to its own agent.
-	if _, err := a.Save(t.Context(), []byte("kept"), client.Consume(1), client.Emit("a", make([]byte, hawser.MaxMessage))); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel = context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	if _, err := a.Save(ctx, []byte("more"), client.Consume(2), client.Emit("a", make([]byte, hawser.MaxMessage)), client.Emit("a", []byte("x"))); !errors.Is(err, hawser.ErrOverloaded) {
-		t.Errorf("more than it consumes: %v", err)
-	}
-	if _, err := a.Save(t.Context(), []byte("one"), client.Consume(2)); err != nil {
-		t.Fatal(err)
-	}
-	if m, err := s.Send(t.Context(), "a", []byte("x")); err != nil || m.Number != uint64(full+2) {
-		t.Errorf("%+v %v", m, err)
-	}
+		s := c.Sender()
+		full := hawser.MaxInboxBytes / hawser.MaxMessage
+		for i := range full {
+			if _, err := s.Send(t.Context(), "a", make([]byte, hawser.MaxMessage)); err != nil {
+				t.Fatal(i, err)
+			}
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if _, err := s.Send(ctx, "a", []byte("x")); !errors.Is(err, hawser.ErrOverloaded) {
+			t.Errorf("%v", err)
+		}
+		if cp, err := a.Restore(t.Context()); err != nil || !cp.MoreMessages || len(cp.Messages) != 4 {
+			t.Errorf("%d messages, more %t: %v", len(cp.Messages), cp.MoreMessages, err)
+		}
+		if n := len(collectMessages(t, a)); n != full {
+			t.Errorf("listed %d of %d", n, full)
+		}
+		// What a save consumes is room for what it sends to its own agent.
+		if _, err := a.Save(t.Context(), []byte("kept"), client.Consume(1), client.Emit("a", make([]byte, hawser.MaxMessage))); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel = context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if _, err := a.Save(ctx, []byte("more"), client.Consume(2), client.Emit("a", make([]byte, hawser.MaxMessage)), client.Emit("a", []byte("x"))); !errors.Is(err, hawser.ErrOverloaded) {
+			t.Errorf("more than it consumes: %v", err)
+		}
+		if _, err := a.Save(t.Context(), []byte("one"), client.Consume(2)); err != nil {
+			t.Fatal(err)
+		}
+		if m, err := s.Send(t.Context(), "a", []byte("x")); err != nil || m.Number != uint64(full+2) {
+			t.Errorf("%+v %v", m, err)
+		}
+	})
 }
 
 // An inbox waits, goes on at another node, and begins anew for who asks again.
 func TestMessages_InboxGoesOn(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	nodes := hawsertest.StartCluster(t, 3)
-	c := nodes.Client()
-	if _, err := c.Agent("a").Save(t.Context(), nil); err != nil {
-		t.Fatal(err)
-	}
-	const n = 30
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	received := make(chan hawser.Message)
-	var group sync.WaitGroup
-	group.Go(func() {
-		for m, err := range c.Agent("a").Inbox(ctx) {
-			if err != nil {
-				t.Error(err)
-				break
-			}
-			if received <- m; m.Number == n {
-				break
-			}
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		nodes := simtest.StartCluster(t, 3)
+		c := nodes.Client()
+		if _, err := c.Agent("a").Save(t.Context(), nil); err != nil {
+			t.Fatal(err)
 		}
-		close(received)
-	})
-	s := c.Sender()
-	var sent sync.WaitGroup
-	sent.Go(func() {
-		for i := range n {
-			for {
-				_, err := s.Send(ctx, "a", []byte{byte(i)})
-				if err == nil {
+		const n = 30
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		received := make(chan hawser.Message)
+		var group sync.WaitGroup
+		group.Go(func() {
+			for m, err := range c.Agent("a").Inbox(ctx) {
+				if err != nil {
+					t.Error(err)
 					break
 				}
-				if ctx.Err() != nil {
-					t.Error(err)
-					return
+				if received <- m; m.Number == n {
+					break
 				}
 			}
+			close(received)
+		})
+		s := c.Sender()
+		var sent sync.WaitGroup
+		sent.Go(func() {
+			for i := range n {
+				for {
+					_, err := s.Send(ctx, "a", []byte{byte(i)})
+					if err == nil {
+						break
+					}
+					if ctx.Err() != nil {
+						t.Error(err)
+						return
+					}
+				}
+			}
+		})
+		next := uint64(1)
+		for m := range received {
+			if m.Number != next || len(m.Payload) != 1 || m.Payload[0] != byte(next-1) {
+				t.Fatalf("%+v, want %d", m, next)
+			}
+			if next == 5 {
+				nodes.Kill(nodes.Leader())
+			}
+			next++
+		}
+		sent.Wait()
+		group.Wait()
+		if next != n+1 {
+			t.Errorf("the inbox ended before message %d", next)
+		}
+		for m, err := range c.Agent("a").Inbox(ctx, client.AfterMessage(7)) {
+			if err != nil || m.Number != 8 {
+				t.Errorf("%+v %v", m, err)
+			}
+			break
 		}
 	})
-	next := uint64(1)
-	for m := range received {
-		if m.Number != next || len(m.Payload) != 1 || m.Payload[0] != byte(next-1) {
-			t.Fatalf("%+v, want %d", m, next)
-		}
-		if next == 5 {
-			nodes.Kill(nodes.Leader())
-		}
-		next++
-	}
-	sent.Wait()
-	group.Wait()
-	if next != n+1 {
-		t.Errorf("the inbox ended before message %d", next)
-	}
-	for m, err := range c.Agent("a").Inbox(ctx, client.AfterMessage(7)) {
-		if err != nil || m.Number != 8 {
-			t.Errorf("%+v %v", m, err)
-		}
-		break
-	}
 }
 
 // stage is the state of an agent of the pipeline: what it has counted of each
@@ -364,7 +368,7 @@ func TestMessages_Worker(t *testing.T) {
 
 // instance claims the agent, restores and works as long as it may.
 func (w *worker) instance(ctx context.Context) error {
-	c, err := client.Dial(client.Config{Endpoints: w.endpoints})
+	c, err := simtest.Client(client.Config{Endpoints: w.endpoints})
 	if err != nil {
 		return err
 	}
@@ -551,33 +555,33 @@ func seenBy(ctx context.Context, t *testing.T, c *client.Client, name string) ma
 // Claim: a save under a claim carries its fence, consumes and sends however large
 // it is.
 func TestMessages_LargeSaveUnderAClaim(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	c := hawsertest.Start(t)
-	own, err := c.Agent("a").Claim(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Send(t.Context(), "a", []byte("to a claim")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := own.Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
-		t.Fatalf("%v", err)
-	}
-	in := collectMessages(t, own.Agent())
-	if len(in) != 1 || string(in[0].Payload) != "to a claim" {
-		t.Fatalf("%+v", in)
-	}
-	large := make([]byte, 1<<20)
-	for i := range large {
-		large[i] = byte(rand.Uint32())
-	}
-	if _, err := own.Save(t.Context(), large, client.Consume(in[0].Number), client.Emit("a", []byte("and on"))); err != nil {
-		t.Fatal(err)
-	}
-	if cp, err := own.Restore(t.Context()); err != nil || len(cp.Messages) != 1 || string(cp.Messages[0].Payload) != "and on" {
-		t.Errorf("%+v %v", cp.Messages, err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		own, err := c.Agent("a").Claim(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.Send(t.Context(), "a", []byte("to a claim")); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := own.Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
+			t.Fatalf("%v", err)
+		}
+		in := collectMessages(t, own.Agent())
+		if len(in) != 1 || string(in[0].Payload) != "to a claim" {
+			t.Fatalf("%+v", in)
+		}
+		large := make([]byte, 1<<20)
+		for i := range large {
+			large[i] = byte(rand.Uint32())
+		}
+		if _, err := own.Save(t.Context(), large, client.Consume(in[0].Number), client.Emit("a", []byte("and on"))); err != nil {
+			t.Fatal(err)
+		}
+		if cp, err := own.Restore(t.Context()); err != nil || len(cp.Messages) != 1 || string(cp.Messages[0].Payload) != "and on" {
+			t.Errorf("%+v %v", cp.Messages, err)
+		}
+	})
 }
 
 // Claim: a save may bring the largest state that goes inline, messages and results of

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 const prometheusFiles = "../packaging/prometheus/"
@@ -62,31 +62,33 @@ func readBoard(t *testing.T) (expressions []string) {
 
 // Alerts and board ask for metrics that nodes have.
 func TestAlerts_MetricsExist(t *testing.T) {
-	c := hawsertest.StartCluster(t, 2)
-	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {
-		t.Fatal(err)
-	}
-	asked := readBoard(t)
-	for _, r := range readRules(t) {
-		asked = append(asked, r.Expr)
-	}
-	if len(asked) < 20 {
-		t.Fatalf("only %d expressions", len(asked))
-	}
-	name := regexp.MustCompile(`\bhawser_\w+`)
-	c.Eventually("the nodes have all metrics", func() error {
-		pages := "\n" + string(metricsOf(t, c.Node(0), "")) + string(metricsOf(t, c.Node(1), ""))
-		for _, expression := range asked {
-			for _, metric := range name.FindAllString(expression, -1) {
-				if strings.HasPrefix(metric, "hawser_backup_drill_") { // of "hawser backup drill", whose test has them
-					continue
-				}
-				if !strings.Contains(pages, "\n"+metric+"{") && !strings.Contains(pages, "\n"+metric+" ") {
-					return &missing{metric, expression}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 2)
+		if _, err := c.Client().Agent("a").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {
+			t.Fatal(err)
+		}
+		asked := readBoard(t)
+		for _, r := range readRules(t) {
+			asked = append(asked, r.Expr)
+		}
+		if len(asked) < 20 {
+			t.Fatalf("only %d expressions", len(asked))
+		}
+		name := regexp.MustCompile(`\bhawser_\w+`)
+		c.Eventually("the nodes have all metrics", func() error {
+			pages := "\n" + string(metricsOf(t, c.Node(0), "")) + string(metricsOf(t, c.Node(1), ""))
+			for _, expression := range asked {
+				for _, metric := range name.FindAllString(expression, -1) {
+					if strings.HasPrefix(metric, "hawser_backup_drill_") { // of "hawser backup drill", whose test has them
+						continue
+					}
+					if !strings.Contains(pages, "\n"+metric+"{") && !strings.Contains(pages, "\n"+metric+" ") {
+						return &missing{metric, expression}
+					}
 				}
 			}
-		}
-		return nil
+			return nil
+		})
 	})
 }
 

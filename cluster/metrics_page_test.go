@@ -16,7 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // metricsOf returns the page of a node's metrics.
@@ -42,38 +42,40 @@ func metricsOf(t *testing.T, n *cluster.Node, query string) []byte {
 // metrics". The leader names its members and the agents that write. Who asks for the names of
 // earlier versions gets them.
 func TestMetrics_Conventions(t *testing.T) {
-	c := hawsertest.StartCluster(t, 3)
-	c.Eventually("the leader names its members and the agent", func() error {
-		if _, err := c.Client().Agent("writer").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {
-			return err
-		}
-		page := string(metricsOf(t, c.Node(c.Leader()), ""))
-		wanted := []string{`hawser_agent_save_rate{agent="default/writer"}`}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		c.Eventually("the leader names its members and the agent", func() error {
+			if _, err := c.Client().Agent("writer").Save(t.Context(), []byte("x"), client.Overwrite()); err != nil {
+				return err
+			}
+			page := string(metricsOf(t, c.Node(c.Leader()), ""))
+			wanted := []string{`hawser_agent_save_rate{agent="default/writer"}`}
+			for i := range 3 {
+				if i != c.Leader() {
+					wanted = append(wanted, fmt.Sprintf("hawser_member_lag_entries{member=%q}", c.Node(i).ID()))
+				}
+			}
+			for _, want := range wanted {
+				if !strings.Contains(page, "\n"+want) {
+					return errors.New("no " + want)
+				}
+			}
+			return nil
+		})
 		for i := range 3 {
-			if i != c.Leader() {
-				wanted = append(wanted, fmt.Sprintf("hawser_member_lag_entries{member=%q}", c.Node(i).ID()))
+			problems, err := promlint.New(bytes.NewReader(metricsOf(t, c.Node(i), ""))).Lint()
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, p := range problems {
+				t.Errorf("node %d: %s: %s", i, p.Metric, p.Text)
 			}
 		}
-		for _, want := range wanted {
-			if !strings.Contains(page, "\n"+want) {
-				return errors.New("no " + want)
+		old := string(metricsOf(t, c.Node(c.Leader()), "?names=old"))
+		for _, name := range []string{"hawser_ready", "hawser_pruned_versions", "hawser_client_calls_refused", "hawser_raft_commitTime_count", "hawser_raft_apply"} {
+			if !strings.Contains(old, "\n"+name+" ") {
+				t.Errorf("among the old names there is no %s", name)
 			}
 		}
-		return nil
 	})
-	for i := range 3 {
-		problems, err := promlint.New(bytes.NewReader(metricsOf(t, c.Node(i), ""))).Lint()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, p := range problems {
-			t.Errorf("node %d: %s: %s", i, p.Metric, p.Text)
-		}
-	}
-	old := string(metricsOf(t, c.Node(c.Leader()), "?names=old"))
-	for _, name := range []string{"hawser_ready", "hawser_pruned_versions", "hawser_client_calls_refused", "hawser_raft_commitTime_count", "hawser_raft_apply"} {
-		if !strings.Contains(old, "\n"+name+" ") {
-			t.Errorf("among the old names there is no %s", name)
-		}
-	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // happened returns what a client is told of the past, and the same as text.
@@ -35,26 +36,27 @@ func happened(t *testing.T, c *client.Client) (moments []client.Moment, text str
 // Claim: the history has what a node saw before its cluster was founded. Method: the first node is alone
 // until it has tried to tell of its start.
 func TestHistory_BeforeTheFounding(t *testing.T) {
-	t.Parallel()
-	var log written
-	c := hawsertest.PrepareCluster(t, 2, hawsertest.WithConfig(func(cfg *cluster.Config) {
-		cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	}))
-	c.StartNode(0)
-	first := c.Node(0).ID()
-	c.Eventually("the first node has tried", func() error {
-		if !strings.Contains(log.String(), "the history of the cluster does not take what happened") {
-			return errors.New("it has not")
-		}
-		return nil
-	})
-	c.StartNode(1)
-	c.Eventually("the history has its start", func() error {
-		moments, text, err := happened(t, c.Client())
-		if err == nil && !slices.ContainsFunc(moments, func(m client.Moment) bool { return m.Kind == hawser.MomentNodeStarted && m.Node == first }) {
-			err = fmt.Errorf("it is missing:%s", text)
-		}
-		return err
+	simtest.Run(t, func(t *testing.T) {
+		var log written
+		c := simtest.PrepareCluster(t, 2, hawsertest.WithConfig(func(cfg *cluster.Config) {
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		}))
+		c.StartNode(0)
+		first := c.Node(0).ID()
+		c.Eventually("the first node has tried", func() error {
+			if !strings.Contains(log.String(), "the history of the cluster does not take what happened") {
+				return errors.New("it has not")
+			}
+			return nil
+		})
+		c.StartNode(1)
+		c.Eventually("the history has its start", func() error {
+			moments, text, err := happened(t, c.Client())
+			if err == nil && !slices.ContainsFunc(moments, func(m client.Moment) bool { return m.Kind == hawser.MomentNodeStarted && m.Node == first }) {
+				err = fmt.Errorf("it is missing:%s", text)
+			}
+			return err
+		})
 	})
 }
 
@@ -62,55 +64,56 @@ func TestHistory_BeforeTheFounding(t *testing.T) {
 // agent lost its owner. Callers hear of nodes, and only of agents that they may read.
 func TestHistory_AfterAKilledLeader(t *testing.T) {
 	long.Medium(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3)
-	admin := as(t, c, 0, guarded(t, c))
-	own, err := admin.Agent("crew/a").Claim(t.Context(), client.TTL(time.Hour))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := own.Save(t.Context(), []byte("x")); err != nil {
-		t.Fatal(err)
-	}
-	if err := admin.Agent("crew/a").Unclaim(t.Context(), "it is stuck"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := own.Save(t.Context(), []byte("y")); err == nil {
-		t.Fatal("somebody who was deposed has saved")
-	}
-	readers := map[string]string{}
-	for who, prefix := range map[string]string{"crew": "crew", "others": "other"} {
-		readers[who] = identity(t, admin, client.AccessRule{Identity: who, Role: "read", Namespace: "default", Prefix: prefix})
-	}
-	ids := []string{c.Node(0).ID(), c.Node(1).ID(), c.Node(2).ID()}
-	killed := c.KillLeader()
-	before := ids[killed]
-	c.Restart(killed)
-	for i := range 3 {
-		reader := as(t, c, i, readers["crew"])
-		c.Eventually(fmt.Sprintf("node %d tells what happened", i), func() error {
-			moments, text, err := happened(t, reader)
-			if err != nil {
-				return err
-			}
-			for what, is := range map[string]func(client.Moment) bool{
-				"an election": func(m client.Moment) bool {
-					return m.Kind == hawser.MomentLeaderElected && m.Other == before && m.Number > 0
-				},
-				"a start": func(m client.Moment) bool { return m.Kind == hawser.MomentNodeStarted && m.Node == before },
-				"a lost agent": func(m client.Moment) bool {
-					return m.Kind == hawser.MomentClaimLost && m.Agent.Name == "crew/a" && strings.Contains(m.Text, "it is stuck")
-				},
-				"a refused save": func(m client.Moment) bool { return m.Kind == hawser.MomentWriteRefused && m.Agent.Name == "crew/a" },
-			} {
-				if !slices.ContainsFunc(moments, is) {
-					return fmt.Errorf("%s is missing:%s", what, text)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		admin := as(t, c, 0, guarded(t, c))
+		own, err := admin.Agent("crew/a").Claim(t.Context(), client.TTL(time.Hour))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := own.Save(t.Context(), []byte("x")); err != nil {
+			t.Fatal(err)
+		}
+		if err := admin.Agent("crew/a").Unclaim(t.Context(), "it is stuck"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := own.Save(t.Context(), []byte("y")); err == nil {
+			t.Fatal("somebody who was deposed has saved")
+		}
+		readers := map[string]string{}
+		for who, prefix := range map[string]string{"crew": "crew", "others": "other"} {
+			readers[who] = identity(t, admin, client.AccessRule{Identity: who, Role: "read", Namespace: "default", Prefix: prefix})
+		}
+		ids := []string{c.Node(0).ID(), c.Node(1).ID(), c.Node(2).ID()}
+		killed := c.KillLeader()
+		before := ids[killed]
+		c.Restart(killed)
+		for i := range 3 {
+			reader := as(t, c, i, readers["crew"])
+			c.Eventually(fmt.Sprintf("node %d tells what happened", i), func() error {
+				moments, text, err := happened(t, reader)
+				if err != nil {
+					return err
 				}
-			}
-			return nil
-		})
-	}
-	if _, text, err := happened(t, as(t, c, 0, readers["others"])); err != nil || !strings.Contains(text, " became the leader") || strings.Contains(text, "crew/a") {
-		t.Errorf("somebody who may not read crew/a hears:%s, %v", text, err)
-	}
+				for what, is := range map[string]func(client.Moment) bool{
+					"an election": func(m client.Moment) bool {
+						return m.Kind == hawser.MomentLeaderElected && m.Other == before && m.Number > 0
+					},
+					"a start": func(m client.Moment) bool { return m.Kind == hawser.MomentNodeStarted && m.Node == before },
+					"a lost agent": func(m client.Moment) bool {
+						return m.Kind == hawser.MomentClaimLost && m.Agent.Name == "crew/a" && strings.Contains(m.Text, "it is stuck")
+					},
+					"a refused save": func(m client.Moment) bool { return m.Kind == hawser.MomentWriteRefused && m.Agent.Name == "crew/a" },
+				} {
+					if !slices.ContainsFunc(moments, is) {
+						return fmt.Errorf("%s is missing:%s", what, text)
+					}
+				}
+				return nil
+			})
+		}
+		if _, text, err := happened(t, as(t, c, 0, readers["others"])); err != nil || !strings.Contains(text, " became the leader") || strings.Contains(text, "crew/a") {
+			t.Errorf("somebody who may not read crew/a hears:%s, %v", text, err)
+		}
+	})
 }

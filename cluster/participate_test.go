@@ -21,6 +21,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -177,38 +178,39 @@ func TestParticipate_TriesUntilTheDeadline(t *testing.T) {
 // Claim: an id can be used again once its transaction is forgotten, by the same
 // participant too.
 func TestParticipate_SameIDAgain(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	a := c.Agent("a")
-	if _, err := a.Save(t.Context(), []byte("0")); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	var taking sync.WaitGroup
-	defer taking.Wait()
-	defer cancel()
-	var no atomic.Bool
-	no.Store(true)
-	taking.Go(func() {
-		_ = a.Participate(ctx, client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) {
-			if no.Load() {
-				return nil, client.VoteNo("not now")
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		a := c.Agent("a")
+		if _, err := a.Save(t.Context(), []byte("0")); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var taking sync.WaitGroup
+		defer taking.Wait()
+		defer cancel()
+		var no atomic.Bool
+		no.Store(true)
+		taking.Go(func() {
+			_ = a.Participate(ctx, client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) {
+				if no.Load() {
+					return nil, client.VoteNo("not now")
+				}
+				return []byte("1"), nil
+			}})
+		})
+		order := client.Txn{ID: "order-42", Timeout: time.Second, Participants: []client.TxnTask{{Agent: "a"}}}
+		if _, err := c.Transact(t.Context(), order); !errors.Is(err, hawser.ErrTxnAborted) {
+			t.Fatalf("the first one: %v", err)
+		}
+		no.Store(false)
+		for end := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+			_, err := c.Transact(t.Context(), order)
+			if err == nil {
+				return
 			}
-			return []byte("1"), nil
-		}})
+			if time.Now().After(end) {
+				t.Fatalf("the second one: %v", err)
+			}
+		}
 	})
-	order := client.Txn{ID: "order-42", Timeout: time.Second, Participants: []client.TxnTask{{Agent: "a"}}}
-	if _, err := c.Transact(t.Context(), order); !errors.Is(err, hawser.ErrTxnAborted) {
-		t.Fatalf("the first one: %v", err)
-	}
-	no.Store(false)
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		_, err := c.Transact(t.Context(), order)
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("the second one: %v", err)
-		}
-	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // saveCopy copies the data directory of node i, which is stopped; the returned function
@@ -87,40 +88,41 @@ func saveStates(t *testing.T, c *hawsertest.Cluster, agent string, n int) {
 // good, and the others go on.
 func TestNode_OldCopyIsRefused(t *testing.T) {
 	long.Medium(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3)
-	saveStates(t, c, "a", 3)
-	c.Stop(1)
-	putBack := saveCopy(t, c, 1)
-	c.Restart(1)
-	saveStates(t, c, "b", 20)
-	reached := metric(t, c.Node(0), "hawser_commit_index")
-	mark := regexp.MustCompile(fmt.Sprintf(`"%s":{"index":([0-9]+)`, c.Node(1).ID()))
-	c.Eventually("the others have seen how far node 2 is", func() error {
-		for _, i := range []int{0, 2} {
-			text, err := os.ReadFile(filepath.Join(c.Config(i).DataDir, "marks"))
-			found := mark.FindSubmatch(text)
-			if err != nil || found == nil {
-				return fmt.Errorf("node %d: %q, %w", i+1, text, err)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		saveStates(t, c, "a", 3)
+		c.Stop(1)
+		putBack := saveCopy(t, c, 1)
+		c.Restart(1)
+		saveStates(t, c, "b", 20)
+		reached := metric(t, c.Node(0), "hawser_commit_index")
+		mark := regexp.MustCompile(fmt.Sprintf(`"%s":{"index":([0-9]+)`, c.Node(1).ID()))
+		c.Eventually("the others have seen how far node 2 is", func() error {
+			for _, i := range []int{0, 2} {
+				text, err := os.ReadFile(filepath.Join(c.Config(i).DataDir, "marks"))
+				found := mark.FindSubmatch(text)
+				if err != nil || found == nil {
+					return fmt.Errorf("node %d: %q, %w", i+1, text, err)
+				}
+				if index, err := strconv.ParseFloat(string(found[1]), 64); err != nil || index < reached {
+					return fmt.Errorf("node %d knows that it had entry %s, not yet %.0f: %w", i+1, found[1], reached, err)
+				}
 			}
-			if index, err := strconv.ParseFloat(string(found[1]), 64); err != nil || index < reached {
-				return fmt.Errorf("node %d knows that it had entry %s, not yet %.0f: %w", i+1, found[1], reached, err)
-			}
+			return nil
+		})
+		for i := range 3 {
+			c.Stop(i)
 		}
-		return nil
+		putBack()
+		for i := range 3 {
+			c.StartNode(i)
+		}
+		wantStop(t, c, 1, halt.RolledBack)
+		for _, i := range []int{0, 2} {
+			c.AwaitReady(i)
+		}
+		saveStates(t, c, "c", 1)
 	})
-	for i := range 3 {
-		c.Stop(i)
-	}
-	putBack()
-	for i := range 3 {
-		c.StartNode(i)
-	}
-	wantStop(t, c, 1, halt.RolledBack)
-	for _, i := range []int{0, 2} {
-		c.AwaitReady(i)
-	}
-	saveStates(t, c, "c", 1)
 }
 
 // When no member is left that remembers, the cluster goes on without what was saved. The
@@ -128,49 +130,50 @@ func TestNode_OldCopyIsRefused(t *testing.T) {
 // states can be read from there.
 func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 	long.Medium(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3)
-	saveStates(t, c, "a", 3)
-	c.Stop(1)
-	putBack := saveCopy(t, c, 1)
-	c.Stop(2) // first, so that it knows nothing of the second node that the copy lacks
-	c.Restart(1)
-	saveStates(t, c, "lost", 20)
-	c.Kill(0)
-	c.Stop(1)
-	putBack()
-	c.StartNode(1)
-	c.StartNode(2)
-	c.AwaitReady(1)
-	c.AwaitReady(2)
-	// The history of the older term gives way. On a busy machine the lost one has seen many elections.
-	_, lostTerm := consensus.ReadFloor(disk.OS, c.Config(0).DataDir)
-	c.Eventually("the cluster is in a newer term than the lost saves", func() error {
-		status, err := c.Client().Cluster().Status(t.Context())
-		if err == nil && status.Term <= lostTerm {
-			err = c.Client().Cluster().TransferLeadership(t.Context(), "")
-			err = errors.Join(fmt.Errorf("term %d, not after %d", status.Term, lostTerm), err)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		saveStates(t, c, "a", 3)
+		c.Stop(1)
+		putBack := saveCopy(t, c, 1)
+		c.Stop(2) // first, so that it knows nothing of the second node that the copy lacks
+		c.Restart(1)
+		saveStates(t, c, "lost", 20)
+		c.Kill(0)
+		c.Stop(1)
+		putBack()
+		c.StartNode(1)
+		c.StartNode(2)
+		c.AwaitReady(1)
+		c.AwaitReady(2)
+		// The history of the older term gives way. On a busy machine the lost one has seen many elections.
+		_, lostTerm := consensus.ReadFloor(disk.OS, c.Config(0).DataDir)
+		c.Eventually("the cluster is in a newer term than the lost saves", func() error {
+			status, err := c.Client().Cluster().Status(t.Context())
+			if err == nil && status.Term <= lostTerm {
+				err = c.Client().Cluster().TransferLeadership(t.Context(), "")
+				err = errors.Join(fmt.Errorf("term %d, not after %d", status.Term, lostTerm), err)
+			}
+			return err
+		})
+		saveStates(t, c, "later", 30)
+
+		c.StartNode(0)
+		wantStop(t, c, 0, halt.Contradicted)
+
+		for range 2 { // the first time has changed nothing
+			node, err := salvage.Open(t.Context(), disk.OS, c.Config(0).DataDir, t.TempDir(), nil, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if n := node.Machine.Info().Agents; n != 2 {
+				t.Errorf("it has %d agents, want a and lost", n)
+			}
+			if node.Committed == 0 || node.Last < node.Committed {
+				t.Errorf("committed %d, last %d", node.Committed, node.Last)
+			}
+			if err := node.Close(); err != nil {
+				t.Error(err)
+			}
 		}
-		return err
 	})
-	saveStates(t, c, "later", 30)
-
-	c.StartNode(0)
-	wantStop(t, c, 0, halt.Contradicted)
-
-	for range 2 { // the first time has changed nothing
-		node, err := salvage.Open(t.Context(), disk.OS, c.Config(0).DataDir, t.TempDir(), nil, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n := node.Machine.Info().Agents; n != 2 {
-			t.Errorf("it has %d agents, want a and lost", n)
-		}
-		if node.Committed == 0 || node.Last < node.Committed {
-			t.Errorf("committed %d, last %d", node.Committed, node.Last)
-		}
-		if err := node.Close(); err != nil {
-			t.Error(err)
-		}
-	}
 }

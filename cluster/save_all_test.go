@@ -15,70 +15,72 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: agents saved together are saved at one revision or not at all, as
 // differences where the client has the heads, and what was wrong with one is said
 // of it; the handles go on from what was saved.
 func TestSaveAll_AllOrNone(t *testing.T) {
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 3)
-	c := cluster.Client()
-	large := bytes.Repeat([]byte("a line of a long state\n"), 20_000)
-	a, b, fresh := c.Agent("a"), c.Agent("b"), c.Agent("fresh")
-	own, err := c.Agent("owned").Claim(t.Context(), client.TTL(time.Minute))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for n := range 3 {
-		versions, err := c.SaveAll(t.Context(),
-			client.SaveOf(a, fmt.Appendf(large, "%d", n), client.Label("n", fmt.Sprint(n))), client.SaveOf(b, fmt.Appendf(nil, "b %d", n)),
-			client.SaveOf(own, fmt.Appendf(nil, "owned %d", n)))
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 3)
+		c := cluster.Client()
+		large := bytes.Repeat([]byte("a line of a long state\n"), 20_000)
+		a, b, fresh := c.Agent("a"), c.Agent("b"), c.Agent("fresh")
+		own, err := c.Agent("owned").Claim(t.Context(), client.TTL(time.Minute))
 		if err != nil {
 			t.Fatal(err)
 		}
-		for i, v := range versions {
-			if v.Number != uint64(n+1) || v.Revision != versions[0].Revision {
-				t.Errorf("save %d: version %d at %d, want %d at %d", i, v.Number, v.Revision, n+1, versions[0].Revision)
+		for n := range 3 {
+			versions, err := c.SaveAll(t.Context(),
+				client.SaveOf(a, fmt.Appendf(large, "%d", n), client.Label("n", fmt.Sprint(n))), client.SaveOf(b, fmt.Appendf(nil, "b %d", n)),
+				client.SaveOf(own, fmt.Appendf(nil, "owned %d", n)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i, v := range versions {
+				if v.Number != uint64(n+1) || v.Revision != versions[0].Revision {
+					t.Errorf("save %d: version %d at %d, want %d at %d", i, v.Number, v.Revision, n+1, versions[0].Revision)
+				}
+			}
+			if versions[2].Epoch != 1 || versions[0].Labels["n"] != fmt.Sprint(n) || n > 0 && versions[0].StoredSize > 1000 {
+				t.Errorf("%+v", versions)
 			}
 		}
-		if versions[2].Epoch != 1 || versions[0].Labels["n"] != fmt.Sprint(n) || n > 0 && versions[0].StoredSize > 1000 {
-			t.Errorf("%+v", versions)
+		if a.Head() != 3 || own.Agent().Head() != 3 {
+			t.Errorf("the handles stand at %d and %d", a.Head(), own.Agent().Head())
 		}
-	}
-	if a.Head() != 3 || own.Agent().Head() != 3 {
-		t.Errorf("the handles stand at %d and %d", a.Head(), own.Agent().Head())
-	}
-	cluster.KillLeader()
-	other := c.Agent("b")
-	if _, err := other.Restore(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := other.Save(t.Context(), []byte("in between")); err != nil {
-		t.Fatal(err)
-	}
-	_, err = c.SaveAll(t.Context(), client.SaveOf(a, []byte("a")), client.SaveOf(b, []byte("b")), client.SaveOf(fresh, []byte("f")))
-	if conflict, ok := errors.AsType[*hawser.ConflictError](err); !ok || conflict.Agent != b.ID() || conflict.Head.Number != 4 {
-		t.Errorf("conflict: %v", err)
-	}
-	_, err = c.SaveAll(t.Context(), client.SaveOf(a, []byte("a")), client.SaveOf(own.Agent(), []byte("b")))
-	if fenced, ok := errors.AsType[*hawser.FencedError](err); !ok || fenced.Agent != own.Agent().ID() {
-		t.Errorf("fenced: %v", err)
-	}
-	for name, left := range map[*client.Agent]uint64{a: 3, fresh: 0} {
-		if v, err := head(t, name); v.Number != left || left == 0 && !errors.Is(err, hawser.ErrNotFound) {
-			t.Errorf("%s: version %d, %v", name.ID(), v.Number, err)
+		cluster.KillLeader()
+		other := c.Agent("b")
+		if _, err := other.Restore(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if _, err := b.Restore(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.SaveAll(t.Context(), client.SaveOf(a, []byte("a")), client.SaveOf(b, []byte("b")), client.SaveOf(fresh, []byte("f"))); err != nil {
-		t.Error(err)
-	}
-	if cp, err := c.Agent("fresh").Restore(t.Context()); err != nil || string(cp.State) != "f" {
-		t.Errorf("%q, %v", cp.State, err)
-	}
+		if _, err := other.Save(t.Context(), []byte("in between")); err != nil {
+			t.Fatal(err)
+		}
+		_, err = c.SaveAll(t.Context(), client.SaveOf(a, []byte("a")), client.SaveOf(b, []byte("b")), client.SaveOf(fresh, []byte("f")))
+		if conflict, ok := errors.AsType[*hawser.ConflictError](err); !ok || conflict.Agent != b.ID() || conflict.Head.Number != 4 {
+			t.Errorf("conflict: %v", err)
+		}
+		_, err = c.SaveAll(t.Context(), client.SaveOf(a, []byte("a")), client.SaveOf(own.Agent(), []byte("b")))
+		if fenced, ok := errors.AsType[*hawser.FencedError](err); !ok || fenced.Agent != own.Agent().ID() {
+			t.Errorf("fenced: %v", err)
+		}
+		for name, left := range map[*client.Agent]uint64{a: 3, fresh: 0} {
+			if v, err := head(t, name); v.Number != left || left == 0 && !errors.Is(err, hawser.ErrNotFound) {
+				t.Errorf("%s: version %d, %v", name.ID(), v.Number, err)
+			}
+		}
+		if _, err := b.Restore(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.SaveAll(t.Context(), client.SaveOf(a, []byte("a")), client.SaveOf(b, []byte("b")), client.SaveOf(fresh, []byte("f"))); err != nil {
+			t.Error(err)
+		}
+		if cp, err := c.Agent("fresh").Restore(t.Context()); err != nil || string(cp.State) != "f" {
+			t.Errorf("%q, %v", cp.State, err)
+		}
+	})
 }
 
 // Claim: what no node would take is refused, and repeats are told from others.

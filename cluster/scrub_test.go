@@ -25,6 +25,7 @@ import (
 	"github.com/hawserdb/hawser/internal/engine"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -38,7 +39,7 @@ type handMade struct {
 
 func newHandMade(t *testing.T, c *hawsertest.Cluster, name string) *handMade {
 	t.Helper()
-	conn, err := grpc.NewClient(c.Endpoint(0), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := simtest.Conn(c.Endpoint(0), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,91 +75,93 @@ func noise(n int) []byte {
 // hash says, is found out: the version is bad on every node and is not served,
 // no delta is taken on it, a keyframe is, and the versions before still restore.
 func TestCluster_LyingClientMakesABadVersion(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.ScrubDelay = 50 * time.Millisecond }))
-	h := newHandMade(t, c, "liar")
-	base := noise(2000)
-	if err := h.save(record.EncodeKeyframe(base), nil, len(base), sha256.Sum256(base)); err != nil {
-		t.Fatal(err)
-	}
-	next := append(slices.Clone(base), "more"...)
-	delta, _ := record.EncodeDelta(base, next)
-	baseSum, lie := sha256.Sum256(base), hawser.Hash(sha256.Sum256([]byte("something else")))
-	if err := h.save(delta, &hawserv1.Base{Number: 1, Sha256: baseSum[:]}, len(next), lie); err != nil {
-		t.Fatal(err)
-	}
-	for i := range 3 {
-		a := dial(t, c.Endpoint(i)).Agent("liar")
-		c.Eventually(fmt.Sprintf("node %d calls the version bad", i+1), func() error {
-			for v, err := range a.Versions(t.Context()) {
-				if err != nil || v.Number == 2 && v.State == hawser.VersionBad {
-					return err
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.ScrubDelay = 50 * time.Millisecond }))
+		h := newHandMade(t, c, "liar")
+		base := noise(2000)
+		if err := h.save(record.EncodeKeyframe(base), nil, len(base), sha256.Sum256(base)); err != nil {
+			t.Fatal(err)
+		}
+		next := append(slices.Clone(base), "more"...)
+		delta, _ := record.EncodeDelta(base, next)
+		baseSum, lie := sha256.Sum256(base), hawser.Hash(sha256.Sum256([]byte("something else")))
+		if err := h.save(delta, &hawserv1.Base{Number: 1, Sha256: baseSum[:]}, len(next), lie); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 3 {
+			a := dial(t, c.Endpoint(i)).Agent("liar")
+			c.Eventually(fmt.Sprintf("node %d calls the version bad", i+1), func() error {
+				for v, err := range a.Versions(t.Context()) {
+					if err != nil || v.Number == 2 && v.State == hawser.VersionBad {
+						return err
+					}
 				}
+				return errors.New("it does not")
+			})
+			if _, err := a.Restore(t.Context(), client.AtVersion(2)); !errors.Is(err, hawser.ErrCorrupt) {
+				t.Errorf("node %d: restore of the bad version: %v", i+1, err)
 			}
-			return errors.New("it does not")
-		})
-		if _, err := a.Restore(t.Context(), client.AtVersion(2)); !errors.Is(err, hawser.ErrCorrupt) {
-			t.Errorf("node %d: restore of the bad version: %v", i+1, err)
+			if cp, err := a.Restore(t.Context(), client.AtVersion(1)); err != nil || !bytes.Equal(cp.State, base) {
+				t.Errorf("node %d: restore of the version before: %d bytes, %v", i+1, len(cp.State), err)
+			}
 		}
-		if cp, err := a.Restore(t.Context(), client.AtVersion(1)); err != nil || !bytes.Equal(cp.State, base) {
-			t.Errorf("node %d: restore of the version before: %d bytes, %v", i+1, len(cp.State), err)
+		again, _ := record.EncodeDelta(next, base)
+		if err := h.save(again, &hawserv1.Base{Number: 2, Sha256: lie[:]}, len(base), sha256.Sum256(base)); !errors.Is(err, hawser.ErrKeyframeNeeded) {
+			t.Errorf("a delta on the bad version: %v", err)
 		}
-	}
-	again, _ := record.EncodeDelta(next, base)
-	if err := h.save(again, &hawserv1.Base{Number: 2, Sha256: lie[:]}, len(base), sha256.Sum256(base)); !errors.Is(err, hawser.ErrKeyframeNeeded) {
-		t.Errorf("a delta on the bad version: %v", err)
-	}
-	if err := h.save(record.EncodeKeyframe(next), nil, len(next), sha256.Sum256(next)); err != nil {
-		t.Errorf("a keyframe after the bad version: %v", err)
-	}
-	if cp, err := c.Client().Agent("liar").Restore(t.Context()); err != nil || !bytes.Equal(cp.State, next) {
-		t.Errorf("restore of the head: %d bytes, %v", len(cp.State), err)
-	}
+		if err := h.save(record.EncodeKeyframe(next), nil, len(next), sha256.Sum256(next)); err != nil {
+			t.Errorf("a keyframe after the bad version: %v", err)
+		}
+		if cp, err := c.Client().Agent("liar").Restore(t.Context()); err != nil || !bytes.Equal(cp.State, next) {
+			t.Errorf("restore of the head: %d bytes, %v", len(cp.State), err)
+		}
+	})
 }
 
 // A node whose stored bytes were altered while it was down finds that out when
 // the agent saves again, and puts back what the others have.
 func TestCluster_AlteredContentIsRepaired(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.ScrubDelay = 50 * time.Millisecond }))
-	h := newHandMade(t, c, "honest")
-	base := noise(2000)
-	if err := h.save(record.EncodeKeyframe(base), nil, len(base), sha256.Sum256(base)); err != nil {
-		t.Fatal(err)
-	}
-	c.Eventually("the node has the version", func() error {
-		_, err := dial(t, c.Endpoint(2)).Agent("honest").Restore(t.Context(), client.Stale())
-		return err
-	})
-	c.Stop(2)
-	alterKeyframes(t, filepath.Join(c.Config(2).DataDir, "state"))
-	c.Restart(2)
-	next := append(slices.Clone(base), "more"...)
-	delta, _ := record.EncodeDelta(base, next)
-	baseSum := sha256.Sum256(base)
-	if err := h.save(delta, &hawserv1.Base{Number: 1, Sha256: baseSum[:]}, len(next), sha256.Sum256(next)); err != nil {
-		t.Fatal(err)
-	}
-	c.Eventually("the node repairs itself", func() error {
-		if n := metric(t, c.Node(2), "hawser_repaired_contents_total"); n != 1 {
-			return fmt.Errorf("%v contents repaired", n)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.ScrubDelay = 50 * time.Millisecond }))
+		h := newHandMade(t, c, "honest")
+		base := noise(2000)
+		if err := h.save(record.EncodeKeyframe(base), nil, len(base), sha256.Sum256(base)); err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	})
-	for i := range 3 {
-		if n := metric(t, c.Node(i), "hawser_bad_versions_total"); n != 0 {
-			t.Errorf("node %d: %v versions marked bad", i+1, n)
-		}
-		c.Eventually(fmt.Sprintf("node %d has the head in its own store", i+1), func() error {
-			cp, err := dial(t, c.Endpoint(i)).Agent("honest").Restore(t.Context(), client.Stale())
-			if err == nil && !bytes.Equal(cp.State, next) {
-				err = fmt.Errorf("%d bytes", len(cp.State))
-			}
+		c.Eventually("the node has the version", func() error {
+			_, err := dial(t, c.Endpoint(2)).Agent("honest").Restore(t.Context(), client.Stale())
 			return err
 		})
-	}
+		c.Stop(2)
+		alterKeyframes(t, filepath.Join(c.Config(2).DataDir, "state"))
+		c.Restart(2)
+		next := append(slices.Clone(base), "more"...)
+		delta, _ := record.EncodeDelta(base, next)
+		baseSum := sha256.Sum256(base)
+		if err := h.save(delta, &hawserv1.Base{Number: 1, Sha256: baseSum[:]}, len(next), sha256.Sum256(next)); err != nil {
+			t.Fatal(err)
+		}
+		c.Eventually("the node repairs itself", func() error {
+			if n := metric(t, c.Node(2), "hawser_repaired_contents_total"); n != 1 {
+				return fmt.Errorf("%v contents repaired", n)
+			}
+			return nil
+		})
+		for i := range 3 {
+			if n := metric(t, c.Node(i), "hawser_bad_versions_total"); n != 0 {
+				t.Errorf("node %d: %v versions marked bad", i+1, n)
+			}
+			c.Eventually(fmt.Sprintf("node %d has the head in its own store", i+1), func() error {
+				cp, err := dial(t, c.Endpoint(i)).Agent("honest").Restore(t.Context(), client.Stale())
+				if err == nil && !bytes.Equal(cp.State, next) {
+					err = fmt.Errorf("%d bytes", len(cp.State))
+				}
+				return err
+			})
+		}
+	})
 }
 
 // alterKeyframes flips a bit of each content at the first position of a

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: the secret of a running cluster changes node by node, wherever the leader is in their
@@ -23,14 +24,18 @@ import (
 func TestNode_ChangesTheSecret(t *testing.T) {
 	long.Medium(t)
 	for place := range 3 {
-		t.Run(fmt.Sprintf("leader is number %d", place+1), func(t *testing.T) { changeSecret(t, place) })
+		t.Run(fmt.Sprintf("leader is number %d", place+1), func(t *testing.T) {
+			simtest.Run(t, func(t *testing.T) {
+				changeSecret(t, place)
+			})
+		})
 	}
 }
 
 func changeSecret(t *testing.T, place int) {
 	t.Helper()
 	first, next := peer.NewSecret(), peer.NewSecret()
-	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
+	c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.SecretFile = cfg.DataDir + ".secret"
 		writeSecret(t, cfg.SecretFile, first)
 	}))
@@ -84,45 +89,47 @@ func changeSecret(t *testing.T, place int) {
 // The third node is cut off until its file has that secret, too.
 func TestNode_TakesASecretThatAMemberHas(t *testing.T) {
 	long.Medium(t)
-	first, next := peer.NewSecret(), peer.NewSecret()
-	c := hawsertest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
-		cfg.SecretFile = cfg.DataDir + ".secret"
-		writeSecret(t, cfg.SecretFile, first)
-	}))
-	await := func(i int, isIgnored bool) {
-		t.Helper()
-		c.Eventually(fmt.Sprintf("node %d has read its file", i), func() error {
-			if why := cluster.SecretIgnored(c.Node(i)); (why != "") != isIgnored {
-				c.Node(i).Reload()
-				return fmt.Errorf("it ignores the file for the reason %q", why)
-			}
-			return nil
-		})
-	}
-	refusedBy := func(i, members int) {
-		t.Helper()
-		c.Eventually(fmt.Sprintf("%d members refuse node %d", members, i), func() error {
-			if got := cluster.Strangers(c.Node(i)); len(got) != members {
-				return fmt.Errorf("%v do", got)
-			}
-			return nil
-		})
-	}
-	for i := range 2 {
-		writeSecret(t, c.Config(i).SecretFile, next)
-		await(i, true)
-	}
-	c.Stop(0)
-	c.StartNode(0)
-	await(1, false)
-	refusedBy(2, 2)
-	writeSecret(t, c.Config(2).SecretFile, next)
-	c.Node(2).Reload()
-	for i := range 3 {
-		c.AwaitReady(i)
-		refusedBy(i, 0)
-		c.Eventually(fmt.Sprintf("node %d hears all by gossip", i), func() error { return allAlive(t, c.Endpoint(i)) })
-	}
+	simtest.Run(t, func(t *testing.T) {
+		first, next := peer.NewSecret(), peer.NewSecret()
+		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
+			cfg.SecretFile = cfg.DataDir + ".secret"
+			writeSecret(t, cfg.SecretFile, first)
+		}))
+		await := func(i int, isIgnored bool) {
+			t.Helper()
+			c.Eventually(fmt.Sprintf("node %d has read its file", i), func() error {
+				if why := cluster.SecretIgnored(c.Node(i)); (why != "") != isIgnored {
+					c.Node(i).Reload()
+					return fmt.Errorf("it ignores the file for the reason %q", why)
+				}
+				return nil
+			})
+		}
+		refusedBy := func(i, members int) {
+			t.Helper()
+			c.Eventually(fmt.Sprintf("%d members refuse node %d", members, i), func() error {
+				if got := cluster.Strangers(c.Node(i)); len(got) != members {
+					return fmt.Errorf("%v do", got)
+				}
+				return nil
+			})
+		}
+		for i := range 2 {
+			writeSecret(t, c.Config(i).SecretFile, next)
+			await(i, true)
+		}
+		c.Stop(0)
+		c.StartNode(0)
+		await(1, false)
+		refusedBy(2, 2)
+		writeSecret(t, c.Config(2).SecretFile, next)
+		c.Node(2).Reload()
+		for i := range 3 {
+			c.AwaitReady(i)
+			refusedBy(i, 0)
+			c.Eventually(fmt.Sprintf("node %d hears all by gossip", i), func() error { return allAlive(t, c.Endpoint(i)) })
+		}
+	})
 }
 
 func writeSecret(t *testing.T, path, text string) {
@@ -135,7 +142,7 @@ func writeSecret(t *testing.T, path, text string) {
 // allAlive asks one node for its own view of the members.
 func allAlive(t *testing.T, endpoint string) error {
 	t.Helper()
-	one, err := client.Dial(client.Config{Endpoints: []string{endpoint}})
+	one, err := simtest.Client(client.Config{Endpoints: []string{endpoint}})
 	if err != nil {
 		return err
 	}

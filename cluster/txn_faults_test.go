@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // killer kills the leader once a transaction has so many votes, and keeps the
@@ -62,75 +63,73 @@ func (k *killer) intercept(ctx context.Context, method string, req, reply any, c
 // for its death.
 func TestTransact_CoordinatorDies(t *testing.T) {
 	long.Medium(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 3)
-	var endpoints []string
-	for i := range cluster.Size() {
-		endpoints = append(endpoints, cluster.Endpoint(i))
-	}
 	for after := range 4 {
 		t.Run(fmt.Sprintf("after %d of 3 votes", after), func(t *testing.T) {
-			k := &killer{cluster: cluster, after: after, killed: make(chan struct{})}
-			c, err := client.Dial(client.Config{Endpoints: endpoints, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(k.intercept)}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _ = c.Close() })
-			id, calls := fmt.Sprint("t", after), &diary{}
-			names := []string{id + "-a", id + "-b", id + "-c"}
-			for i, name := range names {
-				if _, err := c.Agent(name).Save(t.Context(), []byte("before")); err != nil {
+			simtest.Run(t, func(t *testing.T) {
+				cluster := simtest.StartCluster(t, 3)
+				endpoints := []string{cluster.Endpoint(0), cluster.Endpoint(1), cluster.Endpoint(2)}
+				k := &killer{cluster: cluster, after: after, killed: make(chan struct{})}
+				c, err := simtest.Client(client.Config{Endpoints: endpoints, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(k.intercept)}})
+				if err != nil {
 					t.Fatal(err)
 				}
-				attend(t, c, name, client.Participant{
-					Prepare: func(ctx context.Context, _ client.TxnRequest) ([]byte, error) {
-						if i < after {
-							return []byte("after"), nil
-						}
-						select {
-						case <-k.killed:
-						case <-ctx.Done():
-							return nil, ctx.Err()
-						}
-						unseen(ctx, t, cluster.Client(), names)
-						return []byte("after"), nil
-					},
-					Commit: func(_ context.Context, id hawser.TxnID, _ uint64) error {
-						calls.note(id, "%s commits", name)
-						return nil
-					},
-					Rollback: func(_ context.Context, id hawser.TxnID) error { calls.note(id, "%s rolls back", name); return nil },
-				})
-			}
-			if after == 0 {
-				k.kill()
-			}
-			info, err := c.Transact(t.Context(), client.Txn{ID: id, Participants: tasks(names...), Timeout: 30 * time.Second})
-			if err != nil {
-				t.Fatal(err)
-			}
-			<-k.killed
-			cluster.Restart(k.node)
-			for _, name := range names {
-				made := 0
-				for v, err := range cluster.Client().Agent(name).Versions(t.Context()) {
-					if err != nil {
+				t.Cleanup(func() { _ = c.Close() })
+				id, calls := fmt.Sprint("t", after), &diary{}
+				names := []string{id + "-a", id + "-b", id + "-c"}
+				for i, name := range names {
+					if _, err := c.Agent(name).Save(t.Context(), []byte("before")); err != nil {
 						t.Fatal(err)
 					}
-					if v.Txn == id && v.Revision == info.Revision {
-						made++
+					attend(t, c, name, client.Participant{
+						Prepare: func(ctx context.Context, _ client.TxnRequest) ([]byte, error) {
+							if i < after {
+								return []byte("after"), nil
+							}
+							select {
+							case <-k.killed:
+							case <-ctx.Done():
+								return nil, ctx.Err()
+							}
+							unseen(ctx, t, cluster.Client(), names)
+							return []byte("after"), nil
+						},
+						Commit: func(_ context.Context, id hawser.TxnID, _ uint64) error {
+							calls.note(id, "%s commits", name)
+							return nil
+						},
+						Rollback: func(_ context.Context, id hawser.TxnID) error { calls.note(id, "%s rolls back", name); return nil },
+					})
+				}
+				if after == 0 {
+					k.kill()
+				}
+				info, err := c.Transact(t.Context(), client.Txn{ID: id, Participants: tasks(names...), Timeout: 30 * time.Second})
+				if err != nil {
+					t.Fatal(err)
+				}
+				<-k.killed
+				cluster.Restart(k.node)
+				for _, name := range names {
+					made := 0
+					for v, err := range cluster.Client().Agent(name).Versions(t.Context()) {
+						if err != nil {
+							t.Fatal(err)
+						}
+						if v.Txn == id && v.Revision == info.Revision {
+							made++
+						}
+					}
+					if made != 1 {
+						t.Errorf("%s has %d versions of the transaction", name, made)
 					}
 				}
-				if made != 1 {
-					t.Errorf("%s has %d versions of the transaction", name, made)
+				for _, name := range names {
+					waitFor(t, name+" is told", func() bool { return strings.Contains(calls.of(id), name+" commits") })
 				}
-			}
-			for _, name := range names {
-				waitFor(t, name+" is told", func() bool { return strings.Contains(calls.of(id), name+" commits") })
-			}
-			if told := calls.of(id); strings.Contains(told, "rolls back") {
-				t.Errorf("somebody was told to undo it: %s", told)
-			}
+				if told := calls.of(id); strings.Contains(told, "rolls back") {
+					t.Errorf("somebody was told to undo it: %s", told)
+				}
+			})
 		})
 	}
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: a participant with something to do elsewhere is told what was decided after the
@@ -20,31 +20,32 @@ import (
 // for another transaction all the same.
 func TestTxnOf_RemembersWhatIsOver(t *testing.T) {
 	long.Medium(t)
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 1).Client()
-	waitFor(t, "a new cluster has the newest feature level", func() bool {
-		status, err := c.Cluster().Status(t.Context())
-		return err == nil && status.FeatureLevel >= 2
-	})
-	var last hawser.PreparedID
-	attend(t, c, "a", client.Participant{
-		Prepare: func(_ context.Context, req client.TxnRequest) ([]byte, error) { last = req.Prepared; return nil, nil },
-		Commit:  func(context.Context, hawser.TxnID, uint64) error { return nil },
-	})
-	for range 2 {
-		if _, err := c.Transact(t.Context(), client.Txn{ID: "t", Participants: tasks("a"), Timeout: 2 * time.Second}); err != nil {
-			t.Fatal(err)
-		}
-		waitFor(t, "it is over", func() bool {
-			_, err := c.Txn(t.Context(), "t")
-			return errors.Is(err, hawser.ErrNotFound)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 1).Client()
+		waitFor(t, "a new cluster has the newest feature level", func() bool {
+			status, err := c.Cluster().Status(t.Context())
+			return err == nil && status.FeatureLevel >= 2
 		})
-		info, err := c.TxnOf(t.Context(), last)
-		if err != nil || info.State != hawser.TxnCommitted || info.Participants[0].Epoch != last.Epoch || !info.Done {
-			t.Errorf("%+v %v", info, err)
+		var last hawser.PreparedID
+		attend(t, c, "a", client.Participant{
+			Prepare: func(_ context.Context, req client.TxnRequest) ([]byte, error) { last = req.Prepared; return nil, nil },
+			Commit:  func(context.Context, hawser.TxnID, uint64) error { return nil },
+		})
+		for range 2 {
+			if _, err := c.Transact(t.Context(), client.Txn{ID: "t", Participants: tasks("a"), Timeout: 2 * time.Second}); err != nil {
+				t.Fatal(err)
+			}
+			waitFor(t, "it is over", func() bool {
+				_, err := c.Txn(t.Context(), "t")
+				return errors.Is(err, hawser.ErrNotFound)
+			})
+			info, err := c.TxnOf(t.Context(), last)
+			if err != nil || info.State != hawser.TxnCommitted || info.Participants[0].Epoch != last.Epoch || !info.Done {
+				t.Errorf("%+v %v", info, err)
+			}
 		}
-	}
-	for info, err := range c.Txns(t.Context()) {
-		t.Errorf("what is over is listed: %+v %v", info, err)
-	}
+		for info, err := range c.Txns(t.Context()) {
+			t.Errorf("what is over is listed: %+v %v", info, err)
+		}
+	})
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // attend has a participant take part for an agent that it claims, until the test
@@ -55,113 +56,115 @@ func tasks(names ...string) (tasks []client.TxnTask) {
 // is told; what one votes against leaves nothing, and all who promised something
 // undo it. Large states and small ones, with and without a state before.
 func TestTransact_CommitsOrAborts(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3).Client()
-	large := bytes.Repeat([]byte("large state "), 100_000)
-	var mu sync.Mutex
-	told := map[string]string{}
-	note := func(id hawser.TxnID, name, what string) error {
-		mu.Lock()
-		defer mu.Unlock()
-		told[id.ID+" "+name] += what
-		return nil
-	}
-	participant := func(name string, state []byte) client.Participant {
-		return client.Participant{
-			Prepare: func(_ context.Context, req client.TxnRequest) ([]byte, error) {
-				if string(req.Payload) != "to "+name {
-					t.Errorf("%s was told %q", name, req.Payload)
-				}
-				if strings.HasPrefix(req.ID.ID, "no-") && name == "b" {
-					return nil, client.VoteNo("no funds")
-				}
-				return fmt.Appendf(nil, "%s%s", state, req.ID.ID), nil
-			},
-			Commit: func(_ context.Context, id hawser.TxnID, version uint64) error {
-				return note(id, name, fmt.Sprintf("committed %d;", version))
-			},
-			Rollback: func(_ context.Context, id hawser.TxnID) error { return note(id, name, "rolled back;") },
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3).Client()
+		large := bytes.Repeat([]byte("large state "), 100_000)
+		var mu sync.Mutex
+		told := map[string]string{}
+		note := func(id hawser.TxnID, name, what string) error {
+			mu.Lock()
+			defer mu.Unlock()
+			told[id.ID+" "+name] += what
+			return nil
 		}
-	}
-	if _, err := c.Agent("a").Save(t.Context(), large); err != nil {
-		t.Fatal(err)
-	}
-	owns := map[string]*client.Claim{
-		"a": attend(t, c, "a", participant("a", large)),
-		"b": attend(t, c, "b", participant("b", nil)),
-	}
-	for i := range 3 {
-		id := fmt.Sprint("yes-", i)
-		info, err := c.Transact(t.Context(), client.Txn{ID: id, Participants: tasks("a", "b")})
-		if err != nil {
+		participant := func(name string, state []byte) client.Participant {
+			return client.Participant{
+				Prepare: func(_ context.Context, req client.TxnRequest) ([]byte, error) {
+					if string(req.Payload) != "to "+name {
+						t.Errorf("%s was told %q", name, req.Payload)
+					}
+					if strings.HasPrefix(req.ID.ID, "no-") && name == "b" {
+						return nil, client.VoteNo("no funds")
+					}
+					return fmt.Appendf(nil, "%s%s", state, req.ID.ID), nil
+				},
+				Commit: func(_ context.Context, id hawser.TxnID, version uint64) error {
+					return note(id, name, fmt.Sprintf("committed %d;", version))
+				},
+				Rollback: func(_ context.Context, id hawser.TxnID) error { return note(id, name, "rolled back;") },
+			}
+		}
+		if _, err := c.Agent("a").Save(t.Context(), large); err != nil {
 			t.Fatal(err)
 		}
-		var revisions []hawser.Revision
-		for i, name := range []string{"a", "b"} {
-			cp, err := c.Agent(name).Restore(t.Context())
-			if err != nil || !strings.HasSuffix(string(cp.State), id) || cp.Version.Txn != id || cp.Version.Number != info.Participants[i].Version {
-				t.Fatalf("%s: %+v %v", name, cp.Version, err)
-			}
-			revisions = append(revisions, cp.Version.Revision)
-			if cp.Version.Epoch != info.Participants[i].Epoch || cp.Version.Epoch == 0 {
-				t.Errorf("%s: epoch %d", name, cp.Version.Epoch)
-			}
+		owns := map[string]*client.Claim{
+			"a": attend(t, c, "a", participant("a", large)),
+			"b": attend(t, c, "b", participant("b", nil)),
 		}
-		if revisions[0] != revisions[1] || revisions[0] != info.Revision {
-			t.Errorf("revisions %v, decided at %d", revisions, info.Revision)
-		}
-		if i == 1 { // the handles go on from what the transaction made
-			for name, own := range owns {
-				waitFor(t, name+" goes on", func() bool {
-					return own.Agent().Head() == info.Participants[map[string]int{"a": 0, "b": 1}[name]].Version
-				})
-				if _, err := own.Save(t.Context(), []byte("between")); err != nil {
-					t.Errorf("%s: %v", name, err)
+		for i := range 3 {
+			id := fmt.Sprint("yes-", i)
+			info, err := c.Transact(t.Context(), client.Txn{ID: id, Participants: tasks("a", "b")})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var revisions []hawser.Revision
+			for i, name := range []string{"a", "b"} {
+				cp, err := c.Agent(name).Restore(t.Context())
+				if err != nil || !strings.HasSuffix(string(cp.State), id) || cp.Version.Txn != id || cp.Version.Number != info.Participants[i].Version {
+					t.Fatalf("%s: %+v %v", name, cp.Version, err)
+				}
+				revisions = append(revisions, cp.Version.Revision)
+				if cp.Version.Epoch != info.Participants[i].Epoch || cp.Version.Epoch == 0 {
+					t.Errorf("%s: epoch %d", name, cp.Version.Epoch)
+				}
+			}
+			if revisions[0] != revisions[1] || revisions[0] != info.Revision {
+				t.Errorf("revisions %v, decided at %d", revisions, info.Revision)
+			}
+			if i == 1 { // the handles go on from what the transaction made
+				for name, own := range owns {
+					waitFor(t, name+" goes on", func() bool {
+						return own.Agent().Head() == info.Participants[map[string]int{"a": 0, "b": 1}[name]].Version
+					})
+					if _, err := own.Save(t.Context(), []byte("between")); err != nil {
+						t.Errorf("%s: %v", name, err)
+					}
 				}
 			}
 		}
-	}
-	_, err := c.Transact(t.Context(), client.Txn{ID: "no-1", Participants: tasks("a", "b")})
-	var aborted *hawser.TxnAbortedError
-	if !errors.As(err, &aborted) || aborted.Txn.Participants[1].Vote != hawser.VoteNo || aborted.Txn.Participants[1].Reason != "no funds" {
-		t.Fatalf("%v", err)
-	}
-	waitFor(t, "all are told", func() bool {
-		mu.Lock()
-		defer mu.Unlock()
-		return told["yes-2 a"] == "committed 5;" && told["yes-2 b"] == "committed 4;" && told["no-1 b"] == "" && (told["no-1 a"] == "rolled back;")
+		_, err := c.Transact(t.Context(), client.Txn{ID: "no-1", Participants: tasks("a", "b")})
+		var aborted *hawser.TxnAbortedError
+		if !errors.As(err, &aborted) || aborted.Txn.Participants[1].Vote != hawser.VoteNo || aborted.Txn.Participants[1].Reason != "no funds" {
+			t.Fatalf("%v", err)
+		}
+		waitFor(t, "all are told", func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			return told["yes-2 a"] == "committed 5;" && told["yes-2 b"] == "committed 4;" && told["no-1 b"] == "" && (told["no-1 a"] == "rolled back;")
+		})
+		if _, err := owns["a"].Save(t.Context(), []byte("free again")); err != nil {
+			t.Error(err)
+		}
+		awaitDone(t, c, "yes-2")
 	})
-	if _, err := owns["a"].Save(t.Context(), []byte("free again")); err != nil {
-		t.Error(err)
-	}
-	awaitDone(t, c, "yes-2")
 }
 
 // Claim: two transactions over the same agents in opposite order are both committed, pair
 // after pair, and forty at once. If they waited for each other, one would run out of time.
 func TestTransact_CrossingCommit(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.StartCluster(t, 3).Client()
-	for _, name := range []string{"a", "b"} {
-		attend(t, c, name, client.Participant{Prepare: func(_ context.Context, req client.TxnRequest) ([]byte, error) { return []byte(req.ID.ID), nil }})
-	}
-	cross := func(pairs int) {
-		var group sync.WaitGroup
-		for range pairs {
-			for _, order := range [][]string{{"a", "b"}, {"b", "a"}} {
-				group.Go(func() {
-					if _, err := c.Transact(t.Context(), client.Txn{Participants: tasks(order...), Timeout: time.Minute}); err != nil {
-						t.Error(err)
-					}
-				})
-			}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3).Client()
+		for _, name := range []string{"a", "b"} {
+			attend(t, c, name, client.Participant{Prepare: func(_ context.Context, req client.TxnRequest) ([]byte, error) { return []byte(req.ID.ID), nil }})
 		}
-		group.Wait()
-	}
-	for range 10 {
-		cross(1)
-	}
-	cross(20)
+		cross := func(pairs int) {
+			var group sync.WaitGroup
+			for range pairs {
+				for _, order := range [][]string{{"a", "b"}, {"b", "a"}} {
+					group.Go(func() {
+						if _, err := c.Transact(t.Context(), client.Txn{Participants: tasks(order...), Timeout: time.Minute}); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+			}
+			group.Wait()
+		}
+		for range 10 {
+			cross(1)
+		}
+		cross(20)
+	})
 }
 
 // Claim: a transaction that a participant does not answer is aborted at its
@@ -169,24 +172,25 @@ func TestTransact_CrossingCommit(t *testing.T) {
 // agent that had voted is free then.
 func TestTransact_DeadlineFreesWhoVoted(t *testing.T) {
 	long.Medium(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 3)
-	c := cluster.Client()
-	if _, err := c.Agent("silent").Save(t.Context(), []byte("1")); err != nil {
-		t.Fatal(err)
-	}
-	own := attend(t, c, "a", client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) { return []byte("x"), nil }})
-	const timeout = 3 * time.Second
-	begin := time.Now()
-	time.AfterFunc(time.Second, func() { cluster.KillLeader() })
-	_, err := c.Transact(t.Context(), client.Txn{ID: "t", Participants: tasks("a", "silent"), Timeout: timeout})
-	// The deadline is on the cluster's clock, which may be a little behind.
-	if took := time.Since(begin); !errors.Is(err, hawser.ErrTxnAborted) || took < timeout-time.Second || took > timeout+2*time.Second {
-		t.Fatalf("%v after %v", err, took)
-	}
-	if _, err := own.Save(t.Context(), []byte("free again")); err != nil {
-		t.Error(err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 3)
+		c := cluster.Client()
+		if _, err := c.Agent("silent").Save(t.Context(), []byte("1")); err != nil {
+			t.Fatal(err)
+		}
+		own := attend(t, c, "a", client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) { return []byte("x"), nil }})
+		const timeout = 3 * time.Second
+		begin := time.Now()
+		time.AfterFunc(time.Second, func() { cluster.KillLeader() })
+		_, err := c.Transact(t.Context(), client.Txn{ID: "t", Participants: tasks("a", "silent"), Timeout: timeout})
+		// The deadline is on the cluster's clock, which may be a little behind.
+		if took := time.Since(begin); !errors.Is(err, hawser.ErrTxnAborted) || took < timeout-time.Second || took > timeout+2*time.Second {
+			t.Fatalf("%v after %v", err, took)
+		}
+		if _, err := own.Save(t.Context(), []byte("free again")); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // Claim: from the yes to the decision the agent takes no other write; an
@@ -223,60 +227,61 @@ func TestTransact_ManualLocksUntilDecided(t *testing.T) {
 // them up.
 func TestTransact_DecisionBeforeTheAnswerToTheVote(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	late := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		err := invoke(ctx, method, req, reply, cc, opts...)
-		vote := strings.HasSuffix(method, "/Vote")
-		if save, ok := req.(*hawserv1.SaveRequest); vote || ok && save.GetVote() != nil {
-			<-ctx.Done()
-			return ctx.Err()
-		}
-		return err
-	}
-	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(late)}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	if _, err := c.Agent("a").Save(t.Context(), []byte("1")); err != nil {
-		t.Fatal(err)
-	}
-	var mu sync.Mutex
-	told := map[string]string{}
-	note := func(id, what string) {
-		mu.Lock()
-		defer mu.Unlock()
-		told[id] += what
-	}
-	own := attend(t, c, "a", client.Participant{
-		Prepare: func(_ context.Context, req client.TxnRequest) ([]byte, error) {
-			if req.ID.ID == "same" {
-				return nil, nil
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1)
+		late := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			err := invoke(ctx, method, req, reply, cc, opts...)
+			vote := strings.HasSuffix(method, "/Vote")
+			if save, ok := req.(*hawserv1.SaveRequest); vote || ok && save.GetVote() != nil {
+				<-ctx.Done()
+				return ctx.Err()
 			}
-			return []byte(req.ID.ID), nil
-		},
-		Commit: func(_ context.Context, id hawser.TxnID, version uint64) error {
-			note(id.ID, fmt.Sprint("commit ", version))
-			return nil
-		},
-		Rollback: func(_ context.Context, id hawser.TxnID) error { note(id.ID, "rollback"); return nil },
-	})
-	for id, want := range map[string]string{"same": "commit 0", "next": "commit 2"} {
-		if _, err := c.Transact(t.Context(), client.Txn{ID: id, Participants: tasks("a"), Timeout: 5 * time.Second}); err != nil {
+			return err
+		}
+		c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(late)}})
+		if err != nil {
 			t.Fatal(err)
 		}
-		awaitDone(t, c, id)
-		mu.Lock()
-		if told[id] != want {
-			t.Errorf("%s: was told %q, want %q", id, told[id], want)
+		t.Cleanup(func() { _ = c.Close() })
+		if _, err := c.Agent("a").Save(t.Context(), []byte("1")); err != nil {
+			t.Fatal(err)
 		}
-		mu.Unlock()
-	}
-	waitFor(t, "the handle goes on", func() bool { return own.Agent().Head() == 2 })
-	if _, err := own.Save(t.Context(), []byte("after")); err != nil {
-		t.Error(err)
-	}
+		var mu sync.Mutex
+		told := map[string]string{}
+		note := func(id, what string) {
+			mu.Lock()
+			defer mu.Unlock()
+			told[id] += what
+		}
+		own := attend(t, c, "a", client.Participant{
+			Prepare: func(_ context.Context, req client.TxnRequest) ([]byte, error) {
+				if req.ID.ID == "same" {
+					return nil, nil
+				}
+				return []byte(req.ID.ID), nil
+			},
+			Commit: func(_ context.Context, id hawser.TxnID, version uint64) error {
+				note(id.ID, fmt.Sprint("commit ", version))
+				return nil
+			},
+			Rollback: func(_ context.Context, id hawser.TxnID) error { note(id.ID, "rollback"); return nil },
+		})
+		for id, want := range map[string]string{"same": "commit 0", "next": "commit 2"} {
+			if _, err := c.Transact(t.Context(), client.Txn{ID: id, Participants: tasks("a"), Timeout: 5 * time.Second}); err != nil {
+				t.Fatal(err)
+			}
+			awaitDone(t, c, id)
+			mu.Lock()
+			if told[id] != want {
+				t.Errorf("%s: was told %q, want %q", id, told[id], want)
+			}
+			mu.Unlock()
+		}
+		waitFor(t, "the handle goes on", func() bool { return own.Agent().Head() == 2 })
+		if _, err := own.Save(t.Context(), []byte("after")); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // Claim: what became of a prepared id is told for one of this generation, and is
@@ -367,18 +372,20 @@ func TestTransact_JoinedByIDAndDeadline(t *testing.T) {
 // Claim: whoever began a transaction that runs out of time is told that it was aborted,
 // though its record may be gone before anybody has looked.
 func TestTransact_RunsOutOfTime(t *testing.T) {
-	c := hawsertest.StartCluster(t, 3).Client()
-	if _, err := c.Agent("a").Save(t.Context(), []byte("{}")); err != nil {
-		t.Fatal(err)
-	}
-	var group sync.WaitGroup
-	defer group.Wait()
-	for range 100 {
-		group.Go(func() {
-			_, err := c.Transact(t.Context(), client.Txn{Participants: tasks("a"), Timeout: 700 * time.Millisecond})
-			if !errors.Is(err, hawser.ErrTxnAborted) {
-				t.Error(err)
-			}
-		})
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3).Client()
+		if _, err := c.Agent("a").Save(t.Context(), []byte("{}")); err != nil {
+			t.Fatal(err)
+		}
+		var group sync.WaitGroup
+		defer group.Wait()
+		for range 100 {
+			group.Go(func() {
+				_, err := c.Transact(t.Context(), client.Txn{Participants: tasks("a"), Timeout: 700 * time.Millisecond})
+				if !errors.Is(err, hawser.ErrTxnAborted) {
+					t.Error(err)
+				}
+			})
+		}
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/released"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: the data of a release keeps its feature level under a hold, until the command or the time
@@ -23,7 +24,7 @@ func TestNode_HoldsAnUpgrade(t *testing.T) {
 	long.Medium(t)
 	start := func(t *testing.T, commit string, hold time.Duration) *hawsertest.Cluster {
 		t.Helper()
-		return hawsertest.StartCluster(t, 1, func(cfg *cluster.Config) {
+		return simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
 			if cfg.HoldUpgrade = hold; commit != "" {
 				cfg.DataDir = released.Data(t, commit)
 			}
@@ -41,24 +42,27 @@ func TestNode_HoldsAnUpgrade(t *testing.T) {
 		})
 	}
 	t.Run("by command", func(t *testing.T) {
-		t.Parallel()
-		c := start(t, "bc06c10a", cluster.HoldUntilFinished)
-		await(t, c, true)
-		time.Sleep(1500 * time.Millisecond) // without the hold the level rises within a second
-		await(t, c, true)
-		for range 2 {
-			if level, err := c.Client().Cluster().FinishUpgrade(t.Context()); err != nil || level != fsm.MaxLevel {
-				t.Fatalf("level %d: %v", level, err)
+		simtest.Run(t, func(t *testing.T) {
+			c := start(t, "bc06c10a", cluster.HoldUntilFinished)
+			await(t, c, true)
+			time.Sleep(1500 * time.Millisecond) // without the hold the level rises within a second
+			await(t, c, true)
+			for range 2 {
+				if level, err := c.Client().Cluster().FinishUpgrade(t.Context()); err != nil || level != fsm.MaxLevel {
+					t.Fatalf("level %d: %v", level, err)
+				}
 			}
-		}
-		await(t, c, false)
+			await(t, c, false)
+		})
 	})
 	t.Run("by time", func(t *testing.T) {
-		t.Parallel()
-		await(t, start(t, "bc06c10a", time.Second), false)
+		simtest.Run(t, func(t *testing.T) {
+			await(t, start(t, "bc06c10a", time.Second), false)
+		})
 	})
 	t.Run("new cluster", func(t *testing.T) {
-		t.Parallel()
-		await(t, start(t, "", cluster.HoldUntilFinished), false)
+		simtest.Run(t, func(t *testing.T) {
+			await(t, start(t, "", cluster.HoldUntilFinished), false)
+		})
 	})
 }

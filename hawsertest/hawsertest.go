@@ -254,16 +254,16 @@ func (c *Cluster) AwaitReady(i int) {
 // last error after two minutes.
 func (c *Cluster) Eventually(what string, check func() error) {
 	c.t.Helper()
-	deadline := time.Now().Add(readyTime)
+	began := time.Now()
 	for {
 		err := check()
 		if err == nil {
 			return
 		}
-		if time.Now().After(deadline) {
+		if time.Since(began) > readyTime {
 			c.t.Fatalf("hawsertest: %s: not within %v: %v", what, readyTime, err)
 		}
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(min(10*time.Millisecond+time.Since(began)/10, 250*time.Millisecond)) // a long wait needs fewer checks
 	}
 }
 

@@ -6,6 +6,7 @@ package scripted
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/simdisk"
 	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/wire"
@@ -41,9 +43,9 @@ func startReal(t testing.TB) (*grpc.ClientConn, wire.ClusterID) {
 	}
 	t.Cleanup(func() { _ = conn.Close() })
 	var status *hawserv1.StatusResponse
-	real.Eventually("the node says that it is ready", func() (err error) {
-		if status, err = hawserv1.NewClusterClient(conn).Status(t.Context(), &hawserv1.StatusRequest{}); err == nil && !status.GetReady() {
-			err = errors.New(status.GetReason())
+	real.Eventually("the node is ready, at the newest feature level", func() (err error) {
+		if status, err = hawserv1.NewClusterClient(conn).Status(t.Context(), &hawserv1.StatusRequest{}); err == nil && (!status.GetReady() || status.GetFeatureLevel() < fsm.MaxLevel) {
+			err = fmt.Errorf("its status is %v", status)
 		}
 		return err
 	})

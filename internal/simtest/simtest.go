@@ -12,12 +12,12 @@
 //	}
 //
 // Virtual time stands still while a goroutine waits for a real socket, a process or a mutex. So a
-// test reaches its nodes through [Dial], and holds no mutex while it sleeps.
+// test reaches its nodes through [Client], [Conn] or http.DefaultClient, and holds no mutex while it
+// sleeps. Outside a bubble every function of this package uses the machine's network.
 package simtest
 
 import (
-	"context"
-	"net"
+	"net/http"
 	"net/netip"
 	"runtime"
 	"sync/atomic"
@@ -25,10 +25,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc"
-
-	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/simnet"
 	"github.com/hawserdb/hawser/internal/virtual"
 )
@@ -41,8 +37,11 @@ var loopback atomic.Pointer[simnet.Host]
 func Bubble(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	t.Setenv("SIMTEST", "bubble") // panics in a parallel test
+	machine := http.DefaultClient.Transport
+	http.DefaultClient.Transport = &http.Transport{DialContext: dial, DisableKeepAlives: true, DisableCompression: true}
 	virtual.Time = true
 	defer func() {
+		http.DefaultClient.Transport = machine
 		loopback.Store(nil)
 		virtual.Time = false
 		runtime.GC() // the second collection empties the pools
@@ -68,32 +67,4 @@ func Run(t *testing.T, f func(t *testing.T)) {
 	}
 	t.Parallel()
 	f(t)
-}
-
-// StartCluster is hawsertest.StartCluster on the network of the bubble, if one runs.
-func StartCluster(t testing.TB, n int, options ...hawsertest.Option) *hawsertest.Cluster {
-	t.Helper()
-	return hawsertest.StartCluster(t, n, append(options, Ports)...)
-}
-
-// Ports gives a node the network of the bubble, if one runs.
-func Ports(cfg *cluster.Config) {
-	if host := loopback.Load(); host != nil {
-		cfg.Tuning.Ports = host
-	}
-}
-
-// Dial connects on the network of the bubble, or on the machine's if no bubble runs.
-func Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if host := loopback.Load(); host != nil {
-		return host.DialContext(ctx, network, address)
-	}
-	return new(net.Dialer).DialContext(ctx, network, address)
-}
-
-// DialOptions make a client use [Dial].
-func DialOptions() []grpc.DialOption {
-	return []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-		return Dial(ctx, "tcp", address)
-	})}
 }
