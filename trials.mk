@@ -45,11 +45,11 @@ takeover: ## kill the owner of an agent TRIALS (50) times, and judge how soon it
 	$(GO) test -count=1 -v -timeout 60m -run '^TestTakeover_Trials$$' ./cmd/hawser -args -takeover.trials=$(or $(TRIALS),50)
 	$(GO) test -count=1 -v -timeout 60m -run '^TestRun_CrashToNextStep$$' ./client/agent -args -crash.trials=$(or $(TRIALS),50)
 
-claims-judge: ## kill and freeze the active of three instances FAULTS (40) times, while a judge reads who has saved
-	$(GO) test -count=1 -v -timeout 60m -run '^TestClaims_Judge$$' ./cmd/hawser -args -judge.faults=$(or $(FAULTS),40)
+claims-judge: ## kill and freeze the owners of agents for DURATION (2m), and check who has saved
+	$(GO) run ./jepsen -duration $(or $(DURATION),2m) -workloads claims,leases -faults kill-client,pause-client
 
 bank: ## move money between agents while processes and nodes are killed, for DURATION (2m)
-	$(GO) test -count=1 -v -timeout 60m -run '^TestBank$$' ./cmd/hawser -args -bank.duration=$(or $(DURATION),2m) -bank.clients=32 -bank.transfers=300
+	$(GO) run ./jepsen -duration $(or $(DURATION),2m) -workloads bank -faults kill-client,kill-one,kill-leader
 
 messages: ## send COUNT (10000) messages through three agents whose processes are killed at random, each once
 	$(GO) test -count=1 -v -timeout 60m -run '^TestMessages_Pipeline$$' ./cluster -args -pipeline.processes -pipeline.messages=$(or $(COUNT),10000)

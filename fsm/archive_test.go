@@ -210,7 +210,7 @@ func comparableItems(t *testing.T, items [][]byte) (parsed []snapshot.Item) {
 // Claim: 100,000 messages and as many effects are exported and restored in a few MiB of memory: what one
 // agent's journal needs, not what all have. Method: the heap after a collection, now and then.
 func TestArchive_ManyInLittleMemory(t *testing.T) {
-	long.Medium(t)
+	long.Test(t)
 	const agents, each, most = 10, 10_000, 48 << 20
 	var agentItems, work [][]byte
 	add := func(to *[][]byte, item snapshot.Item) { *to = append(*to, snapshot.AppendItem(nil, item)) }

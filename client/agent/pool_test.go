@@ -246,7 +246,6 @@ func TestRunPool_FailedAndDoneStay(t *testing.T) {
 }
 
 func TestRunPool_Refuses(t *testing.T) {
-	long.Test(t)
 	if err := agent.RunPool(t.Context(), nil, agent.Pool[tally]{Prefix: "crew"}); !errors.Is(err, hawser.ErrInvalid) {
 		t.Errorf("without New: %v", err)
 	}

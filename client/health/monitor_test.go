@@ -19,7 +19,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client/health"
-	"github.com/hawserdb/hawser/internal/long"
 )
 
 var errBroken = errors.New("broken")
@@ -288,7 +287,6 @@ func TestMonitor_Handler(t *testing.T) {
 
 // Claim: the names in the JSON are as documented: programs read them.
 func TestReport_JSON(t *testing.T) {
-	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		m := start(t, health.Config{Progress: time.Minute, Checks: []health.Check{
 			{Name: "a", ReadyOnly: true, Run: func(context.Context) error { time.Sleep(time.Millisecond); return errBroken }},

@@ -21,6 +21,7 @@ import (
 func TestProcesses_Health(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 3)
+	f.inProcess = true
 	for _, command := range []string{"health", "anomalies"} {
 		if out := f.want(t, 0, "", "agent", command, "-o", "json").stdout; strings.TrimSpace(out) != "[]" {
 			t.Errorf("%s of nobody: %s", command, out)

@@ -154,6 +154,7 @@ func TestProcesses_ConditionsAndExitCodes(t *testing.T) {
 func TestProcesses_RequestIDRepeats(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
+	f.inProcess = true
 	status := decode[statusView](t, f.want(t, codeOK, "", "cluster", "status", "-o", "json").stdout)
 	expect := uint64(0)
 	id := hawser.RequestID{

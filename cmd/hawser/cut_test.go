@@ -12,6 +12,7 @@ import (
 func TestProcesses_Cuts(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
+	f.inProcess = true
 	f.want(t, 0, "plan 1", "state", "save", "crew/planner")
 	f.want(t, 0, "draft 1", "state", "save", "crew/writer")
 

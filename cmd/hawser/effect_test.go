@@ -18,6 +18,7 @@ import (
 func TestProcesses_Effects(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
+	f.inProcess = true
 	f.want(t, 0, "state", "state", "save", "buyer")
 	c, err := client.Dial(client.Config{Endpoints: f.Endpoints()})
 	if err != nil {

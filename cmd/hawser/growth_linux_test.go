@@ -46,7 +46,7 @@ type growing struct {
 // clients save and restore some by chance; in the end all nodes are killed, and start again.
 // `make growth` goes up to a million agents, and prints what it measures.
 func TestGrowth(t *testing.T) {
-	long.Test(t)
+	long.Trial(t)
 	g := &growing{fleet: startFleet(t, 3)}
 	for range 4 {
 		g.conns = append(g.conns, g.dial(t, "growth"))

@@ -15,6 +15,7 @@ import (
 func TestProcesses_History(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
+	f.inProcess = true
 	f.want(t, 0, `{"step":1,"plan":["a"]}`, "state", "save", "planner")
 	f.want(t, 0, `{"step":2,"plan":["a","b"]}`, "state", "save", "planner")
 	f.want(t, 0, "binary\x00one", "state", "save", "worker", "--derived-from", "planner@1")
@@ -132,6 +133,7 @@ func TestProcesses_History(t *testing.T) {
 func TestProcesses_Retention(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 1)
+	f.inProcess = true
 	for i := range 5 {
 		f.want(t, 0, strings.Repeat("x", i+1), "state", "save", "crew/a")
 	}

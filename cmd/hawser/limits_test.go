@@ -14,6 +14,7 @@ import (
 func TestProcesses_Limits(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, 3)
+	f.inProcess = true
 	research := []string{"--namespace", "research"}
 	save := func(code int, namespace ...string) string {
 		t.Helper()

@@ -25,8 +25,14 @@ type result struct {
 // own and nothing on stdin.
 func command(t *testing.T, env map[string]string, args ...string) result {
 	t.Helper()
+	return commandReading(t, "", env, args...)
+}
+
+// commandReading is command with standard input.
+func commandReading(t *testing.T, stdin string, env map[string]string, args ...string) result {
+	t.Helper()
 	var stdout, stderr bytes.Buffer
-	code := run(t.Context(), append([]string{"hawser"}, args...), strings.NewReader(""), &stdout, &stderr, func(k string) string { return env[k] })
+	code := run(t.Context(), append([]string{"hawser"}, args...), strings.NewReader(stdin), &stdout, &stderr, func(k string) string { return env[k] })
 	return result{code, stdout.String(), stderr.String()}
 }
 

@@ -76,7 +76,7 @@ var works = []work{
 // and beside each kind of work by turns. `make neighbours` does it for longer, and prints
 // by how much the slowest hundredth becomes slower.
 func TestNeighbours(t *testing.T) {
-	long.Test(t)
+	long.Trial(t)
 	n := startNeighbourhood(t)
 	usual := &histogram.Histogram{}
 	beside := make([]histogram.Histogram, len(works))

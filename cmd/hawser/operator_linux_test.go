@@ -53,7 +53,7 @@ var chores = []struct {
 // repeats calls for a minute. `make operator` begins with nodes of the released version and goes
 // on for an hour.
 func TestOperator(t *testing.T) {
-	long.Test(t)
+	long.Trial(t)
 	dir := t.TempDir()
 	plan, err := procs.PlanFree(dir, 3)
 	if err != nil {

@@ -60,7 +60,7 @@ var mishaps = []struct {
 // Claim: no fault of a bad week costs an acknowledged save, an archive, a version that retention
 // keeps, a deleted agent that can come back, or a token. Calls fail only where the manual says so.
 func TestOperator_BadWeek(t *testing.T) {
-	long.Test(t)
+	long.Trial(t)
 	w := beginBadWeek(t)
 	for _, state := range []string{"first", "second"} {
 		w.must(t, state, "state", "save", "kept/a")

@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/hawserdb/hawser/internal/long"
 )
 
 // trouble is something that keeps agents from going on, from one time to another.
@@ -152,7 +150,6 @@ Everything ran on one machine with %d cores%s. ` + "`make outages DURATION=10m`"
 // Claim: an agent waits from the end of the last trouble to its next answer, and standing
 // still between two troubles counts as well.
 func TestOutages_Waits(t *testing.T) {
-	long.Test(t)
 	began := time.Now()
 	at := func(seconds ...int) (times []time.Time) {
 		for _, s := range seconds {

@@ -74,6 +74,9 @@ func builtBinary(t *testing.T) string {
 type fleet struct {
 	*procs.Cluster
 	bin, dir, secret string
+	// inProcess runs command lines in the test's own process, at a fifth of the cost. It is not for
+	// commands that start programs or take signals.
+	inProcess bool
 }
 
 // startFleet starts a cluster and waits until every node is ready. It is
@@ -127,7 +130,11 @@ func (f *fleet) waitReady(t *testing.T) {
 // hawser runs a command line against all nodes.
 func (f *fleet) hawser(t *testing.T, stdin string, args ...string) result {
 	t.Helper()
-	return execute(t, f.bin, stdin, []string{"HAWSER_ENDPOINTS=" + strings.Join(f.Endpoints(), ",")}, args...)
+	endpoints := strings.Join(f.Endpoints(), ",")
+	if f.inProcess {
+		return commandReading(t, stdin, map[string]string{"HAWSER_ENDPOINTS": endpoints}, args...)
+	}
+	return execute(t, f.bin, stdin, []string{"HAWSER_ENDPOINTS=" + endpoints}, args...)
 }
 
 // want runs a command line and fails the test unless it ends with the code.

@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"math/rand/v2"
 	"os"
@@ -25,10 +24,7 @@ import (
 	"github.com/hawserdb/hawser/internal/long"
 )
 
-var (
-	takeoverTrials = flag.Int("takeover.trials", 1, "kills of an owner in TestTakeover_Trials")
-	judgeFaults    = flag.Int("judge.faults", 3, "kills and freezes of the active instance in TestClaims_Judge")
-)
+var takeoverTrials = flag.Int("takeover.trials", 1, "kills of an owner in TestTakeover_Trials")
 
 // instance is a process that owns an agent, or waits for it: the program with a
 // command under it, each in a process group of its own.
@@ -129,93 +125,6 @@ func TestTakeover_Trials(t *testing.T) {
 	if late > commandLimit || len(took) >= 50 && (middle > 1100*time.Millisecond || late > 1300*time.Millisecond) {
 		t.Errorf("p50 %v and p99 %v, wanted are 1.1 s and 1.3 s", middle, late)
 	}
-}
-
-// Three instances of one agent save as fast as they can, whoever owns it; the
-// active one is killed, or frozen for longer than its time to live, again and
-// again. A judge reads the log of events: no save is there but under the fence
-// of the claim that was live at that point, and fences only grow.
-func TestClaims_Judge(t *testing.T) {
-	long.Test(t)
-	f := startFleet(t, 3)
-	judge := f.dial(t, "judge")
-	ctx, cancel := context.WithCancel(t.Context())
-	verdict := make(chan error, 1)
-	counts := make(chan [2]int, 1)
-	watching := make(chan struct{})
-	go func() { verdict <- judgeEvents(ctx, judge, watching, counts) }()
-	<-watching
-	// What an instance that was frozen had in hand it tries when it is thawed.
-	const script = `while :; do date +%s%N | $HAWSER state save judged --overwrite --timeout 2s >/dev/null 2>&1; done`
-	start := func(name string) *instance { return f.instance(t, name, "judged", script) }
-	instances := map[string]*instance{"i1": start("i1"), "i2": start("i2"), "i3": start("i3")}
-	active := ""
-	for n := range *judgeFaults {
-		active = owner(t, judge, "judged", active)
-		time.Sleep(rand.N(400 * time.Millisecond))
-		i := instances[active]
-		if n%2 == 0 {
-			i.strike(syscall.SIGKILL)
-			<-i.done
-			owner(t, judge, "judged", active)
-			instances[active] = start(active)
-			continue
-		}
-		i.strike(syscall.SIGSTOP)
-		owner(t, judge, "judged", active)
-		time.Sleep(300 * time.Millisecond)
-		i.strike(syscall.SIGCONT)
-		<-i.done // it has found that it is deposed
-		instances[active] = start(active)
-	}
-	time.Sleep(300 * time.Millisecond)
-	cancel()
-	if err := <-verdict; err != nil {
-		t.Fatal(err)
-	}
-	seen := <-counts
-	t.Logf("%d faults: %d saves under %d claims, none by a deposed instance", *judgeFaults, seen[0], seen[1])
-	if seen[0] < *judgeFaults || seen[1] <= *judgeFaults {
-		t.Errorf("%d saves under %d claims: too few for a verdict", seen[0], seen[1])
-	}
-}
-
-// judgeEvents reads the log of events until ctx ends.
-func judgeEvents(ctx context.Context, c *client.Client, watching chan<- struct{}, counts chan<- [2]int) error {
-	var live, newest uint64
-	var seen [2]int
-	defer func() { counts <- seen }()
-	begun := false
-	for batch, err := range c.Watch(ctx, client.Name("judged")) {
-		if ctx.Err() != nil {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		if !begun {
-			begun = true
-			close(watching)
-		}
-		for _, e := range batch.Events {
-			switch e.Kind { //nolint:exhaustive // the others say nothing of owners
-			case hawser.EventClaimGranted:
-				if live != 0 || e.Token <= newest {
-					return errors.New("granted while another claim is live, or with an old fence: " + e.Instance)
-				}
-				live, newest = e.Token, e.Token
-				seen[1]++
-			case hawser.EventClaimEnded:
-				live = 0
-			case hawser.EventVersionSaved:
-				if e.Token == 0 || e.Token != live {
-					return errors.New("a save that is not the live owner's: " + e.Instance)
-				}
-				seen[0]++
-			}
-		}
-	}
-	return nil
 }
 
 // An owner that was paused (SIGSTOP) for longer than its time to live finds that out when it is

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package long marks the tests that "make test" leaves out. "make long" runs all of them.
+// Package long marks the tests that "make test" leaves out. "make long" runs all of them except the trials.
 package long
 
 import (
@@ -24,4 +24,11 @@ func Test(t testing.TB) {
 	if testing.Short() || os.Getenv("LONG_TESTS") == "off" { //nolint:forbidigo // go test has no second flag like -short
 		t.Skip("left to make long")
 	}
+}
+
+// Trial marks a rehearsal or a measurement that has its own target in trials.mk. Only that target
+// runs it: .ci/long looks for Test.
+func Trial(t testing.TB) {
+	t.Helper()
+	Test(t)
 }

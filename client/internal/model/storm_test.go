@@ -29,7 +29,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testseed"
 )
 
-var modelTime = flag.Duration("model.time", 8*time.Second, "for how long TestRun_Model begins new crews")
+var modelTime = flag.Duration("model.time", 4*time.Second, "for how long TestRun_Model begins new crews")
 
 const (
 	// stormFile exists while steps hang and die. bankFile has a line for each call to the outside.
