@@ -5,6 +5,8 @@ package client
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/binary"
 	"fmt"
 	"iter"
 	"slices"
@@ -162,6 +164,9 @@ func list[T any](o readOptions, fetch page[T]) iter.Seq2[T, error] {
 			if o.rest != nil {
 				*o.rest = next
 			}
+			if next != "" && o.looked != nil && !o.looked(pageEnd(next)) {
+				return
+			}
 			if left -= len(items); next == "" || o.limit > 0 && left <= 0 {
 				return
 			}
@@ -180,6 +185,19 @@ func advance(after *uint64, last uint64, more bool) string {
 		return ""
 	}
 	return strconv.FormatUint(last, 10)
+}
+
+// pageEnd returns the name after which a page token resumes, "" for a token of another format than
+// that in cluster/service/page.go.
+func pageEnd(token string) string {
+	b, err := base64.RawURLEncoding.DecodeString(token)
+	if err != nil || len(b) < 2 || b[0] != 1 {
+		return ""
+	}
+	if _, n := binary.Uvarint(b[2:]); n > 0 && len(b) >= 2+n+8 {
+		return string(b[2+n+4 : len(b)-4])
+	}
+	return ""
 }
 
 func failed[T any](err error) iter.Seq2[T, error] {

@@ -108,6 +108,7 @@ type readOptions struct {
 	version     uint64 // 0 for the head
 	limit       int    // 0 for all
 	rest        *string
+	looked      func(to string) bool
 	noMessages  bool
 	isForCache  bool // the caller drops the state
 	labels      map[string]string
@@ -305,4 +306,11 @@ func Before(number uint64) ListOption {
 // [Client.Holdings] ignore it.
 func From(rest *string) ListOption {
 	return listOption(func(o *readOptions) { o.rest = rest })
+}
+
+// Looked has a list in the order of names tell how far it has looked. It is for [Client.Waiting], which may
+// read many agents between two items. The list calls more with the last name after each page
+// except the last. The list ends if more returns false, and [From] resumes it.
+func Looked(more func(to string) bool) ListOption {
+	return listOption(func(o *readOptions) { o.looked = more })
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/delta"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: a body can be the difference to the version in If-Match, through any node. One that
@@ -195,8 +196,42 @@ func TestWaitingAndHistory(t *testing.T) {
 }
 
 type waitingList struct {
-	Waiting []struct{ Kind, Agent, ID, Text string }
-	Next    string
+	Waiting  []struct{ Kind, Agent, ID, Text string }
+	Next     string
+	LookedTo string `json:"looked_to"`
+}
+
+// Claim: a list of what waits says how far it has looked, also where it has found nothing, and goes on
+// from there. Method: a node looks at 5,000 agents for a page, and one more agent asks.
+func TestWaiting_SaysHowFar(t *testing.T) {
+	long.Medium(t)
+	c := hawsertest.StartCluster(t, 1)
+	a, conn := serve(t, c, 0), c.Client()
+	for first := 0; first < 5000; first += 50 {
+		var saves []client.Saving
+		for i := range 50 {
+			saves = append(saves, client.SaveOf(conn.Agent(fmt.Sprintf("crew/%04d", first+i)), []byte("{}")))
+		}
+		if _, err := conn.SaveAll(t.Context(), saves...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"runs/1", "runs/2"} {
+		a.call("PUT", "/v1/state/"+name, "{}", "Hawser-Label: run=waiting").want(t, 201, "")
+	}
+	var rest, lookedTo string
+	for w, err := range conn.Waiting(t.Context(), "", client.From(&rest), client.Looked(func(to string) bool { lookedTo = to; return false })) {
+		t.Fatalf("the list went on to %+v, %v", w, err)
+	}
+	if lookedTo != "crew/4999" {
+		t.Errorf("looked to %q", lookedTo)
+	}
+	var first, last waitingList
+	a.call("GET", "/v1/waiting?limit=1&page="+rest, "").want(t, 200, "").decode(t, &first)
+	a.call("GET", "/v1/waiting?page="+first.Next, "").want(t, 200, "").decode(t, &last)
+	if len(first.Waiting) != 1 || first.LookedTo != "runs/1" || len(last.Waiting) != 1 || last.LookedTo != "" || last.Next != "" {
+		t.Errorf("the next pages: %+v, %+v", first, last)
+	}
 }
 
 // Claim: a person answers what a durable run asks, after which a worker finds it, and a question to an agent that

@@ -8,7 +8,11 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
 )
+
+// lookTime is how long a request looks for what waits before it answers with what it has.
+const lookTime = time.Second
 
 type waitingRequest struct {
 	space
@@ -30,8 +34,9 @@ type waiting struct {
 }
 
 type waitingAnswer struct {
-	Waiting []waiting `json:"waiting" doc:"by the names of the agents"`
-	Next    string    `json:"next" doc:"the page to ask for next, empty after the last"`
+	Waiting  []waiting `json:"waiting" doc:"by the names of the agents"`
+	Next     string    `json:"next" doc:"the page to ask for next, empty after the last; a page before the last may be short or empty"`
+	LookedTo string    `json:"looked_to,omitempty" doc:"the last agent that was looked at, if another page follows"`
 }
 
 // waits lists what waits for a person.
@@ -40,9 +45,16 @@ func (s *Server) waits(ctx context.Context, in *waitingRequest) (*waitingAnswer,
 	if err != nil {
 		return nil, err
 	}
-	next := in.Page
-	found, err := collect(c.Waiting(ctx, in.Prefix, in.listOptions(in.paged, &next)...), viewWaiting)
-	return &waitingAnswer{found, next}, err
+	answer, begun := &waitingAnswer{Next: in.Page}, time.Now()
+	looked := client.Looked(func(to string) bool {
+		answer.LookedTo = to
+		return time.Since(begun) < lookTime
+	})
+	answer.Waiting, err = collect(c.Waiting(ctx, in.Prefix, append(in.listOptions(in.paged, &answer.Next), looked)...), viewWaiting)
+	if answer.Next == "" {
+		answer.LookedTo = ""
+	}
+	return answer, err
 }
 
 func viewWaiting(w hawser.Waiting) waiting {

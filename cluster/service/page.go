@@ -23,7 +23,8 @@ import (
 //	rest     last item of the page before
 //	4 bytes  CRC-32C of all before
 //
-// It is opaque to callers and good at any node. The checksums catch a token
+// It is good at any node, and opaque to callers except client.Looked, which reads the last item.
+// The checksums catch a token
 // of another list and a damaged one; they are no protection against a forged
 // one, which can only make a list start elsewhere.
 type page struct {

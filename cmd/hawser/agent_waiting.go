@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -37,7 +38,7 @@ Examples:
    hawser agent waiting crew -o json`,
 		Flags: []cli.Flag{limitFlag()},
 		Action: listed(p, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Waiting, error] {
-			return conn.Waiting(ctx, c.Args().First(), beyond(limit))
+			return conn.Waiting(ctx, c.Args().First(), beyond(limit), p.tellLooked())
 		}, viewWaiting, columns[hawser.Waiting]{
 			[]string{"KIND", "AGENT", "WHAT", "SINCE", "INSTANCE", "TEXT"},
 			func(w hawser.Waiting) []string {
@@ -45,6 +46,18 @@ Examples:
 			},
 		}),
 	}
+}
+
+// tellLooked says on stderr, every two seconds, how far a list has come that reads all agents.
+func (p *program) tellLooked() client.ListOption {
+	told := time.Now()
+	return client.Looked(func(to string) bool {
+		if time.Since(told) >= 2*time.Second {
+			told = time.Now()
+			say(p.stderr, "hawser: looked as far as agent %q; a PREFIX makes it faster\n", to)
+		}
+		return true
+	})
 }
 
 // waitingView is something that waits as JSON. Keys are stable: add, never rename.
