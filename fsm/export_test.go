@@ -32,6 +32,12 @@ func CountKeys(t *testing.T, m *Machine) map[byte]int {
 	return counts
 }
 
+// PreloadSome is [Machine.Preload] of so many records, however few agents there are.
+func PreloadSome(m *Machine, records int) error {
+	_, err := m.preload(records)
+	return err
+}
+
 // PretendStaged makes the machine believe that so many bytes are staged.
 func PretendStaged(m *Machine, bytes uint64) {
 	m.applying.Lock()

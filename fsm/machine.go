@@ -150,6 +150,30 @@ func (m *Machine) Flush() error {
 	return s.db.Flush()
 }
 
+// Fewer than minPreload agents stay in the engine's cache. preloadStep records take about a millisecond.
+const minPreload, preloadStep = 10_000, 1000
+
+// Preload reads some agents into memory, and reports whether more are left. After a start, a Swap or
+// an import, the first save of each agent would otherwise search the disk. Apply waits meanwhile.
+func (m *Machine) Preload() (more bool, err error) {
+	if m.Info().Agents < minPreload {
+		return false, nil
+	}
+	return m.preload(preloadStep)
+}
+
+func (m *Machine) preload(records int) (more bool, err error) {
+	m.applying.Lock()
+	defer m.applying.Unlock()
+	err = m.withStore(func(db *engine.DB) error {
+		if state := m.published.Load().state; !state.Importing {
+			more, err = table.NewTx(db, m.recent, nil, state).Preload(records)
+		}
+		return err
+	})
+	return more, err
+}
+
 // Metrics returns numbers about the engine.
 func (m *Machine) Metrics() (engine.Metrics, error) {
 	s, err := m.acquire()

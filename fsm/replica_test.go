@@ -65,6 +65,9 @@ func (r *replica) seek() {
 func (r *replica) apply(n int) {
 	r.t.Helper()
 	entries := r.log[r.next:min(r.next+n, len(r.log))]
+	if err := fsm.PreloadSome(r.m, 1+r.next%50); err != nil {
+		r.t.Fatal(err)
+	}
 	before, _ := r.m.Applied()
 	out, err := r.m.Apply(entries)
 	if err != nil {

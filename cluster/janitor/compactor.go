@@ -31,6 +31,7 @@ const (
 type Store interface {
 	Metrics() (engine.Metrics, error)
 	Flush() error
+	Preload() (more bool, err error)
 	Pieces(size uint64) ([]engine.Range, error)
 	CompactPiece(ctx context.Context, piece engine.Range) error
 }
@@ -38,6 +39,8 @@ type Store interface {
 // Compactor gives back the disk of what was removed from a node's store. The
 // store does that by itself only where it happens to compact; after a pass of
 // retention that may be never. It works piece by piece, at a quarter of a core.
+//
+// Before each look it has the store preload its agents, at half a core, if that is due.
 //
 // Every node has one, whoever leads. It owns one goroutine.
 type Compactor struct {
@@ -68,10 +71,24 @@ func (c *Compactor) Runs() int64 { return c.runs.Load() }
 
 func (c *Compactor) run(ctx context.Context) {
 	lead.Every(ctx, lookEvery, func() {
+		c.preload(ctx)
 		if err := c.look(ctx); err != nil && ctx.Err() == nil {
 			c.logger.Warn("compacting the store failed", "error", err)
 		}
 	})
+}
+
+func (c *Compactor) preload(ctx context.Context) {
+	for {
+		began := time.Now()
+		more, err := c.store.Preload()
+		if err != nil && ctx.Err() == nil {
+			c.logger.Warn("reading agents into memory failed", "error", err)
+		}
+		if !more || !rest(ctx, time.Since(began)) {
+			return
+		}
+	}
 }
 
 func (c *Compactor) look(ctx context.Context) error {

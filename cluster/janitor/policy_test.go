@@ -157,8 +157,8 @@ func TestSight(t *testing.T) {
 
 // fakeStore has garbage that a compaction of all its pieces frees.
 type fakeStore struct {
-	garbage, compacted, flushed atomic.Int64
-	fail                        atomic.Bool
+	garbage, compacted, flushed, unloaded atomic.Int64
+	fail                                  atomic.Bool
 }
 
 func (s *fakeStore) Metrics() (engine.Metrics, error) {
@@ -166,6 +166,8 @@ func (s *fakeStore) Metrics() (engine.Metrics, error) {
 }
 
 func (s *fakeStore) Flush() error { s.flushed.Add(1); return nil }
+
+func (s *fakeStore) Preload() (bool, error) { return s.unloaded.Add(-1) > 0, nil }
 
 func (s *fakeStore) Pieces(uint64) ([]engine.Range, error) { return make([]engine.Range, 10), nil }
 
@@ -185,11 +187,15 @@ func (s *fakeStore) CompactPiece(context.Context, engine.Range) error {
 func TestCompactor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeStore{}
+		s.unloaded.Store(1000)
 		c := StartCompactor(s, slog.New(slog.DiscardHandler))
 		defer c.Close()
 		time.Sleep(time.Minute)
 		if c.Runs() != 0 || s.compacted.Load() != 0 {
 			t.Fatal("compacted without garbage")
+		}
+		if left := s.unloaded.Load(); left > 0 {
+			t.Errorf("%d steps of the preload are left", left)
 		}
 		s.garbage.Store(8 << 20)
 		s.fail.Store(true)

@@ -204,6 +204,10 @@ type Recent struct {
 	values packed
 	// events is the value that [Tx.LogEvents] is gathering.
 	events []byte
+	// loadFrom is the name at which [Tx.Preload] goes on, loadedBytes what it has kept.
+	loadFrom    []byte
+	loadedBytes int
+	isLoaded    bool
 }
 
 // NewRecent returns a Recent that keeps so many bytes of agents, 0 for the usual 128 MiB, and

@@ -28,6 +28,11 @@ type View interface {
 // head, and the number to go on from, 0 for the end. Long stretches that were
 // removed are crossed in growing steps.
 func numbers(v View, id hawser.AgentID, from, to uint64) (live []uint64, next uint64, err error) {
+	if from == to && to != 0 { // as for most saves of many agents: a list would cost more than the rest
+		if _, _, err := v.Path(id, to); err == nil {
+			return []uint64{to}, 0, nil
+		}
+	}
 	a, err := v.Agent(id)
 	if err != nil {
 		return nil, 0, err

@@ -1,0 +1,59 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package table
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/hawserdb/hawser"
+)
+
+// Preload reads the next agents into [Recent], with the nonces of their newest numbers, until it has read
+// about so many records. It reports whether more agents are left and have room. The Tx must have written nothing.
+func (tx *Tx) Preload(records int) (more bool, err error) {
+	r := tx.recent
+	if r.isLoaded {
+		return false, nil
+	}
+	r.isLoaded = true // also after an error
+	agents, err := tx.Source.Iter(append([]byte{PrefixAgent}, r.loadFrom...), []byte{PrefixAgent + 1})
+	if err != nil {
+		return false, err
+	}
+	chains, err := tx.Source.Iter([]byte{PrefixChain}, []byte{PrefixChain + 1})
+	if err != nil {
+		return false, errors.Join(err, agents.Close())
+	}
+	loaded, ok := make([]Agent, 0, records/2), false
+	for records > 0 && agents.Next() {
+		a := Agent{wasLive: true}
+		r.loadFrom, records = append(append(r.loadFrom[:0], agents.Key()[1:]...), 0), records-1
+		if a.ID, _ = SplitAgentKey(agents.Key()); Decode(agents.Value(), &a.AgentRecord) != nil || a.Live == 0 {
+			continue // the command that needs the agent reports that
+		}
+		tx.Key = VersionKey(tx.Key[:0], a.ID, a.Head)
+		if !ok || bytes.Compare(chains.Key(), tx.Key) < 0 { // mostly it is there already
+			ok = chains.Seek(tx.Key)
+		}
+		for ; ok && bytes.HasPrefix(chains.Key(), tx.Key[:len(tx.Key)-8]); ok = chains.Next() {
+			number, value := NumberOf(chains.Key()), chains.Value()
+			if records--; a.Head-number >= maxNonces || len(value) < ChainNonceAt+len(hawser.Nonce{}) {
+				break
+			}
+			a.Nonces.Found(number, hawser.Nonce(value[ChainNonceAt:]))
+			a.Nonces.Searched(a.Head - number + 1)
+		}
+		loaded = append(loaded, a)
+	}
+	if err := errors.Join(agents.Close(), chains.Close()); err != nil {
+		return false, err
+	}
+	for i := range loaded {
+		tx.keepAgent(&loaded[i])
+		r.loadedBytes += packedHead + len(tx.Key) + len(tx.Value)
+	}
+	r.isLoaded = records > 0 || r.loadedBytes >= r.agents.bytes
+	return !r.isLoaded, nil
+}
