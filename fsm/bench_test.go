@@ -110,6 +110,7 @@ func benchmarkAgents(b *testing.B, agents int) {
 	b.Helper()
 	const size = 16
 	d := newDriver(b, open(b, b.TempDir(), fsm.Options{}))
+	d.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel})
 	random := rand.NewChaCha8([32]byte{1})
 	save := func(n int, agent func(i int) int) {
 		commands := make([]fsm.Command, n)
@@ -143,6 +144,7 @@ func benchmarkAgents(b *testing.B, agents int) {
 	saves := float64(b.N * size)
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/saves, "ns/save")
 	b.ReportMetric(float64(after.CacheHits+after.CacheMisses-before.CacheHits-before.CacheMisses)/saves, "blocks/save")
+	b.ReportMetric(float64(after.CompactedBytes-before.CompactedBytes)/saves, "merged-B/save")
 }
 
 // BenchmarkWaiting looks for what waits at 100,000 agents, and finds nothing. A call looks at 5,000, as

@@ -21,6 +21,14 @@ const (
 	step = 2200
 )
 
+// What a save costs more on each node of a cluster with a million agents. With fewAgents it costs no
+// more than with a thousand. Nothing was measured in between, so all of it counts from there on.
+const (
+	fewAgents = 100_000
+	manyTime  = 75 * time.Microsecond
+	manyBytes = 520
+)
+
 const (
 	// load is the part of a processor or disk that may be busy: beyond it saves get slow.
 	load = 0.6
@@ -34,21 +42,32 @@ type machine struct {
 	disk  float64 // bytes a second that can be written
 }
 
-// processor returns the processor time of a save that sends so many bytes, on the leader and
-// on each other node.
-func processor(bytes float64) (leader, other time.Duration) {
-	more := max(0, bytes-1024) / (1 << 20)
-	return leaderTime + time.Duration(more*float64(leaderMiB)), otherTime + time.Duration(more*float64(otherMiB))
+// save is one that sends so many bytes to a cluster of so many agents.
+type save struct{ bytes, agents float64 }
+
+// processor returns the processor time of s on the leader and on each other node.
+func (s save) processor() (leader, other time.Duration) {
+	more := max(0, s.bytes-1024) / (1 << 20)
+	leader, other = leaderTime+time.Duration(more*float64(leaderMiB)), otherTime+time.Duration(more*float64(otherMiB))
+	if s.agents > fewAgents {
+		return leader + manyTime, other + manyTime
+	}
+	return leader, other
 }
 
-// disk returns how many bytes a save writes on each node.
-func disk(bytes float64) float64 { return written * (bytes + overhead) }
+// disk returns how many bytes s writes on each node.
+func (s save) disk() float64 {
+	if s.agents > fewAgents {
+		return written*(s.bytes+overhead) + manyBytes
+	}
+	return written * (s.bytes + overhead)
+}
 
-// sustains returns how many saves of so many bytes three such machines take a second, and
+// sustains returns how many such saves three such machines take a second, and
 // whether the disk is what limits them.
-func (m machine) sustains(bytes float64) (saves float64, byDisk bool) {
-	leader, _ := processor(bytes)
+func (m machine) sustains(s save) (saves float64, byDisk bool) {
+	leader, _ := s.processor()
 	processors := load * float64(min(m.cores, maxCores)) / leader.Seconds()
-	disks := load * m.disk / disk(bytes)
+	disks := load * m.disk / s.disk()
 	return min(processors, disks), disks < processors
 }

@@ -21,7 +21,8 @@ func costs() string {
 	return table([]string{"", "leader", "each other node"},
 		[]string{"processor time, 1 KiB sent", fmt.Sprint(leaderTime), fmt.Sprint(otherTime)},
 		[]string{"for each further MiB", fmt.Sprint(leaderMiB), fmt.Sprint(otherMiB)},
-		[]string{"written to disk", fmt.Sprintf("%.1f x (bytes sent + %d)", written, overhead), "the same"})
+		[]string{"written to disk", fmt.Sprintf("%.1f x (bytes sent + %d)", written, overhead), "the same"},
+		[]string{"with more than " + number(fewAgents) + " agents, further", fmt.Sprintf("%v and %d bytes", manyTime, manyBytes), "the same"})
 }
 
 func sustained() string {
@@ -31,12 +32,18 @@ func sustained() string {
 	}
 	var rows [][]string
 	for _, size := range []struct {
-		name  string
-		bytes float64
-	}{{"1 KiB", 1 << 10}, {fmt.Sprintf("%.1f KB, a step of a real agent", step/1e3), step}, {"32 KiB", 32 << 10}, {"1 MiB", 1 << 20}} {
+		name string
+		save
+	}{
+		{"1 KiB", save{bytes: 1 << 10}},
+		{fmt.Sprintf("%.1f KB, a step of a real agent", step/1e3), save{bytes: step}},
+		{"such a step, with a million agents", save{step, 1e6}},
+		{"32 KiB", save{bytes: 32 << 10}},
+		{"1 MiB", save{bytes: 1 << 20}},
+	} {
 		row := []string{size.name}
 		for _, m := range machines {
-			saves, byDisk := m.sustains(size.bytes)
+			saves, byDisk := m.sustains(size.save)
 			limit := "processor"
 			if byDisk {
 				limit = "disk"
@@ -55,14 +62,14 @@ func agents() string {
 	}
 	var rows [][]string
 	for _, n := range []float64{10_000, 100_000, 1_000_000} {
-		saves := n / 60
-		leader, _ := processor(step)
+		saves, s := n/60, save{step, n}
+		leader, _ := s.processor()
 		row := []string{
 			number(n), number(saves), fmt.Sprintf("%.2f", saves*leader.Seconds()),
-			fmt.Sprintf("%.0f MB/s", saves*disk(step)/1e6), fmt.Sprintf("%s GB", number(saves*86400*(step+overhead)/1e9)),
+			fmt.Sprintf("%.0f MB/s", saves*s.disk()/1e6), fmt.Sprintf("%s GB", number(saves*86400*(step+overhead)/1e9)),
 		}
 		for _, m := range machines[:2] {
-			most, _ := m.sustains(step)
+			most, _ := m.sustains(s)
 			row = append(row, fmt.Sprint(math.Ceil(saves/most)))
 		}
 		rows = append(rows, row)
