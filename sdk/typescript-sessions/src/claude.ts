@@ -16,7 +16,7 @@ import {
 } from "@anthropic-ai/claude-agent-sdk";
 import { Hawser, type Version } from "hawserdb";
 import { optionsOf, Recent } from "hawserdb/adapter";
-import { Lines, nameOf } from "./lines.js";
+import { Lines, nameOf } from "hawserdb/records";
 
 const summaryLabel = "claude.summary-"; // with a number: the labels with the summary of a session, in JSON
 const part = 512; // bytes of a label

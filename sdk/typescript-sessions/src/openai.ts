@@ -20,7 +20,7 @@ import {
 } from "@openai/agents";
 import { Hawser } from "hawserdb";
 import { optionsOf } from "hawserdb/adapter";
-import { Lines, nameOf } from "./lines.js";
+import { Lines, nameOf } from "hawserdb/records";
 
 // Labels of the version that a transaction has made, by which a repetition is recognised.
 const operationLabel = "openai.operation";

@@ -70,7 +70,12 @@ export class Watch implements AsyncIterableIterator<HawserEvent> {
 
   /** @internal Connects, and returns when no event can be missed any more. */
   async open(): Promise<this> {
-    await this.#read();
+    try {
+      await this.#read();
+    } catch (error) {
+      this.close(); // nobody else can, and the caller's signal would keep the watch
+      throw error;
+    }
     return this;
   }
 

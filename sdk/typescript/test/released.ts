@@ -12,6 +12,7 @@ import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const recordings = fileURLToPath(new URL("../../../../testdata/released", import.meta.url));
+const unreleased = ["typescript-mastra", "typescript-workflow"]; // packages that may lack a recording
 const separator = /^\/\/ file (.*)\n/m;
 
 /** Returns the declarations of a built package as one text, without comments and private members. */
@@ -89,7 +90,8 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
   if (process.argv[2]) {
     writeFileSync(join(recordings, process.argv[2], name), record("."));
   } else {
-    if (!files.some(existsSync)) throw new Error(`no release has ${name}`);
+    const isNew = unreleased.includes(basename(process.cwd()));
+    if (!files.some(existsSync) && !isNew) throw new Error(`no release has ${name}`);
     for (const file of files.filter(existsSync)) {
       const errors = breaks(process.cwd(), readFileSync(file, "utf8"));
       console.log(errors ? `programs for ${file} no longer compile:\n${errors}` : `programs for ${file} compile`);

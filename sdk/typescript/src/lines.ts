@@ -4,8 +4,10 @@
 // Lists that grow, as lines of JSON in the state of an agent. Python has the same format.
 
 import { createHash } from "node:crypto";
-import { type Agent, type Hawser, hasCode } from "hawserdb";
-import { Remembered, savable, segmentOf, textOfId } from "hawserdb/adapter";
+import { Remembered, savable, segmentOf, textOfId } from "./adapter.js";
+import type { Agent } from "./agent.js";
+import type { Hawser } from "./client.js";
+import { hasCode } from "./errors.js";
 
 const contentType = "application/jsonl";
 const mostName = 512; // bytes of an agent's name
@@ -22,6 +24,9 @@ export function nameOf(prefix: string, ...ids: string[]): string {
     return `${name}/%-${hash.digest("hex").slice(0, 32)}`;
   }, prefix);
 }
+
+/** The new lines; `undefined` leaves them, and `null` deletes the agent. */
+export type Edited = readonly string[] | undefined | null;
 
 /** The lines of an agent. What others add meanwhile is kept. */
 export class Lines extends Remembered {
@@ -65,20 +70,26 @@ export class Lines extends Remembered {
   }
 
   /**
-   * Saves what `edit` makes of the lines; `undefined` leaves them. It is called again if another
+   * Saves what `edit` makes of the lines. It is called again if another
    * process was first. `labels` returns those of the version that follows from its last call.
    */
   change(
-    edit: (lines: readonly string[]) => readonly string[] | undefined | Promise<readonly string[] | undefined>,
+    edit: (lines: readonly string[]) => Edited | Promise<Edited>,
     labels: () => Record<string, string> = () => ({}),
   ): Promise<void> {
     return this.inTurn(async () => {
       for (;;) {
         await this.#refresh();
         const lines = await edit(this.#lines);
-        if (!lines) return;
+        if (lines === undefined || (lines === null && this.#agent.head === 0)) return;
         const begins = this.#beginsEmpty && this.#agent.head === 0;
         try {
+          if (lines === null) {
+            await this.#agent.delete();
+            this.#lines = [];
+            this.size = 0;
+            return;
+          }
           if (begins) {
             await this.#agent.save(new Uint8Array(), { contentType });
             continue;
@@ -104,16 +115,6 @@ export class Lines extends Remembered {
 
   /** Deletes the agent, with all that its versions say. */
   delete(): Promise<void> {
-    return this.inTurn(async () => {
-      for (;;) {
-        await this.#refresh();
-        if (this.#agent.head === 0) return;
-        try {
-          await this.#agent.delete();
-        } catch (error) {
-          if (!hasCode(error, "conflict", "not_found")) throw error;
-        }
-      }
-    });
+    return this.change(() => null);
   }
 }

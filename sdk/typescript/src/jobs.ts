@@ -1,0 +1,175 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// A queue for any number of workers. A job is an agent, and the worker that does it holds the lock of the same name.
+
+import type { Agent } from "./agent.js";
+import { random } from "./bytes.js";
+import type { Hawser } from "./client.js";
+import { hasCode } from "./errors.js";
+import { sleep } from "./http.js";
+import { nameOf } from "./lines.js";
+import { decodeRow, encodeRow, Rows } from "./rows.js";
+
+const pause = 1000; // ms after an error of the cluster
+const longestBackoff = 300_000;
+const recheck = 30_000; // ms until a worker looks at a locked job again, if no event comes first
+const longestTimer = 2 ** 31 - 1;
+
+/** Work that waits in a queue. */
+export interface Job<T> {
+  /** The same in all attempts. */
+  id: string;
+  /** How often a worker has begun it. */
+  attempt: number;
+  /** ms since 1970, before which no worker begins it. */
+  due: number;
+  /** What was added. */
+  payload: T;
+}
+
+/** How workers share a queue. */
+export interface JobsOptions {
+  /** ms after a worker's last sign of life until another worker gets its jobs; 10,000. */
+  ttl?: number | undefined;
+  /** How many jobs `follow` handles at once; 100. */
+  concurrency?: number | undefined;
+  /** Gets the errors after which a job is tried again. */
+  onError: (error: unknown) => void;
+}
+
+/** Jobs below a prefix. Each job is done at least once, by one worker at a time, in no particular order. */
+export class Jobs<T> {
+  readonly #hawser: Hawser;
+  readonly #prefix: string;
+  readonly #options: JobsOptions;
+
+  /** Names a queue. It throws a `RangeError` if `concurrency` is less than 1. */
+  constructor(hawser: Hawser, prefix: string, options: JobsOptions) {
+    if (!((options.concurrency ?? 1) >= 1)) throw new RangeError(`concurrency is ${options.concurrency}; set it to 1 or more`);
+    this.#hawser = hawser;
+    this.#prefix = prefix;
+    this.#options = options;
+  }
+
+  /** Adds a job that is due in `delay` ms, and returns its id. While a job with the same `key` exists, it returns that one's. */
+  async add(payload: T, { key, delay = 0 }: { key?: string | undefined; delay?: number } = {}): Promise<string> {
+    const id = random(16);
+    const agent = this.#hawser.agent(nameOf(this.#prefix, key ? `${key}.key` : id));
+    for (;;) {
+      try {
+        await save(agent, { id, attempt: 0, due: delay > 0 ? Date.now() + delay : 0, payload });
+        return id;
+      } catch (error) {
+        if (!hasCode(error, "conflict")) throw error;
+      }
+      const found = await load<T>(agent);
+      if (found) return found.id;
+    }
+  }
+
+  /** Reports whether something could be the name of a job in this queue. */
+  covers(name: unknown): boolean {
+    return typeof name === "string" && name.startsWith(`${this.#prefix}/`);
+  }
+
+  /**
+   * Does the job that `follow` has named, unless it is locked, not due or gone. If `work` returns a number, the job is due
+   * again in so many ms. If `work` throws, the job is due again after a pause that doubles from 1 s to 5 min.
+   */
+  async take(name: string, work: (job: Job<T>) => Promise<number | undefined>): Promise<void> {
+    if (!this.covers(name)) throw new TypeError(`${JSON.stringify(name)} is no job of this queue`);
+    const agent = this.#hawser.agent(name);
+    const attempt = async () => {
+      const job = await load<T>(agent);
+      if (!job || job.due > Date.now()) return;
+      job.attempt++;
+      await save(agent, job); // a worker that has lost the lock gets a conflict from now on
+      const again = await work(decodeRow(encodeRow(job))).catch((error) => {
+        this.#options.onError(error);
+        return Math.min(pause * 2 ** (job.attempt - 1), longestBackoff);
+      });
+      await (again === undefined ? agent.delete() : save(agent, { ...job, due: Date.now() + again }));
+    };
+    try {
+      await this.#hawser.lock(name, attempt, { timeout: 0, ttl: this.#options.ttl ?? 10_000 });
+    } catch (error) {
+      if (!hasCode(error, "busy", "conflict", "not_found")) throw error;
+    }
+  }
+
+  /**
+   * Calls `offer` for each job that is due and not locked, until the signal aborts. `offer` has `take` called, in any
+   * process. `follow` outlasts outages of the cluster, and returns when all calls of `offer` have ended.
+   */
+  async follow(offer: (name: string, job: Job<T>) => Promise<void>, signal: AbortSignal): Promise<void> {
+    const timers = new Map<string, ReturnType<typeof setTimeout>>();
+    const waiting = new Set<string>(); // jobs to look at, the oldest first
+    const visits = new Map<string, Promise<void>>();
+    const lookIn = (name: string, ms: number | undefined) => {
+      clearTimeout(timers.get(name));
+      timers.delete(name);
+      if (signal.aborted) return;
+      if (ms !== undefined && ms > 0) timers.set(name, setTimeout(lookIn, Math.min(ms, longestTimer), name, 0));
+      else if (ms !== undefined) waiting.add(name);
+      for (const next of waiting) {
+        if (visits.size >= (this.#options.concurrency ?? 100)) break;
+        if (visits.has(next)) continue;
+        waiting.delete(next);
+        const visit = this.#visit(next, offer, signal).then((rest) => {
+          visits.delete(next);
+          lookIn(next, rest);
+        });
+        visits.set(next, visit);
+      }
+    };
+    while (!signal.aborted) {
+      try {
+        const kinds = ["VERSION_SAVED", "AGENT_DELETED", "LOCK_ENDED"];
+        const events = await this.#hawser.watch({ prefix: this.#prefix, kinds, signal });
+        try {
+          const jobs = await new Rows(this.#hawser, this.#prefix).list();
+          for (const { name, labels } of jobs) lookIn(name, Number(labels.due) - Date.now());
+          for await (const { name } of events) lookIn(name, 0);
+        } finally {
+          events.close();
+        }
+      } catch (error) {
+        await this.#pause(error, signal);
+      }
+    }
+    for (const timer of timers.values()) clearTimeout(timer);
+    await Promise.all(visits.values());
+  }
+
+  /** Offers a job if it can be taken. Returns the ms until the next look at it, or `undefined` if it is gone. */
+  async #visit(name: string, offer: (name: string, job: Job<T>) => Promise<void>, signal: AbortSignal) {
+    try {
+      const job = await load<T>(this.#hawser.agent(name));
+      if (!job) return undefined;
+      if (job.due > Date.now()) return job.due - Date.now();
+      const { holders } = (await this.#hawser.call("GET", `locks/${name}`)).json() as { holders: unknown[] };
+      if (holders.length > 0) return recheck;
+      await offer(name, job);
+      return pause;
+    } catch (error) {
+      await this.#pause(error, signal); // here, so that no event shortens it
+      return 0;
+    }
+  }
+
+  async #pause(error: unknown, signal: AbortSignal): Promise<void> {
+    if (!signal.aborted) this.#options.onError(error);
+    await sleep(pause, signal).catch(() => {});
+  }
+}
+
+async function load<T>(agent: Agent): Promise<Job<T> | undefined> {
+  const state = await agent.load<Uint8Array | null>({ default: null });
+  return state ? decodeRow(new TextDecoder().decode(state)) : undefined;
+}
+
+function save(agent: Agent, job: Job<unknown>): Promise<unknown> {
+  const state = new TextEncoder().encode(`${encodeRow(job)}\n`);
+  return agent.save(state, { contentType: "application/jsonl", labels: { due: String(job.due) } });
+}

@@ -1,0 +1,12 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+/**
+ * Lists, rows and jobs for the packages that keep the state of agent frameworks. Programs do not need them.
+ *
+ * @module
+ */
+
+export { type Job, Jobs, type JobsOptions } from "./jobs.js";
+export { type Edited, Lines, nameOf } from "./lines.js";
+export { decodeRow, encodeRow, Rows, type RowsOf } from "./rows.js";

@@ -1,0 +1,111 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Lists of values by id: one agent for each id, one line of JSON for each value.
+
+import { isDate, isUint8Array } from "node:util/types";
+import { Recent } from "./adapter.js";
+import type { Hawser } from "./client.js";
+import { Lines, nameOf } from "./lines.js";
+
+const together = 100; // states of one request
+
+/**
+ * Returns a value as one line of JSON. Dates, bytes and bigints become strings that begin with "~D", "~B"
+ * and "~I", and a string that begins with "~" gets a second one. All else is as in `JSON.stringify`.
+ */
+export function encodeRow(row: unknown): string {
+  return JSON.stringify(row, function (this: Record<string, unknown>, key, value) {
+    const raw = this[key]; // before toJSON; it may come from another realm
+    if (isDate(raw)) return value && `~D${value}`;
+    if (isUint8Array(raw)) return `~B${Buffer.from(raw).toString("base64")}`;
+    if (typeof value === "bigint") return `~I${value}`;
+    return typeof value === "string" && value.startsWith("~") ? `~${value}` : value;
+  });
+}
+
+/** Returns the value that `encodeRow` made a line of. */
+export function decodeRow<T>(line: string): T {
+  return JSON.parse(line, (_, value) => {
+    if (typeof value !== "string" || !value.startsWith("~")) return value;
+    if (value[1] === "D") return new Date(value.slice(2));
+    if (value[1] === "B") return new Uint8Array(Buffer.from(value.slice(2), "base64"));
+    return value[1] === "I" ? BigInt(value.slice(2)) : value.slice(1);
+  });
+}
+
+/** The agent of an id, in a list. */
+export interface RowsOf {
+  /** The name of the agent. */
+  name: string;
+  /** The labels of its newest version. */
+  labels: Record<string, string>;
+}
+
+/** The rows of each id below a prefix. An id without rows has no agent. */
+export class Rows<T> {
+  readonly #hawser: Hawser;
+  readonly #prefix: string;
+  readonly #labels: (rows: T[]) => Record<string, string>;
+  readonly #lines: Recent<Lines>;
+
+  /** `labels` returns the labels of a version, which `list` shows. */
+  constructor(hawser: Hawser, prefix: string, labels: (rows: T[]) => Record<string, string> = () => ({})) {
+    this.#hawser = hawser;
+    this.#prefix = prefix;
+    this.#labels = labels;
+    this.#lines = new Recent((name) => new Lines(hawser, name));
+  }
+
+  /** Returns the name of the agent of an id. */
+  nameOf(id: string): string {
+    return nameOf(this.#prefix, id).replace(/ $/, "%20");
+  }
+
+  /** Returns the newest rows of an id. The caller may change them. */
+  async read(id: string): Promise<T[]> {
+    const lines = id ? await this.#lines.get(this.nameOf(id)).read() : undefined;
+    return lines?.map(decodeRow<T>) ?? [];
+  }
+
+  /** Replaces the rows of an id by what `edit` returns, atomically. `edit` is called again if another process was first. */
+  change(id: string, edit: (rows: T[]) => T[] | Promise<T[]>): Promise<void> {
+    let rows: T[];
+    return this.#lines.get(this.nameOf(id)).change(
+      async (before) => {
+        rows = await edit(before.map(decodeRow<T>));
+        const after = rows.map(encodeRow);
+        if (after.length === 0) return null;
+        return after.length === before.length && after.every((line, i) => line === before[i]) ? undefined : after;
+      },
+      () => this.#labels(rows),
+    );
+  }
+
+  /** Returns the agents of all ids, by name. It loads no state. */
+  async list(): Promise<RowsOf[]> {
+    const found: RowsOf[] = [];
+    const all = this.#hawser.agents({ prefix: this.#prefix, limit: Number.MAX_SAFE_INTEGER }); // in large pages
+    for await (const { agent, version } of all) if (version) found.push({ name: agent, labels: version.labels });
+    return found;
+  }
+
+  /** Yields the rows of agents, by their names and in that order. It skips agents that do not exist. */
+  async *readAll(names: string[]): AsyncGenerator<T[]> {
+    for (let at = 0; at < names.length; at += together) {
+      for (const state of await this.#hawser.loadAll(names.slice(at, at + together).map((agent) => ({ agent, version: 0 })))) {
+        if (state instanceof Uint8Array)
+          yield new TextDecoder()
+            .decode(state)
+            .split("\n")
+            .slice(0, -1)
+            .map(decodeRow<T>);
+      }
+    }
+  }
+
+  /** Deletes the agents of all ids. */
+  async clear(): Promise<void> {
+    for (const { name } of await this.list()) await this.#lines.get(name).delete();
+  }
+}
