@@ -11,6 +11,8 @@ MANIFESTS = (
     "sdk/python/pyproject.toml",
     "sdk/typescript-langgraph/package.json",
     "sdk/typescript-sessions/package.json",
+    "sdk/typescript-workflow/package.json",
+    "sdk/typescript-mastra/package.json",
     "sdk/eino/go.mod",
 )
 LINK = re.compile(r"\[(\d+)\]\(\.\./(.*?)\)")

@@ -1,0 +1,192 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+import { InMemoryDB, InMemoryMemory, type MemoryStorage, type StorageMessageType } from "@mastra/core/storage";
+import type { Hawser } from "hawserdb";
+import { Documents, Index } from "./documents.js";
+import { Observations } from "./observations.js";
+
+type Args<Method extends keyof MemoryStorage> = MemoryStorage[Method] extends (args: infer A) => unknown ? A : never;
+type Work<T> = (store: MemoryStorage, db: InMemoryDB) => Promise<T>;
+
+const over = (db: InMemoryDB): MemoryStorage => new InMemoryMemory({ db });
+const without = (keys: Set<string>, others: Set<string>) => [...keys].filter((key) => !others.has(key));
+
+/** Returns the ids by which the indexes find a thread. */
+function keysOf({ threads, messages }: InMemoryDB) {
+  const resources = [...threads.values(), ...messages.values()].flatMap((row) => row.resourceId || []);
+  return { messages: new Set(messages.keys()), resources: new Set(resources) };
+}
+
+/** Threads, messages and working memory. A thread is an agent, together with its messages. */
+export class HawserMemory extends Observations {
+  override readonly supportsPartialThreadUpdate = true;
+  override readonly supportsAtomicWorkingMemoryMerge = true;
+  override readonly listThreadsPaginatesInMemory = true;
+  readonly #threads: Documents;
+  readonly #resources: Documents;
+  readonly #byMessage: Index;
+  readonly #byResource: Index;
+
+  constructor(hawser: Hawser, prefix: string) {
+    super(hawser, prefix);
+    this.#threads = new Documents(hawser, `${prefix}/threads`);
+    this.#resources = new Documents(hawser, `${prefix}/resources`);
+    this.#byMessage = new Index(hawser, `${prefix}/index/messages`);
+    this.#byResource = new Index(hawser, `${prefix}/index/resources`);
+  }
+
+  /** Changes a thread atomically, and keeps the indexes. */
+  async #change<T>(id: string, work: Work<T>): Promise<T> {
+    const { result, before, after } = await this.#threads.update(id, async (db) => {
+      const before = keysOf(db);
+      const result = await work(over(db), db);
+      const after = keysOf(db);
+      await Promise.all([
+        this.#byMessage.add(without(after.messages, before.messages), id),
+        this.#byResource.add(after.resources, id),
+      ]);
+      return { result, before, after };
+    });
+    await this.#byMessage.remove(without(before.messages, after.messages), id);
+    await this.#byResource.remove(without(before.resources, after.resources), id);
+    return result;
+  }
+
+  /** Returns these threads, and the threads that have these messages. */
+  async #load(threads: string[], messages: string[] = []): Promise<InMemoryDB> {
+    const ids = [...new Set([...threads, ...(await this.#byMessage.find(messages))])].filter(Boolean);
+    if (ids.length === 1) return this.#threads.load(ids[0] as string); // which asks only whether the thread has changed
+    return this.#threads.loadAll(ids.map((id) => this.#threads.nameOf(id)));
+  }
+
+  override async getThreadById(args: Args<"getThreadById">) {
+    return over(await this.#load([args.threadId])).getThreadById(args);
+  }
+
+  override saveThread(args: Args<"saveThread">) {
+    return this.#change(args.thread.id, (store) => store.saveThread(args));
+  }
+
+  override updateThread(args: Args<"updateThread">) {
+    return this.#change(args.id, (store) => store.updateThread(args));
+  }
+
+  override updateThreadMetadata(args: Args<"updateThreadMetadata">) {
+    return this.#change(args.id, (store) => store.updateThreadMetadata(args));
+  }
+
+  override updateThreadResourceId(args: Args<"updateThreadResourceId">) {
+    return this.#change(args.threadId, (store) => store.updateThreadResourceId(args));
+  }
+
+  override deleteThread(args: Args<"deleteThread">) {
+    return this.#change(args.threadId, (store) => store.deleteThread(args));
+  }
+
+  override async listThreads(args: Args<"listThreads">) {
+    const names = args.filter?.resourceId
+      ? (await this.#byResource.read(args.filter.resourceId)).map((id) => this.#threads.nameOf(id))
+      : (await this.#threads.list()).map(({ name }) => name);
+    return over(await this.#threads.loadAll(names, ([table]) => table === "threads")).listThreads(args);
+  }
+
+  override async copyThread(args: Args<"copyThread">) {
+    const { sourceThreadId } = args;
+    const newThreadId = args.newThreadId || crypto.randomUUID();
+    const source = await this.#load([sourceThreadId]);
+    const copy = await over(source).copyThread({ ...args, newThreadId });
+    await over(source).deleteThread({ threadId: sourceThreadId }); // only the copy is left
+    return this.#change(newThreadId, async (_, db) => {
+      if (db.threads.size > 0) throw new Error(`Thread with id ${newThreadId} already exists`);
+      db.threads.set(newThreadId, copy.thread);
+      for (const [id, message] of source.messages) db.messages.set(id, message);
+      return copy;
+    });
+  }
+
+  override async listMessages(args: Args<"listMessages">) {
+    return over(
+      await this.#load(
+        [args.threadId].flat(),
+        args.include?.map(({ id }) => id),
+      ),
+    ).listMessages(args);
+  }
+
+  override async listMessagesByResourceId(args: Args<"listMessagesByResourceId">) {
+    return over(await this.#load(await this.#byResource.read(args.resourceId))).listMessagesByResourceId(args);
+  }
+
+  override async listMessagesById(args: Args<"listMessagesById">) {
+    return over(await this.#load([], args.messageIds)).listMessagesById(args);
+  }
+
+  override async saveMessages(args: Args<"saveMessages">) {
+    const stray = args.messages.find((message) => !message.threadId || !message.id);
+    if (stray) throw new TypeError(`message ${JSON.stringify(stray.id)} needs an id and a threadId`);
+    const checked = new InMemoryDB();
+    const saved = await over(checked).saveMessages(args); // so that a refused message changes no thread
+    await this.#put([...checked.messages.values()]);
+    return saved;
+  }
+
+  /** Saves messages in their threads. If another thread has one of them, it loses the message afterwards. */
+  async #put(messages: StorageMessageType[]): Promise<void> {
+    for (const [threadId, rows] of Map.groupBy(messages, (message) => message.thread_id)) {
+      const ids = rows.map(({ id }) => id);
+      const others = (await this.#byMessage.find(ids)).filter((other) => other !== threadId);
+      await this.#change(threadId, async (_, db) => {
+        for (const row of rows) db.messages.set(row.id, row);
+        for (const thread of db.threads.values()) thread.updatedAt = new Date();
+      });
+      for (const other of others) await this.#change(other, (store) => store.deleteMessages(ids));
+    }
+  }
+
+  override async updateMessages(args: Args<"updateMessages">) {
+    const updated = [];
+    const moved: StorageMessageType[] = [];
+    for (const threadId of await this.#byMessage.find(args.messages.map(({ id }) => id))) {
+      const [messages, leaving] = await this.#change(threadId, async (store, db) => {
+        const before = new Map(Array.from(db.messages, ([id, row]) => [id, { ...row }]));
+        const messages = await store.updateMessages(args);
+        const leaving = [...db.messages.values()].filter((row) => row.thread_id !== threadId);
+        for (const { id } of leaving) db.messages.set(id, before.get(id) as StorageMessageType); // until its new thread has it
+        return [messages, leaving] as const;
+      });
+      updated.push(...messages);
+      moved.push(...leaving);
+    }
+    await this.#put(moved);
+    const place = new Map(args.messages.map(({ id }, i) => [id, i]));
+    return updated.sort((a, b) => Number(place.get(a.id)) - Number(place.get(b.id)));
+  }
+
+  override async deleteMessages(ids: string[]): Promise<void> {
+    for (const threadId of await this.#byMessage.find(ids)) await this.#change(threadId, (store) => store.deleteMessages(ids));
+  }
+
+  override async getResourceById(args: Args<"getResourceById">) {
+    return over(await this.#resources.load(args.resourceId)).getResourceById(args);
+  }
+
+  override saveResource(args: Args<"saveResource">) {
+    return this.#resources.update(args.resource.id, (db) => over(db).saveResource(args));
+  }
+
+  override updateResource(args: Args<"updateResource">) {
+    return this.#resources.update(args.resourceId, (db) => over(db).updateResource(args));
+  }
+
+  override mergeResourceWorkingMemory({ resourceId, merge }: Args<"mergeResourceWorkingMemory">) {
+    return this.#resources.update(resourceId, (db) =>
+      over(db).updateResource({ resourceId, workingMemory: merge(db.resources.get(resourceId)?.workingMemory) }),
+    );
+  }
+
+  override async dangerouslyClearAll(): Promise<void> {
+    for (const rows of [this.#threads, this.#resources, this.#byMessage, this.#byResource]) await rows.clear();
+    await this.clearObservations();
+  }
+}

@@ -1,0 +1,91 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+import { InMemoryDB, InMemoryMemory, MemoryStorage } from "@mastra/core/storage";
+import type { Hawser } from "hawserdb";
+import { Documents, Index } from "./documents.js";
+
+type Owner = { threadId: string | null; resourceId: string };
+type Method = (...args: unknown[]) => Promise<unknown>;
+
+// The methods of observational memory, by how their first arguments name the records.
+const byOwner = [
+  "getObservationalMemory",
+  "getObservationalMemoryHistory",
+  "initializeObservationalMemory",
+  "insertObservationalMemoryRecord",
+  "clearObservationalMemory",
+] as const;
+const byRecord = [
+  "updateActiveObservations",
+  "commitActiveObservations",
+  "updateBufferedObservations",
+  "appendBufferedObservations",
+  "swapBufferedToActive",
+  "createReflectionGeneration",
+  "updateBufferedReflection",
+  "swapBufferedReflectionToActive",
+  "setReflectingFlag",
+  "setObservingFlag",
+  "setBufferingObservationFlag",
+  "setBufferingReflectionFlag",
+  "setPendingMessageTokens",
+  "updateObservationalMemoryConfig",
+] as const;
+
+const idsOf = (db: InMemoryDB) => [...db.observationalMemory.values()].flat().map(({ id }) => id);
+
+/** Observational memory. All generations of a thread's or a resource's observations are one agent. */
+export abstract class Observations extends MemoryStorage {
+  override readonly supportsObservationalMemory = true;
+  override readonly supportsObservationalMemoryHistorySearch = true;
+  readonly #records: Documents;
+  readonly #byId: Index;
+
+  constructor(hawser: Hawser, prefix: string) {
+    super();
+    this.#records = new Documents(hawser, `${prefix}/observations`);
+    this.#byId = new Index(hawser, `${prefix}/index/observations`);
+    const methods = this as unknown as Record<string, Method>;
+    for (const method of byOwner) {
+      methods[method] = (...args) => {
+        const [first, second] = args;
+        const { threadId, resourceId } = (
+          first && typeof first === "object" ? first : { threadId: first, resourceId: second }
+        ) as Owner;
+        return this.#call(threadId ? `thread:${threadId}` : `resource:${resourceId}`, method, args);
+      };
+    }
+    for (const method of byRecord) {
+      methods[method] = async (...args) => {
+        const first = args[0] as string | { id?: string; currentRecord?: { id: string } };
+        const id = typeof first === "string" ? first : (first.currentRecord?.id ?? first.id);
+        return this.#call((await this.#byId.read(id ?? "")).at(-1), method, args);
+      };
+    }
+  }
+
+  /** Calls a method on the records of an owner, atomically. Without an owner the method finds no record. */
+  async #call(owner: string | undefined, method: keyof MemoryStorage, args: unknown[]): Promise<unknown> {
+    const call = (db: InMemoryDB) => (new InMemoryMemory({ db })[method] as Method)(...args);
+    if (!owner) return call(new InMemoryDB());
+    const seen = new Set<string>(); // also by attempts that another process has overtaken
+    const { result, after } = await this.#records.update(owner, async (db) => {
+      const before = idsOf(db);
+      const result = await call(db);
+      const after = idsOf(db);
+      const added = after.filter((id) => !before.includes(id));
+      await this.#byId.add(added, owner);
+      for (const id of [...before, ...added]) seen.add(id);
+      return { result, after };
+    });
+    const gone = [...seen].filter((id) => !after.includes(id));
+    await this.#byId.remove(gone, owner);
+    return result;
+  }
+
+  protected async clearObservations(): Promise<void> {
+    await this.#records.clear();
+    await this.#byId.clear();
+  }
+}

@@ -1,0 +1,77 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+/**
+ * A World for the Workflow SDK that keeps runs, their queue and their streams in Hawser.
+ *
+ * @module
+ */
+
+import { setMaxListeners } from "node:events";
+import { WorkflowWorldError } from "@workflow/errors";
+import { mintedSpecVersion, type World } from "@workflow/world";
+import { Hawser, HawserError } from "hawserdb";
+import { optionsOf } from "hawserdb/adapter";
+import { Jobs } from "hawserdb/records";
+import { createQueue, type Message, offer } from "./queue.js";
+import { createStorage } from "./storage.js";
+import { createStreams } from "./streams.js";
+
+/** Where a World keeps its data, and how it works. */
+export interface WorldOptions {
+  /** The cluster; that of the environment by default. */
+  hawser?: Hawser;
+  /** The prefix of all agents, one for each application; `$HAWSER_WORKFLOW_PREFIX`, or `workflow`. */
+  prefix?: string;
+  /** The address of the server that runs the workflows; `$WORKFLOW_LOCAL_BASE_URL`, or this process's own server. */
+  baseUrl?: string;
+  /** How many messages this process handles at once; 100. */
+  concurrency?: number;
+  /** ms after a worker's last sign of life until another worker gets its messages; 10,000. */
+  ttl?: number;
+}
+
+/** Returns a World. The process works on the queue from `start()` until `close()`. */
+export function createWorld(options: WorldOptions = {}): World & Required<Pick<World, "start" | "close">> {
+  const {
+    hawser = new Hawser(),
+    prefix = process.env.HAWSER_WORKFLOW_PREFIX || "workflow",
+    baseUrl = process.env.WORKFLOW_LOCAL_BASE_URL || undefined,
+    ...limits
+  } = optionsOf(options);
+  const closed = new AbortController();
+  setMaxListeners(0, closed.signal); // one for each message
+  const onError = (error: unknown) => console.error(`@hawserdb/workflow will retry after: ${error}`);
+  const jobs = new Jobs<Message>(hawser, `${prefix}/queue`, { ...limits, onError });
+  const { runs, steps, events, hooks } = createStorage(hawser, prefix);
+  const { createQueueHandler, ...queue } = createQueue(jobs);
+  let working: Promise<void> | undefined;
+  return {
+    specVersion: mintedSpecVersion(),
+    capabilities: { hookResumeDedup: true },
+    runs: translated(runs),
+    steps: translated(steps),
+    events: translated(events),
+    hooks: translated(hooks),
+    streams: translated(createStreams(hawser, prefix, closed.signal)),
+    ...translated(queue),
+    createQueueHandler,
+    async start() {
+      working ??= jobs.follow((name, job) => offer(baseUrl, name, job.payload, closed.signal), closed.signal);
+    },
+    async close() {
+      closed.abort();
+      await working;
+    },
+  };
+}
+
+/** Gives Hawser's errors a status. The runtime retries after a 503, and would fail the run for an error that it does not know. */
+function translated<T extends object>(methods: T): T {
+  const translate = (cause: unknown) => {
+    if (!(cause instanceof HawserError)) throw cause;
+    throw new WorkflowWorldError(cause.message, { status: ["invalid", "too_large"].includes(cause.code) ? 400 : 503, cause });
+  };
+  const wrapped = Object.entries(methods).map(([name, call]) => [name, (...args: unknown[]) => call(...args).catch(translate)]);
+  return Object.fromEntries(wrapped);
+}

@@ -1,0 +1,160 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The rules of a run's event log. The run, its steps, hooks and waits are what its events add up to.
+
+import {
+  EntityConflictError,
+  HookNotFoundError,
+  RunExpiredError,
+  RunNotSupportedError,
+  TooEarlyError,
+  WorkflowRunNotFoundError,
+  WorkflowWorldError,
+} from "@workflow/errors";
+import {
+  type AnyEventRequest,
+  applyAttributeChanges,
+  type Event,
+  type Hook,
+  isChildEntityCreationEvent,
+  isTerminalRunEventType,
+  isTerminalStepStatus,
+  isTerminalWorkflowRunStatus,
+  requiresNewerWorld,
+  SPEC_VERSION_CURRENT,
+  type Step,
+  validateAttributeChanges,
+  type WorkflowRun,
+} from "@workflow/world";
+
+const creations = ["step_created", "hook_created", "hook_conflict", "wait_created", "attr_set"];
+
+/** What the events of a run add up to. */
+export class Log {
+  run: WorkflowRun | undefined;
+  readonly steps = new Map<string, Step>();
+  /** The hooks that can be resumed. */
+  readonly hooks = new Map<string, Hook>();
+  /** The waits that are not over. */
+  readonly waits = new Set<string>();
+  /** The correlation ids of all that was ever created. */
+  readonly created = new Set<string>();
+  /** The id of the event for each `resumeId`. */
+  readonly resumes = new Map<string, string>();
+
+  get isOver(): boolean {
+    return !this.run || isTerminalWorkflowRunStatus(this.run.status);
+  }
+
+  /** Returns the events that a request appends, or throws the error that the runtime expects. */
+  accept(runId: string, request: AnyEventRequest): AnyEventRequest[] {
+    const { run } = this;
+    if (!run) return begin(runId, request);
+    if (requiresNewerWorld(run.specVersion)) throw new RunNotSupportedError(run.specVersion as number, SPEC_VERSION_CURRENT);
+    const { eventType: type, correlationId: id = "" } = request;
+    const over = `run "${runId}" is ${run.status}`;
+    const creates = isChildEntityCreationEvent(request) || type === "attr_set";
+    if (type === "run_created") throw new EntityConflictError(`run "${runId}" exists already`);
+    if (type === "run_cancelled" && run.status === "cancelled") return [];
+    if (this.isOver && (creates || isTerminalRunEventType(type))) throw new EntityConflictError(over);
+    if (this.isOver && (type === "run_started" || type === "step_started")) throw new RunExpiredError(over);
+    const isRepeatable = request.eventType === "attr_set" && request.eventData.writer.type === "step";
+    if (creates && !isRepeatable && this.created.has(id)) throw new EntityConflictError(`"${id}" exists already`);
+    switch (request.eventType) {
+      case "run_started":
+        return run.status === "running" ? [] : [{ ...request, eventData: undefined }];
+      case "attr_set": {
+        const { changes, allowReservedAttributes = false } = request.eventData;
+        validateAttributeChanges(changes, { existingKeys: Object.keys(run.attributes), allowReservedAttributes });
+        break;
+      }
+      case "step_started": {
+        const { input, ...eventData } = request.eventData ?? {};
+        const created = { ...request, eventType: "step_created", eventData: { stepName: eventData.stepName, input } };
+        if (creates) return [created as AnyEventRequest, { ...request, eventData }];
+        const early = Number(this.#open(id).retryAfter ?? 0) - Date.now();
+        if (early > 0) throw new TooEarlyError(`step "${id}" waits for its retry`, { retryAfter: Math.ceil(early / 1000) });
+        break;
+      }
+      case "step_completed":
+      case "step_failed":
+      case "step_retrying":
+        if (this.#open(id).status !== "running" && this.isOver) throw new RunExpiredError(over);
+        break;
+      case "hook_received":
+      case "hook_disposed":
+        if (!this.hooks.has(id)) throw new HookNotFoundError(id);
+        break;
+      case "wait_completed":
+        if (!this.created.has(id)) throw new WorkflowWorldError(`Wait "${id}" not found`);
+        if (!this.waits.has(id)) throw new EntityConflictError(`wait "${id}" is over`);
+    }
+    return [request];
+  }
+
+  /** Returns a step that has not ended. */
+  #open(id: string): Step {
+    const step = this.steps.get(id);
+    if (!step) throw new WorkflowWorldError(`Step "${id}" not found`);
+    if (isTerminalStepStatus(step.status)) throw new EntityConflictError(`step "${id}" is ${step.status}`);
+    return step;
+  }
+
+  /** Adds the next event. */
+  add(event: Event): void {
+    const { runId, createdAt: now, specVersion, correlationId: id = "" } = event;
+    const born = { runId, specVersion, createdAt: now, updatedAt: now };
+    const run = (fields: Partial<Record<keyof WorkflowRun, unknown>>) => {
+      this.run = { ...this.run, ...fields, updatedAt: now } as WorkflowRun;
+      if (this.isOver) for (const open of [this.hooks, this.waits]) open.clear();
+    };
+    const before = this.steps.get(id);
+    const step = (fields: Partial<Step>) => void this.steps.set(id, { ...before, ...fields, updatedAt: now } as Step);
+    if (id && creations.includes(event.eventType)) this.created.add(id);
+    if (event.resumeId) this.resumes.set(event.resumeId, event.eventId);
+    // biome-ignore format: a table
+    switch (event.eventType) {
+      case "run_created": {
+        const { allowReservedAttributes: _, attributes = {}, ...fields } = event.eventData;
+        run({ ...fields, ...born, attributes, status: "pending" }); break;
+      }
+      case "run_started": run({ status: "running", startedAt: now }); break;
+      case "run_completed": run({ status: "completed", completedAt: now, output: event.eventData.output }); break;
+      case "run_failed": run({ status: "failed", completedAt: now, ...event.eventData }); break;
+      case "run_cancelled": run({ status: "cancelled", completedAt: now }); break;
+      case "attr_set": run({ attributes: applyAttributeChanges(this.run?.attributes ?? {}, event.eventData.changes) }); break;
+      case "step_created": {
+        const { stepName, input } = event.eventData;
+        step({ ...born, stepId: id, stepName, input, status: "pending", attempt: 0 }); break;
+      }
+      case "step_started": {
+        const { startedAt = now, attempt } = before as Step;
+        step({ status: "running", startedAt, attempt: attempt + 1, retryAfter: undefined }); break;
+      }
+      case "step_completed": step({ status: "completed", completedAt: now, output: event.eventData.result }); break;
+      case "step_failed": step({ status: "failed", completedAt: now, error: event.eventData.error }); break;
+      case "step_retrying": step({ status: "pending", error: event.eventData.error, retryAfter: event.eventData.retryAfter }); break;
+      case "hook_created": {
+        const { token, metadata, isWebhook = false, isSystem = false } = event.eventData;
+        const owner = { ownerId: "", projectId: "", environment: "" };
+        this.hooks.set(id, { ...owner, runId, specVersion, createdAt: now, hookId: id, token, metadata, isWebhook, isSystem }); break;
+      }
+      case "hook_disposed": this.hooks.delete(id); break;
+      case "wait_created": this.waits.add(id); break;
+      case "wait_completed": this.waits.delete(id);
+    }
+  }
+}
+
+/** Returns the first events of a run. The first message of a run may overtake `run_created`, and then brings the input along. */
+function begin(runId: string, request: AnyEventRequest): AnyEventRequest[] {
+  if (request.eventType === "run_started" && request.eventData?.workflowName && request.eventData.input !== undefined) {
+    return [...begin(runId, { ...request, eventType: "run_created" } as AnyEventRequest), { ...request, eventData: undefined }];
+  }
+  if (request.eventType !== "run_created") throw new WorkflowRunNotFoundError(runId);
+  const { attributes = {}, allowReservedAttributes = false } = request.eventData;
+  const changes = Object.entries(attributes).map(([key, value]) => ({ key, value }));
+  validateAttributeChanges(changes, { allowReservedAttributes });
+  return [request];
+}

@@ -1,0 +1,226 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// A run is an agent with one line for each event. A hook's token is an agent that names the hook.
+
+import { randomInt } from "node:crypto";
+import { HookNotFoundError, WorkflowRunNotFoundError, WorkflowWorldError } from "@workflow/errors";
+import {
+  type AnyEventRequest,
+  type CreateEventParams,
+  type Event,
+  type EventResult,
+  type EventsResolveData,
+  getMaxEventsPerRun,
+  type Hook,
+  type PaginationOptions,
+  requireEventSlot,
+  SPEC_VERSION_CURRENT,
+  type Storage,
+  slotToEventId,
+  stripEventDataRefs,
+} from "@workflow/world";
+import type { Hawser } from "hawserdb";
+import { Recent } from "hawserdb/adapter";
+import { decodeRow, encodeRow, Lines, Rows } from "hawserdb/records";
+import { Log } from "./log.js";
+
+type Params = { resolveData?: EventsResolveData; pagination?: PaginationOptions };
+type Holder = { runId: string; hookId: string; token: string };
+
+/** The events of one run. */
+class Run extends Lines {
+  #log = new Log();
+  #added: readonly string[] = [];
+
+  /** Returns what lines add up to, until the next call. It decodes only the lines that the last call did not have. */
+  logOf(lines: readonly string[]): Log {
+    if (this.#added.at(-1) !== lines[this.#added.length - 1]) [this.#log, this.#added] = [new Log(), []];
+    for (const line of lines.slice(this.#added.length)) this.#log.add(decodeRow(line));
+    this.#added = lines;
+    return this.#log;
+  }
+
+  /** Returns a copy of what `pick` finds in the newest log. */
+  async look<T>(pick: (log: Log) => T): Promise<T> {
+    const lines = await this.read();
+    return structuredClone(pick(this.logOf(lines ?? [])));
+  }
+
+  /** Appends the events of a request. With `rival`, that run holds the token of the hook to create. */
+  async append(runId: string, request: AnyEventRequest, params: CreateEventParams, rival?: string) {
+    let result: EventResult = {};
+    let freed: Hook[] = [];
+    let labels = {};
+    const edit = (before: readonly string[]) => {
+      const log = this.logOf(before);
+      const resumeId = request.eventType === "hook_received" ? params.resumeId : undefined;
+      const repeated = log.resumes.get(resumeId ?? "");
+      const accepted: object[] = repeated ? [] : log.accept(runId, request);
+      if (rival && request.eventType === "hook_created") {
+        accepted[0] = {
+          ...request,
+          eventType: "hook_conflict",
+          eventData: { token: request.eventData.token, conflictingRunId: rival },
+        };
+      }
+      const stamp = { runId, resumeId, createdAt: new Date(), specVersion: request.specVersion ?? SPEC_VERSION_CURRENT };
+      const added = accepted.map((event, i) => encodeRow({ ...event, ...stamp, eventId: slotToEventId(before.length + i + 1) }));
+      const [open, lines, id] = [[...log.hooks.values()], [...before, ...added], request.correlationId ?? ""];
+      const { run, steps, hooks } = this.logOf(lines);
+      freed = open.filter(({ hookId }) => !hooks.has(hookId));
+      labels = { status: run?.status, workflow: labelOf(run?.workflowName) };
+      const line = repeated ? lines[requireEventSlot(repeated) - 1] : added.at(-1);
+      const entities = /^(run|attr)_/.test(request.eventType) ? { run } : { step: steps.get(id), hook: hooks.get(id) };
+      result = {
+        ...structuredClone(entities),
+        ...(entities.run && { maxEvents: getMaxEventsPerRun() }),
+        ...(line && { event: eventOf(line, params) }),
+        ...(request.eventType === "step_started" && added.length > 1 && { stepCreated: true }),
+        ...(added.length > 0 && unseen(lines, params)),
+      } as EventResult;
+      return added.length > 0 ? lines : undefined;
+    };
+    await this.change(edit, () => labels);
+    return { result, freed };
+  }
+}
+
+/** Returns the runs, steps, events and hooks below a prefix. */
+export function createStorage(hawser: Hawser, prefix: string): Storage {
+  const all = new Rows<Event>(hawser, `${prefix}/runs`);
+  const recent = new Recent((name) => new Run(hawser, name));
+  const runOf = (id: string) => recent.get(all.nameOf(id));
+  const tokens = new Rows<Holder>(hawser, `${prefix}/hooks`);
+  const hookOf = (holder?: Holder) => holder && runOf(holder.runId).look((log) => log.hooks.get(holder.hookId));
+
+  /**
+   * Reserves a token before its hook is created, or returns the run that holds it. A holder loses the token when
+   * its hook or its run has ended. Neither can be undone, so no two hooks that can be resumed share a token.
+   */
+  async function reserve(wanted: Holder): Promise<string | undefined> {
+    let rival: string | undefined;
+    await tokens.change(wanted.token, async ([holder]) => {
+      const holds = ({ isOver, hooks, created }: Log, id: string) => !isOver && (hooks.has(id) || !created.has(id));
+      const isOther = holder && (holder.runId !== wanted.runId || holder.hookId !== wanted.hookId);
+      rival = isOther && (await runOf(holder.runId).look((log) => holds(log, holder.hookId))) ? holder.runId : undefined;
+      return [rival ? (holder as Holder) : wanted];
+    });
+    return rival;
+  }
+
+  async function create(id: string | null, request: AnyEventRequest, params: CreateEventParams = {}): Promise<EventResult> {
+    const runId = id || newRunId();
+    let rival: string | undefined;
+    if (request.eventType === "hook_created") {
+      await runOf(runId).look((log) => log.accept(runId, request)); // a hook that is refused reserves nothing
+      rival = await reserve({ runId, hookId: request.correlationId, token: request.eventData.token });
+    }
+    const { result, freed } = await runOf(runId).append(runId, request, params, rival);
+    const release = ({ token, hookId }: Hook) =>
+      tokens.change(token, (holders) => holders.filter((holder) => holder.runId !== runId || holder.hookId !== hookId));
+    await Promise.allSettled(freed.map(release)); // a token that stays is free all the same
+    return result;
+  }
+
+  async function listEvents(params: Params & { runId: string; correlationId?: string }) {
+    const lines = (await runOf(params.runId).read()) ?? [];
+    const { correlationId: id, pagination } = params;
+    let slots = lines.map((line, i) => [slotToEventId(i + 1), line] as const);
+    if (id !== undefined) slots = slots.filter(([, line]) => decodeRow<Event>(line).correlationId === id);
+    const found = page(slots, ([eventId]) => eventId, { ...pagination, sortOrder: pagination?.sortOrder ?? "asc" }, slots.length);
+    return { ...found, data: found.data.map(([, line]) => eventOf(line, params)) };
+  }
+
+  async function listHooks(runId?: string): Promise<Hook[]> {
+    if (runId) return runOf(runId).look((log) => [...log.hooks.values()]);
+    const hooks: (Hook | undefined)[] = [];
+    for await (const [holder] of tokens.readAll((await tokens.list()).map(({ name }) => name))) hooks.push(await hookOf(holder));
+    return hooks.filter((hook) => hook !== undefined);
+  }
+
+  const missing = (what: string) => fail(new WorkflowWorldError(`${what} not found`, { status: 404 }));
+  return {
+    runs: {
+      get: async (id: string, params?: Params) =>
+        shown((await runOf(id).look((log) => log.run)) ?? fail(new WorkflowRunNotFoundError(id)), params),
+      async list(params: Params & { workflowName?: string; status?: string | string[] } = {}) {
+        const { workflowName, status } = params;
+        const matches = ({ labels }: { labels: Record<string, string> }) =>
+          (!workflowName || labels.workflow === labelOf(workflowName)) &&
+          (!status || [status].flat().includes(labels.status ?? ""));
+        const found = page((await all.list()).filter(matches), ({ name }) => name, params.pagination);
+        const data = [];
+        for await (const events of all.readAll(found.data.map(({ name }) => name))) {
+          const log = new Log();
+          for (const event of events) log.add(event);
+          if (log.run) data.push(shown(log.run, params));
+        }
+        return { ...found, data };
+      },
+    },
+    steps: {
+      get: async (runId: string, id: string, params?: Params) =>
+        shown((await runOf(runId).look((log) => log.steps.get(id))) ?? missing(`step "${id}" of run "${runId}"`), params),
+      async list(params: Params & { runId: string }) {
+        const found = await runOf(params.runId).look((log) =>
+          page([...log.steps.values()], (step) => step.stepId, params.pagination),
+        );
+        return { ...found, data: found.data.map((step) => shown(step, params)) };
+      },
+    },
+    events: {
+      create,
+      get: async (runId, id, params = {}) =>
+        eventOf((await runOf(runId).read())?.[requireEventSlot(id) - 1] ?? missing(`event "${id}" of run "${runId}"`), params),
+      list: listEvents,
+      listByCorrelationId: listEvents,
+    },
+    hooks: {
+      get: async (id, params) =>
+        shown((await listHooks()).find((hook) => hook.hookId === id) ?? fail(new HookNotFoundError(id)), params),
+      getByToken: async (token, params) =>
+        shown((await hookOf((await tokens.read(token))[0])) ?? fail(new HookNotFoundError(token)), params),
+      async list(params) {
+        const found = page(await listHooks(params.runId), (hook) => `${hook.hookId} ${hook.runId}`, params.pagination);
+        return { ...found, data: found.data.map((hook) => shown(hook, params)) };
+      },
+    },
+  } as Storage;
+}
+
+/** Returns the events that a writer has not seen: all after its cursor, or those between its count and its new event. */
+function unseen(lines: readonly string[], params: CreateEventParams) {
+  const { sinceCursor, eventCount = lines.length } = params;
+  const events = sinceCursor ? lines.slice(requireEventSlot(sinceCursor)) : lines.slice(eventCount, -1);
+  const cursor = sinceCursor ? slotToEventId(lines.length) : null;
+  return events.length > 0 && { events: events.map((line) => eventOf(line, params)), cursor, hasMore: false };
+}
+
+/** Returns a page of items in the order of their keys, by default descending. A cursor is the last key of a page. */
+function page<T>(items: T[], key: (item: T) => string, options: PaginationOptions = {}, usual = 100) {
+  const { cursor, limit = usual } = options;
+  const order = (a: string, b: string) => (Number(a > b) - Number(a < b)) * (options.sortOrder === "asc" ? 1 : -1);
+  const rest = items.filter((item) => !cursor || order(key(item), cursor) > 0).sort((a, b) => order(key(a), key(b)));
+  const data = rest.slice(0, limit);
+  return { data, cursor: data.length > 0 ? key(data.at(-1) as T) : null, hasMore: rest.length > limit };
+}
+
+const eventOf = (line: string, params: Params) => stripEventDataRefs(decodeRow(line), params.resolveData ?? "all");
+const labelOf = (workflowName = "") => workflowName.slice(-128).toWellFormed(); // a label has up to 512 bytes
+
+/** Returns a run, step or hook with or without its payloads. */
+function shown<T extends object>(entity: T, params?: Params): T {
+  return params?.resolveData === "none" ? { ...entity, input: undefined, output: undefined, metadata: undefined } : entity;
+}
+
+/** Returns "wrun_" and a ULID. */
+function newRunId(): string {
+  const digits = [...Date.now().toString(32).padStart(10, "0")].map((digit) => Number.parseInt(digit, 32));
+  while (digits.length < 26) digits.push(randomInt(32));
+  return `wrun_${digits.map((digit) => "0123456789ABCDEFGHJKMNPQRSTVWXYZ"[digit]).join("")}`;
+}
+
+function fail(error: Error): never {
+  throw error;
+}

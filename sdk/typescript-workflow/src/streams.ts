@@ -1,0 +1,137 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// A stream is a series of pages, so that a write costs the same however long the stream is. A page is an agent,
+// named by the index of its first chunk. It has a row for each chunk, and null after the last chunk of the stream.
+
+import type { Streamer } from "@workflow/world";
+import type { Hawser, Watch } from "hawserdb";
+import { Recent, Remembered } from "hawserdb/adapter";
+import { nameOf, Rows } from "hawserdb/records";
+
+type Page = (Uint8Array | null)[];
+
+/** A full page never changes, and the next chunk begins the next page. */
+const isFull = (page: Page) =>
+  page.at(-1) !== null && page.reduce((size, chunk) => size + 16 + (chunk?.length ?? 0), 0) >= 32 << 10;
+
+class Stream extends Remembered {
+  readonly #hawser: Hawser;
+  readonly prefix: string;
+  #last: number | undefined; // a page that was the last one
+
+  constructor(hawser: Hawser, prefix: string) {
+    super();
+    this.#hawser = hawser;
+    this.prefix = prefix;
+  }
+
+  get #pages(): Rows<Uint8Array | null> {
+    return new Rows(this.#hawser, this.prefix);
+  }
+
+  /** Returns the page that has a chunk, or the last page. */
+  async pageOf(index = Number.POSITIVE_INFINITY): Promise<number> {
+    const firsts = (await this.#pages.list()).map(({ name }) => Number(name.slice(this.prefix.length + 1)));
+    return firsts.reduce((best, first) => (first <= index ? Math.max(best, first) : best), 0);
+  }
+
+  /** Returns the chunks of a page from an index on, and the page at which to continue. */
+  async read(first: number, index = first) {
+    const page = await this.#pages.read(String(first));
+    const [done, more] = [page.at(-1) === null, isFull(page)];
+    const chunks = page.filter((chunk) => chunk !== null);
+    return {
+      chunks: chunks.slice(index - first),
+      done,
+      more,
+      end: first + chunks.length,
+      next: more ? first + page.length : first,
+    };
+  }
+
+  /** Appends chunks, all or none, unless the stream is closed. `begin` is called before the first chunk is saved. */
+  append(chunks: Page, begin: () => Promise<void>): Promise<void> {
+    return this.inTurn(async () => {
+      this.#last ??= await this.pageOf();
+      for (let first = -1; first !== this.#last; ) {
+        first = this.#last;
+        await this.#pages.change(String(first), async (page) => {
+          if (first === 0 && page.length === 0) await begin();
+          if (isFull(page)) this.#last = first + page.length;
+          return isFull(page) || page.at(-1) === null ? page : [...page, ...chunks];
+        });
+      }
+    });
+  }
+}
+
+/** Returns the streams below a prefix. Their readers end when the signal aborts. */
+export function createStreams(hawser: Hawser, prefix: string, signal: AbortSignal): Streamer["streams"] {
+  const names = new Rows<string>(hawser, `${prefix}/streams`);
+  const recent = new Recent((pages) => new Stream(hawser, pages));
+  const streamOf = (name: string) => recent.get(nameOf(`${prefix}/chunks`, name));
+  const append = (runId: string, name: string, chunks: (string | Uint8Array | null)[]) =>
+    streamOf(name).append(
+      chunks.map((chunk) => (typeof chunk === "string" ? new TextEncoder().encode(chunk) : chunk)),
+      () => names.change(runId, (known) => [...new Set([...known, name])]),
+    );
+  async function getInfo(_runId: string, name: string) {
+    const { end, done } = await streamOf(name).read(await streamOf(name).pageOf());
+    return { tailIndex: end - 1, done };
+  }
+  return {
+    write: (runId, name, chunk) => append(runId, name, [chunk]),
+    writeMulti: append,
+    close: (runId, name) => append(runId, name, [null]),
+    list: (runId) => names.read(runId),
+    getInfo,
+    async getChunks(_runId, name, { cursor, limit = 100 } = {}) {
+      const from = Number(cursor ?? 0);
+      const chunks: Uint8Array[] = [];
+      let found = { next: await streamOf(name).pageOf(from), more: true, done: false };
+      while (found.more && chunks.length <= limit) {
+        const page = await streamOf(name).read(found.next, Math.max(from, found.next));
+        chunks.push(...page.chunks);
+        found = page;
+      }
+      const data = chunks.slice(0, limit).map((chunk, i) => ({ index: from + i, data: chunk }));
+      const hasMore = chunks.length > limit;
+      return {
+        data,
+        hasMore,
+        cursor: hasMore ? String(from + limit) : null,
+        done: found.more ? (await getInfo("", name)).done : found.done,
+      };
+    },
+    async get(runId, name, start = 0) {
+      const stream = streamOf(name);
+      let index = start < 0 ? Math.max((await getInfo(runId, name)).tailIndex + 1 + start, 0) : start;
+      let first = await stream.pageOf(index);
+      const cancelled = new AbortController();
+      let saves: Watch | undefined;
+      async function pull(reader: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
+        while (!cancelled.signal.aborted) {
+          const { chunks, done, more, end, next } = await stream.read(first, index);
+          [first, index] = [next, Math.max(index, end)];
+          for (const chunk of chunks) reader.enqueue(chunk);
+          if (done) cancelled.abort();
+          if (done) return reader.close();
+          if (chunks.length > 0) return;
+          if (more) continue;
+          signal.throwIfAborted();
+          if (saves) await saves.next();
+          else saves = await hawser.watch({ prefix: stream.prefix, signal: AbortSignal.any([signal, cancelled.signal]) });
+        }
+      }
+      return new ReadableStream({
+        pull: (reader) =>
+          pull(reader).catch((error) => {
+            cancelled.abort();
+            throw error;
+          }),
+        cancel: () => cancelled.abort(),
+      });
+    },
+  };
+}
