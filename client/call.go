@@ -96,6 +96,9 @@ func (c *conn) request(op string, id hawser.RequestID, repeat bool) *call {
 func (cl *call) Invoke(ctx context.Context, method string, req, resp any, opts ...grpc.CallOption) error {
 	if cl.at != nil {
 		cl.mark(req)
+		if cl.conn.cfg.Stale {
+			makeStale(req)
+		}
 		return cl.explainUnsent(req, cl.at.to.conn.Invoke(ctx, method, req, resp, append(opts, grpc.Peer(&cl.at.peer))...))
 	}
 	return cl.do(ctx, func(ctx context.Context) (*hawserv1.Header, error) {
@@ -121,7 +124,11 @@ func (cl *call) explainUnsent(req any, err error) error {
 // NewStream implements grpc.ClientConnInterface: it opens a stream at the node of the attempt
 // under way, and is for use within [call.do].
 func (cl *call) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	return cl.at.to.conn.NewStream(ctx, desc, method, append(opts, grpc.Peer(&cl.at.peer))...)
+	stream, err := cl.at.to.conn.NewStream(ctx, desc, method, append(opts, grpc.Peer(&cl.at.peer))...)
+	if err == nil && cl.conn.cfg.Stale {
+		stream = staleSender{stream}
+	}
+	return stream, err
 }
 
 // mark writes the number of the attempt, from 0, into the id or ids of a write.

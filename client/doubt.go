@@ -49,13 +49,11 @@ func (c *conn) doubtFor(ctx context.Context) *doubt {
 // doubt notes and returns why the call waits.
 func (cl *call) doubt(d *doubt) error {
 	var others []string
-	for _, group := range []struct {
-		addresses []string
-		what      string
-	}{{d.silent, "no answer: "}, {d.foreign, "of other clusters: "}} {
-		if len(group.addresses) > 0 {
-			others = append(others, group.what+strings.Join(group.addresses, ", "))
-		}
+	if len(d.silent) > 0 {
+		others = append(others, "no answer: "+strings.Join(d.silent, ", "))
+	}
+	if len(d.foreign) > 0 {
+		others = append(others, "of other clusters: "+strings.Join(d.foreign, ", "))
 	}
 	cl.doubted = true
 	cl.last = &hawser.Error{

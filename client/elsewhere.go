@@ -52,14 +52,11 @@ func (c *Client) others(ctx context.Context, e *endpoint) (others []*endpoint) {
 		}
 		others = append(others, other)
 	}
-	if err == nil {
-		for _, m := range members {
-			add(r.lookupLocked(wire.Leader{ID: m.ID, Address: m.ClientAddress}))
-		}
-		return others
+	for _, m := range members {
+		add(r.lookupLocked(wire.Leader{ID: m.ID, Address: m.ClientAddress}))
 	}
 	for _, other := range r.endpoints {
-		if other.configured {
+		if err != nil && other.configured {
 			add(other)
 		}
 	}

@@ -139,9 +139,6 @@ func dialer(cfg Config) dialFunc {
 	if cfg.Token != "" || cfg.Files.Token != "" {
 		options = append(options, grpc.WithPerRPCCredentials(newBearer(cfg)))
 	}
-	if cfg.Stale {
-		options = append(options, grpc.WithChainUnaryInterceptor(staleUnary), grpc.WithChainStreamInterceptor(staleStream))
-	}
 	return func(address string, seen *traffic, line *exchange.Line, own ...grpc.DialOption) (*grpc.ClientConn, error) {
 		own = append(own, grpc.WithTransportCredentials(recordingCredentials{creds, seen}))
 		own = append(append(own, options...), grpc.WithChainUnaryInterceptor(line.Unary), grpc.WithChainStreamInterceptor(line.Stream)) // behind those of the program

@@ -40,44 +40,35 @@ func sendParts(ctx context.Context, cl *call, req *hawserv1.SaveRequest, state [
 		return nil, err
 	}
 	p := partsStream{stream: stream, countdown: cl.at.countdown}
-	data := req.GetPayload().GetData()
-	if err := p.begin(req); err != nil {
-		return p.answer(err)
-	}
-	if len(data) == 0 {
-		_, err = record.Pack(state, p.part)
-	} else {
-		for part := range slices.Chunk(data, record.PartSize) {
-			if err = p.part(part); err != nil {
-				break
-			}
-		}
-	}
-	if err != nil {
-		return p.answer(err)
-	}
-	err = p.send(&hawserv1.SavePartsRequest{Message: &hawserv1.SavePartsRequest_End{End: &hawserv1.PartsEnd{Parts: p.parts, Crc32C: p.crc}}})
-	if err != nil {
-		return p.answer(err)
+	err = p.sendAll(req, state)
+	switch {
+	case p.early != nil:
+		return p.early, nil
+	case err != nil:
+		return nil, err
 	}
 	cl.at.unfinished = false
 	return stream.CloseAndRecv()
 }
 
-// answer is the early one, or why the stream was not sent.
-func (p *partsStream) answer(err error) (*hawserv1.SaveResponse, error) {
-	if p.early != nil {
-		return p.early, nil
-	}
-	return nil, err
-}
-
-// begin sends req without the data of its payload.
-func (p *partsStream) begin(req *hawserv1.SaveRequest) error {
+// sendAll sends req without the data of its payload, then the parts, and then the end.
+func (p *partsStream) sendAll(req *hawserv1.SaveRequest, state []byte) error {
 	payload := req.GetPayload()
 	req.Payload = &hawserv1.Payload{Encoding: payload.GetEncoding(), Size: payload.GetSize(), Base: payload.GetBase()}
-	defer func() { req.Payload = payload }()
-	return p.send(&hawserv1.SavePartsRequest{Message: &hawserv1.SavePartsRequest_Save{Save: req}})
+	err := p.send(&hawserv1.SavePartsRequest{Message: &hawserv1.SavePartsRequest_Save{Save: req}})
+	req.Payload = payload
+	if err == nil && len(payload.GetData()) == 0 {
+		_, err = record.Pack(state, p.part)
+	}
+	for part := range slices.Chunk(payload.GetData(), record.PartSize) {
+		if err == nil {
+			err = p.part(part)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return p.send(&hawserv1.SavePartsRequest{Message: &hawserv1.SavePartsRequest_End{End: &hawserv1.PartsEnd{Parts: p.parts, Crc32C: p.crc}}})
 }
 
 func (p *partsStream) part(part []byte) error {

@@ -43,8 +43,6 @@ type router struct {
 	term       uint64
 	next       int // where the next round robin begins
 	closed     bool
-	// candidates is the memory of those of the last attempt.
-	candidates []*endpoint
 }
 
 // tour is the way of one call through the endpoints.
@@ -91,15 +89,19 @@ func (r *router) pick(t *tour) (e *endpoint, alone bool, err error) {
 	if r.closed {
 		return nil, false, errClosed
 	}
-	candidates := r.candidatesLocked(t)
-	untried := candidates
-	if len(t.tried) > 0 {
-		untried = slices.DeleteFunc(slices.Clone(candidates), func(e *endpoint) bool { return slices.Contains(t.tried, e) })
-	}
-	if len(untried) == 0 {
-		untried, t.tried = candidates, nil
+	if !r.moreLocked(t) {
+		t.tried = nil
 		t.rounds++
 	}
+	untried, candidates := make([]*endpoint, 0, 8), 0
+	for i := range r.endpoints {
+		if e := r.endpoints[(r.next+i)%len(r.endpoints)]; r.isCandidateLocked(t, e) {
+			if candidates++; !slices.Contains(t.tried, e) {
+				untried = append(untried, e)
+			}
+		}
+	}
+	r.next++
 	e = r.bestLocked(t, untried)
 	if t.leader && r.leader != nil && r.leader != e {
 		r.leader.connect()
@@ -108,22 +110,11 @@ func (r *router) pick(t *tour) (e *endpoint, alone bool, err error) {
 	t.tried = append(t.tried, e)
 	t.patience = e.patience.Limit()
 	e.calls++
-	return e, len(candidates) == 1, nil
+	return e, candidates == 1, nil
 }
 
-// candidatesLocked returns the endpoints in round-robin order: the configured
-// ones, the leader and the hint. They are valid until the next call.
-func (r *router) candidatesLocked(t *tour) []*endpoint {
-	candidates := r.candidates[:0]
-	r.next++
-	for i := range r.endpoints {
-		e := r.endpoints[(r.next+i-1)%len(r.endpoints)]
-		if e.configured || e == r.leader || e == t.hint {
-			candidates = append(candidates, e)
-		}
-	}
-	r.candidates = candidates
-	return candidates
+func (r *router) isCandidateLocked(t *tour, e *endpoint) bool {
+	return e.configured || e == r.leader || e == t.hint
 }
 
 func (r *router) bestLocked(t *tour, candidates []*endpoint) *endpoint {
@@ -163,9 +154,11 @@ func (r *router) bestLocked(t *tour, candidates []*endpoint) *endpoint {
 func (r *router) more(t *tour) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.ContainsFunc(r.endpoints, func(e *endpoint) bool {
-		return (e.configured || e == r.leader || e == t.hint) && !slices.Contains(t.tried, e)
-	})
+	return r.moreLocked(t)
+}
+
+func (r *router) moreLocked(t *tour) bool {
+	return slices.ContainsFunc(r.endpoints, func(e *endpoint) bool { return r.isCandidateLocked(t, e) && !slices.Contains(t.tried, e) })
 }
 
 // succeeded takes note of an answer and of what its header says. silenced says that the node fell
@@ -233,19 +226,14 @@ func (r *router) failed(e *endpoint) {
 // lookupLocked returns the endpoint of a node that another node named, making
 // it if it is new. It returns nil for an address that cannot be used.
 func (r *router) lookupLocked(leader wire.Leader) *endpoint {
-	known := func(match func(*endpoint) bool) *endpoint {
-		if i := slices.IndexFunc(r.endpoints, match); i >= 0 {
-			return r.endpoints[i]
-		}
-		return nil
-	}
 	// A configured endpoint is reachable for sure; an advertised address need
 	// not be reachable from here.
-	if e := known(func(e *endpoint) bool { return e.configured && leader.ID != "" && e.node == leader.ID }); e != nil {
-		return e
+	i := slices.IndexFunc(r.endpoints, func(e *endpoint) bool { return e.configured && leader.ID != "" && e.node == leader.ID })
+	if i < 0 {
+		i = slices.IndexFunc(r.endpoints, func(e *endpoint) bool { return e.address == leader.Address })
 	}
-	if e := known(func(e *endpoint) bool { return e.address == leader.Address }); e != nil {
-		return e
+	if i >= 0 {
+		return r.endpoints[i]
 	}
 	if r.closed || r.only || checkEndpoint(leader.Address) != nil || !r.makeRoomLocked() {
 		return nil
@@ -294,12 +282,8 @@ func (r *router) isClosed() bool {
 func (r *router) close() {
 	r.mu.Lock()
 	endpoints := r.endpoints
-	closed := r.closed
 	r.closed = true
 	r.mu.Unlock()
-	if closed {
-		return
-	}
 	for _, e := range endpoints {
 		e.close()
 	}

@@ -4,8 +4,6 @@
 package client
 
 import (
-	"context"
-
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
@@ -27,23 +25,6 @@ func makeStale(request any) {
 	if ok && read.GetConsistency() == hawserv1.Consistency_CONSISTENCY_LINEARIZABLE {
 		read.Consistency = hawserv1.Consistency_CONSISTENCY_STALE
 	}
-}
-
-func staleUnary(
-	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
-) error {
-	makeStale(req)
-	return invoke(ctx, method, req, reply, conn, opts...)
-}
-
-func staleStream(
-	ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
-) (grpc.ClientStream, error) {
-	s, err := open(ctx, desc, conn, method, opts...)
-	if err != nil {
-		return nil, err
-	}
-	return staleSender{s}, nil
 }
 
 // staleSender is a stream whose requests are made stale.
