@@ -30,20 +30,20 @@ import (
 // startReal starts the real node, and returns a connection to it and the id of its cluster.
 func startReal(t testing.TB) (*grpc.ClientConn, wire.ClusterID) {
 	t.Helper()
-	real := simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
+	running := simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
 		cfg.Tuning.FS = simdisk.New(0).FS()
 		cfg.Tuning.Raft = consensus.Timeouts{Heartbeat: 100 * time.Millisecond, Lease: 100 * time.Millisecond}
 		cfg.Tuning.Retention.SegmentBytes = 1 << 20
 		cfg.Tuning.CacheBytes, cfg.Tuning.MemTableBytes = 4<<20, 4<<20
 	})
 	conn, err := grpc.NewClient("passthrough:real", grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return real.Node(0).DialClient(ctx) }))
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return running.Node(0).DialClient(ctx) }))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
 	var status *hawserv1.StatusResponse
-	real.Eventually("the node is ready, at the newest feature level", func() (err error) {
+	running.Eventually("the node is ready, at the newest feature level", func() (err error) {
 		if status, err = hawserv1.NewClusterClient(conn).Status(t.Context(), &hawserv1.StatusRequest{}); err == nil && (!status.GetReady() || status.GetFeatureLevel() < fsm.MaxLevel) {
 			err = fmt.Errorf("its status is %v", status)
 		}
