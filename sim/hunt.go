@@ -121,6 +121,9 @@ func hunt(ctx context.Context, o *orders, r *runner, out io.Writer) error {
 		if len(o.kinds) == 0 {
 			aimed.kinds = kindsFor(m)
 		}
+		if m.Name == "save-lost" {
+			aimed.pace = min(o.pace, 2) // else no register lives to see its fiftieth version
+		}
 		t, found, err := search(ctx, &aimed, r.run, func(got outcome) bool { return finder(m, got) != "" })
 		if err != nil {
 			return fmt.Errorf("mutant %s: %w", m.Name, err)

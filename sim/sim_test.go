@@ -73,6 +73,9 @@ func TestWorlds(t *testing.T) {
 			t.Error(log)
 		}
 	})
+	t.Run("disks that are full until the end are no false alarm", func(t *testing.T) {
+		written(t, "-seed 4042 -duration 11s -workloads claims -faults full-disk-all@1s+15s", "log")
+	})
 	t.Run("old disks lose saves", func(t *testing.T) {
 		got, err := r.run(t.Context(), ordered(t, "-seed 1 -duration 12s -workloads register -faults put-back-all@1s+2s").plan(0))
 		if err != nil || !slices.ContainsFunc(got.findings(), func(v check.Verdict) bool { return v.Checked > 0 }) {

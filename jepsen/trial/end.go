@@ -5,11 +5,13 @@ package trial
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/workload"
@@ -117,6 +119,11 @@ func (t *Trial) recovered(ctx context.Context) (hawser.Revision, error) {
 			return 0, fmt.Errorf("%d transactions are not decided: %w", open, ctx.Err())
 		}
 	}
-	last, err := conn.Agent("end").Save(ctx, []byte("of the run"), client.Overwrite())
-	return last.Revision, err
+	for {
+		// Nodes take a moment to notice that their disks have room again, and the client does not retry for that.
+		last, err := conn.Agent("end").Save(ctx, []byte("of the run"), client.Overwrite())
+		if !errors.Is(err, hawser.ErrStorageFull) || !sleep.For(ctx, 200*time.Millisecond) {
+			return last.Revision, err
+		}
+	}
 }
