@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/crew"
 	"github.com/hawserdb/hawser/jepsen/history"
@@ -224,7 +225,8 @@ func (r *run) choose() (*nemesis.Nemesis, error) {
 // faults starts the processes of clients, and lets faults happen until working ends.
 func (r *run) faults(ctx, working context.Context, n *nemesis.Nemesis) error {
 	err := r.startCrews()
-	if err == nil {
+	// The calm start gives every checker something to check, even if the faults leave no majority afterwards.
+	if err == nil && sleep.For(working, min(r.Duration/5, 6*time.Second)) {
 		err = n.Run(working)
 	}
 	return errors.Join(err, r.closeCrews(ctx))
