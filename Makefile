@@ -109,7 +109,7 @@ proto: ## regenerate the code of the .proto files
 
 reference: ## regenerate the references of commands, errors, HTTP and Python
 	$(GO) test -count=1 -run '^TestReference_' ./cmd/hawser ./gateway -args -reference.write
-	$(PYTHON) sdk/python/reference.py >docs/python-reference.md
+	$(PYTHON) sdk/python/reference.py >sdk/python/REFERENCE.md
 
 packages: ## build archives, .deb, .rpm and images for all systems into dist/
 	$(PYTHON) packaging/release.py dist
@@ -191,7 +191,7 @@ deps-check: # hold the imports and the pins to the picture in ARCHITECTURE.md
 costs: # write down what saves and restores cost now; a test holds later changes to it
 	$(GO) test -count=1 -run '^TestCosts$$' ./client ./fsm ./cluster/consensus -args -costs.write
 
-scaling: # write the tables of docs/scaling.md anew from the measured costs
+scaling: # write the tables of docs/performance.md anew from the measured costs
 	$(GO) test -count=1 -run '^TestPage$$' ./internal/capacity -args -write
 
 console-build: # write the files of the web console that are embedded, from their source (needs Node.js)

@@ -32,8 +32,8 @@ jepsen-mutants: ## build programs with known defects, and have each found
 drill: ## 20 agents under supervision, with faults of all kinds, for DURATION (3m)
 	$(GO) test -count=1 -v -timeout 40m -run '^TestDrill$$' ./client/recovery -args -drill.agents=20 -drill.duration=$(or $(DURATION),3m)
 
-outages: ## 20 agents while services, processes and nodes fail, for DURATION (10m); writes docs/outages.md
-	$(GO) test -count=1 -v -timeout 60m -run '^TestOutages$$' ./cmd/hawser -args -outages.agents=20 -outages.duration=$(or $(DURATION),10m) -outages.report=$(CURDIR)/docs/outages.md
+outages: ## 20 agents while services, processes and nodes fail, for DURATION (10m); writes bench/results/outages.md
+	$(GO) test -count=1 -v -timeout 60m -run '^TestOutages$$' ./cmd/hawser -args -outages.agents=20 -outages.duration=$(or $(DURATION),10m) -outages.report=$(CURDIR)/bench/results/outages.md
 
 pool: ## cut off one of 5 processes that run 1,000 agents, and judge how soon they go on
 	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool$$' ./client/agent -args -pool.agents=1000 -pool.members=5 -pool.nodes=3
@@ -76,8 +76,8 @@ bench: ## run the benchmarks (BENCH=regexp)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 30m ./...
 
 # Takes some 15 minutes, and wants an idle machine with PostgreSQL and strace.
-bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; writes docs/peers.md
-	$(GO) -C bench run . -hawser '$(CURDIR)/bin/hawser' -out '$(abspath $(or $(OUT),docs))' -rounds $(or $(ROUNDS),3) \
+bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; writes bench/results/peers.md
+	$(GO) -C bench run . -hawser '$(CURDIR)/bin/hawser' -out '$(abspath $(or $(OUT),bench/results))' -rounds $(or $(ROUNDS),3) \
 		-duration $(or $(DURATION),5s) $(if $(SYSTEMS),-systems $(SYSTEMS)) $(if $(WORKS),-works $(WORKS)) -fsyncs=$(or $(FSYNCS),true)
 
 frameworks-bench: ## compare LangGraph's checkpointers for TURNS (500) of an agent (needs a PostgreSQL)

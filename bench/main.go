@@ -3,7 +3,7 @@
 
 // Bench compares Hawser with etcd, NATS JetStream and PostgreSQL on one machine: the same work,
 // in turns, each with its default durability. "make bench-peers" runs it and
-// writes docs/peers.md, which says how.
+// writes results/peers.md, which says how.
 package main
 
 import (

@@ -15,7 +15,7 @@ const page = `# Beside etcd, NATS and PostgreSQL
 ## Targets
 
 %t
-Missed ones are bold. [Performance](performance.md#what-a-save-costs) has the cost of a save by layer. In histories, more than half of the time is the client's.
+Missed ones are bold. [Performance](../../docs/performance.md#what-a-save-costs) has the cost of a save by layer. In histories, more than half of the time is the client's.
 
 ## How it is measured
 

@@ -134,7 +134,7 @@ const outagesPage = `# What agents outlast
 
 <!-- Written by "make outages". -->
 
-For %.0f minutes, %d agents called %d services and each other while services, processes and the %d nodes of the store failed. The agents are written as in [Running agents](agents.md), with a name, ` + "`Failover`" + ` and no other setting; calls go through a [policy](calls.md) with its defaults. Of the agents, %d have a process of their own under [supervision](recovery.md). The others run in %d processes at once: one owns the agent, the others wait for it.
+For %.0f minutes, %d agents called %d services and each other while services, processes and the %d nodes of the store failed. The agents are written as in [Running agents](../../docs/agents.md), with a name, ` + "`Failover`" + ` and no other setting; calls go through a [policy](../../docs/resilience.md#calls-to-others) with its defaults. Of the agents, %d have a process of their own under [supervision](../../docs/resilience.md#recovery). The others run in %d processes at once: one owns the agent, the others wait for it.
 
 - No agent ended, and none went into quarantine.
 - The services got %d orders, each carried out once. %d calls came again, under the key of the first.

@@ -35,7 +35,7 @@ var (
 	outagesDuration = flag.Duration("outages.duration", 12*time.Second, "for how long TestOutages makes trouble")
 	outagesAgents   = flag.Int("outages.agents", 6, "agents of TestOutages")
 	outagesSeed     = flag.Uint64("outages.seed", 0, "decides the troubles of TestOutages; 0 is a fresh one")
-	outagesReport   = flag.String("outages.report", "", "judge how soon agents go on, and write the page of the manual to this file")
+	outagesReport   = flag.String("outages.report", "", "judge how soon agents go on, and write a report to this file")
 )
 
 const (

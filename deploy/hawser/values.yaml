@@ -30,7 +30,7 @@ storage:
 # The limit is for large states over HTTP: docs/deploy.md has the figures.
 resources:
   requests: {cpu: 500m, memory: 1Gi}
-  limits: {memory: 6Gi}
+  limits: {memory: 4Gi}
 
 # Further settings of "hawser server", as environment variables: {HAWSER_LOG_LEVEL: debug}
 settings: {}

@@ -15,7 +15,7 @@ var write = flag.Bool("write", false, "write the tables of the page")
 
 // Claim: the page has the tables of the model, each between two marks.
 func TestPage(t *testing.T) {
-	const path = "../../docs/scaling.md"
+	const path = "../../docs/performance.md"
 	old, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 // machines are those of the page.
 var machines = []machine{{2, 125e6}, {4, 250e6}, {4, 1000e6}}
 
-// Tables returns the tables of docs/scaling.md by their names.
+// Tables returns the tables of docs/performance.md by their names.
 func Tables() map[string]string {
 	return map[string]string{"costs": costs(), "sustained": sustained(), "agents": agents()}
 }

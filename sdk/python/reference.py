@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Prints docs/python-reference.md, which is made of the docstrings. ``make reference`` writes it."""
+"""Prints sdk/python/REFERENCE.md, which is made of the docstrings. ``make reference`` writes it."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ SOURCE = Path(__file__).parent / "src/hawserdb"
 HEAD = """\
 # Python reference
 
-`make reference` writes this page from the docstrings of the package. Begin with [the guide](python.md). The examples need `from hawserdb import *`, `hawser = Hawser()` and `agent = hawser.agent("writer")`.
+`make reference` writes this page from the docstrings of the package. Begin with [the guide](../../docs/python.md). The examples need `from hawserdb import *`, `hawser = Hawser()` and `agent = hawser.agent("writer")`.
 """  # noqa: E501
 # The modules in the order of the page: those of which the package exports something, and others.
 EXPORTED = (

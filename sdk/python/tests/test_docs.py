@@ -46,7 +46,7 @@ def test_the_guide_runs(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_the_reference_is_up_to_date() -> None:
     script = pathlib.Path(__file__).parents[1] / "reference.py"
     page = subprocess.run([sys.executable, script], capture_output=True, text=True, check=True).stdout
-    assert page == (DOCS / "python-reference.md").read_text(), "run `make reference`"
+    assert page == (DOCS.parent / "sdk/python/REFERENCE.md").read_text(), "run `make reference`"
 
 
 def test_the_examples_of_the_reference_run(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:

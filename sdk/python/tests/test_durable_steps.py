@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""The contract of docs/interruptions.md for single steps. tests/model mixes them with faults."""
+"""The contract of docs/effects.md#interruptions for single steps. tests/model mixes them with faults."""
 
 from __future__ import annotations
 
