@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
-// kind is a kind of files in a data directory, see ARCHITECTURE.md.
+// kind is a kind of files in a data directory, see cluster/STORAGE.md.
 type kind struct {
 	name     string
 	patterns []string
