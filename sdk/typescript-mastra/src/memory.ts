@@ -140,7 +140,7 @@ export class HawserMemory extends Observations {
         for (const row of rows) db.messages.set(row.id, row);
         for (const thread of db.threads.values()) thread.updatedAt = new Date();
       });
-      for (const other of others) await this.#change(other, (store) => store.deleteMessages(ids));
+      for (const other of others) await this.#change(other, async (_, db) => ids.map((id) => db.messages.delete(id)));
     }
   }
 
