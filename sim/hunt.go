@@ -121,8 +121,8 @@ func hunt(ctx context.Context, o *orders, r *runner, out io.Writer) error {
 		if len(o.kinds) == 0 {
 			aimed.kinds = kindsFor(m)
 		}
-		if m.Name == "save-lost" {
-			aimed.pace = min(o.pace, 2) // else no register lives to see its fiftieth version
+		if m.Name == "save-lost" { // a register sees its fiftieth version only at full load, without drawn faults
+			aimed.pace, aimed.isScripted = 1, true
 		}
 		t, found, err := search(ctx, &aimed, r.run, func(got outcome) bool { return finder(m, got) != "" })
 		if err != nil {
