@@ -13,18 +13,17 @@
 //   - A version is one immutable saved state of an agent ([Version]), numbered
 //     from 1 and never renumbered; the newest is the head.
 //   - A revision counts the commands that changed the cluster ([Revision]).
-//   - A generation is one life of the cluster ([Generation]); numbers are
-//     unique within it.
+//   - A generation is one lifetime of the cluster ([Generation]); version and revision numbers are
+//     unique within a generation.
 //   - A request id makes a mutating call safe to repeat ([RequestID]).
 //   - A fence proves ownership of an agent or a lock ([Fence]).
 //   - A voter is a node that votes; a standby replicates without a vote.
 //
 // # Errors
 //
-// Every error of Hawser carries a [Code]. Test for one with errors.Is and the
-// sentinels (errors.Is(err, hawser.ErrConflict)); take more out of it with
-// errors.As and the typed errors ([ConflictError], [UnknownOutcomeError]).
-// [Code.Retry] says whether repeating the call can help.
+// Every error of Hawser carries a [Code]. Test for a code with errors.Is and the sentinels
+// (errors.Is(err, hawser.ErrConflict)). Get the details with errors.As and the typed errors
+// ([ConflictError], [UnknownOutcomeError]). [Code.Retry] says whether a retry can help.
 //
 // [Client programs] import the client package, which returns these types.
 //

@@ -11,80 +11,80 @@
 //
 // # Conditions
 //
-// A handle from [Client.Agent] stands for one line of work. Its [Agent.Save]
-// is conditional on the head that the same handle last restored or saved; a
-// handle that has seen nothing may only create. Whoever else saved in between
-// causes a *hawser.ConflictError, and the handle keeps its old position until
-// it restores. [ExpectVersion] names another condition, [Overwrite] none.
+// A handle from [Client.Agent] tracks one line of work. [Agent.Save] succeeds only if the head is
+// still the version that this handle last restored or saved. A handle that has seen no version can
+// only create the agent. If another writer saved in between, Save returns a *hawser.ConflictError,
+// and the handle keeps its old position until it restores. [ExpectVersion] sets a different
+// condition, and [Overwrite] removes the condition.
 //
 // # Repeating and unknown outcomes
 //
-// Every mutating call carries a request id, made once. The client repeats the
-// call under the same id at another node, and the cluster executes it once.
-// When time runs out after an attempt was sent and no answer came, the error
-// is a *hawser.UnknownOutcomeError: the call may have been executed. It is
-// never reported as failed, and a call that was certainly not executed is
-// never reported as unknown. [Client.Outcome] asks what became of it,
-// [WithRequestID] repeats it, from another process if need be.
+// Every mutating call carries a request id. The client retries the call with the same id at another
+// node, and the cluster executes the call once. If time runs out after an attempt was sent but not
+// answered, the error is a *hawser.UnknownOutcomeError: the call may have been executed. The client
+// never reports such a call as failed. It never reports a call as unknown that was certainly not
+// executed. [Client.Outcome] asks whether the call was executed. [WithRequestID] retries the call,
+// also from another process.
 //
-// A handle remembers the id of its last unknown save, rollback or delete, and
-// nothing else of it. Its next Save or Rollback first asks the cluster for that outcome: if it was
-// executed, the handle's position moves to what it made, otherwise it stays,
-// and since both are conditional on the same head at most one of them can take
-// effect. So an agent that goes on after an unknown outcome neither loses a
-// step nor conflicts with itself. (Keeping the content to repeat it would tell
-// no more and cost the memory of a whole state for each handle.)
+// After a save, rollback or delete with an unknown outcome, the handle remembers only the request
+// id. The handle's next Save or Rollback first asks the cluster for that outcome. If the earlier
+// call was executed, the handle moves to the version that the call made. Otherwise the handle keeps
+// its position: both calls then expect the same head, so at most one can take effect. An agent that
+// continues after an unknown outcome therefore loses no step and does not conflict with itself.
+// (Keeping the content for a retry would reveal nothing more, and would cost each handle the memory
+// of a whole state.)
 //
 // # Differences and large states
 //
-// A save costs what changed. The client keeps a copy of the newest state that
-// it saved or restored of each agent, all of them within
-// [Config.MaxCachedBytes], and sends the next save as the difference to it,
-// after it rebuilt the state from that and compared. Where it holds no copy of
-// the head, where the difference is not worth it or a chain of them gets long,
-// and where a node asks for it, it sends the whole state; callers see none of
-// that. A restore fetches only what came after the copy, and checks the SHA-256
-// of the whole state in any case. Above 128 KiB what is sent goes in parts. A
-// save needs memory for the state, the copy before and the copy after; packing
-// and sending a large one adds a few parts. A restore needs it for two states
-// beside the copy.
+// A save sends only what changed. For each agent, the client caches the newest state that it saved
+// or restored, up to [Config.MaxCachedBytes] in total. The next save is a delta against the cached
+// state. Before sending a delta, the client applies it and checks the result. The client sends the
+// whole state if the head is not cached, if the delta saves too little, if the chain of deltas gets
+// long, or if a node asks for the whole state. Callers notice no difference.
+//
+// A restore fetches only the changes since the cached state, and always checks the SHA-256 of the
+// whole state. Content above 128 KiB travels in parts.
+//
+// A save needs memory for the state, the old cached copy and the new cached copy. Packing and
+// sending a large state adds a few parts. A restore needs memory for two states and the cached
+// copy.
 //
 // # Time
 //
-// [Config.RequestTimeout] is the budget of a whole call with all its
-// repetitions, unless the context ends earlier. One attempt gets 500 ms, twice
-// that in each round through the endpoints, and goes on at another endpoint;
-// where there is no other, it gets all that is left. After an upload has stood still, the next
-// attempt gets at least half of what is left. A state adds 100 ms for each
-// MiB to an attempt, and from 128 KiB on twice that to the budget.
+// [Config.RequestTimeout] is the time budget of a whole call, including retries, unless the context
+// ends earlier. An attempt gets 500 ms, then the client tries another endpoint. This limit doubles
+// with each round through the endpoints. If there is no other endpoint, the attempt gets the
+// remaining budget. After an upload has stalled, the next attempt gets at least half of the
+// remaining budget. Each MiB of state adds 100 ms to an attempt. For states of 128 KiB or more,
+// each MiB also adds 200 ms to the budget.
 //
-// Both clocks stand still while a state is being sent or received, so a slow line
-// is no failure. An attempt that breaks after it has moved costs up to a quarter of
-// the timeout. To bound the whole time, give the context a deadline.
-// [Client.Verify], [Client.Export] and [Client.Import] are bounded by their
-// context alone once they have begun.
+// Both timers pause while a state is being sent or received, so a slow connection causes no
+// failure. An attempt that breaks after transferring data costs up to a quarter of the timeout. To
+// bound the whole time, give the context a deadline. Once they have begun, [Client.Verify],
+// [Client.Export] and [Client.Import] are bounded only by their context.
 //
 // # Nodes
 //
-// Any node takes any call. Name all nodes in Endpoints of the [Config]: a program that
-// knows only one cannot start while that one is down. The client learns from every
-// answer who leads and sends writes and linearizable reads there, once a connection to
-// it stands. Endpoints that fail are tried last
-// for a while. A name with several addresses counts as an endpoint for each of them.
+// Any node accepts any call. List all nodes in Endpoints of the [Config]: a program that knows only
+// one node cannot start while that node is down. Every answer names the leader. Once the client is
+// connected to the leader, it sends writes and linearizable reads there. After an endpoint fails,
+// the client tries it last for a while. If a name has several addresses, each address counts as an
+// endpoint.
 //
-// A client stays with one cluster: the one of most of its endpoints at the first call, or
-// that of [Config.Cluster]. Endpoints that come to belong to another cluster are logged and
-// not used, and when there are no others calls fail with hawser.ErrWrongCluster. Only a
-// cluster that was restored to take the place of the client's own is followed; see
-// [Client.Continue].
+// A client stays with one cluster: [Config.Cluster] if set, otherwise the cluster to which most
+// endpoints belong at the first call. If an endpoint later belongs to another cluster, the client
+// logs that and stops using the endpoint. If no endpoint is left, calls fail with
+// hawser.ErrWrongCluster. The client follows only a cluster that was restored as the replacement of
+// its own cluster; see [Client.Continue].
 //
-// While no more than half of several endpoints are known to belong to a cluster, the client is
-// not sure that it is its own. It reads there and works with agents that exist there. Whatever
-// would make something new, and "not found" for an agent, is refused with hawser.ErrUnavailable
-// after the time of a call. When more endpoints answer, the client becomes sure, or goes over to
-// the cluster of most of them, and loses the claims that it held in the other one.
+// A client with several endpoints is unsure of its cluster until more than half of them are known
+// to belong to that cluster. An unsure client reads, and works with agents that already exist. A
+// call that would create something, or would report an agent as not found, fails with
+// hawser.ErrUnavailable after the call's timeout. When more endpoints answer, the client either
+// becomes sure or switches to the cluster of the majority. After a switch, it has lost its claims
+// in the first cluster.
 //
 // All types are safe for concurrent use. [Client.Close] ends and joins the goroutines that the
-// client has started: for leases, for streams that only listen, and while it is not sure of its
-// cluster.
+// client has started. These renew leases, read streams that only listen, and ask the endpoints
+// while the client is unsure of its cluster.
 package client

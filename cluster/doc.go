@@ -8,41 +8,40 @@
 //
 // # Life of a node
 //
-// [Open] locks the data directory, opens the state machine and the ports and
-// starts raft, which speaks with nobody before the node has promised itself
-// to a cluster. Then, in the background, the node founds a cluster with the
-// others of its start line or joins one (package membership). Once it belongs
-// to a cluster it gossips and answers clients; until then it answers
-// hawser.ErrUnavailable with what it waits for.
+// [Open] locks the data directory, opens the state machine and the ports and starts raft, which
+// talks to no peer until the node has promised itself to a cluster. Then, in the background, the
+// node founds a cluster with the other nodes of its start line, or joins a cluster (package
+// membership). Once the node belongs to a cluster, it gossips and answers clients. Until then it
+// answers hawser.ErrUnavailable and says what it is waiting for.
 //
-// A node stops itself when going on could harm: a store that fails or hangs,
-// damaged files, a command it does not know (package internal/halt). [Node.Done]
-// tells, [Node.Err] says why. [Node.Close] stops it on purpose: a leader hands
-// the leadership over first, running calls end, everything is made durable.
+// A node stops itself when continuing could do harm: a store that fails or hangs, damaged files, a
+// command it does not know (package internal/halt). [Node.Done] signals the stop, and [Node.Err]
+// says why. [Node.Close] stops the node on purpose: a leader first transfers its leadership,
+// running calls end, and everything is made durable.
 //
 // # Files
 //
-// A file that adapts a sub-package has its name: lead.go lists the jobs of the
-// leader, audit.go lets an auditor ask the other nodes and answers theirs, and so on.
+// A file that adapts a sub-package is named after that package: lead.go lists the jobs of the
+// leader, audit.go lets an auditor ask the other nodes and answers their questions, and so on.
 //
 // # Goroutines
 //
-// Node owns one that founds or joins (run), one that looks after readiness, disk and
-// metadata each second (watch), two that switch access control on in a new cluster and bring a
-// recovered administrator's token to the leader, one that follows the file of the secret, with TLS
-// one that follows those of the certificate, and with a key two for encryption; grpcServer and
-// httpServer own one each for serving; elders, finder and recall one each. The sub-packages document theirs. Close
-// joins them all.
+// Node owns one goroutine that founds or joins (run), and one that checks readiness, disk and
+// metadata each second (watch). One goroutine enables access control in a new cluster, one sends a
+// recovered administrator's token to the leader, and one watches the secret's file. With TLS, one
+// watches the certificate's files. With an encryption key, two work on encryption. grpcServer,
+// httpServer, elders, finder and recall own one goroutine each. The sub-packages document their own
+// goroutines. Close joins them all.
 //
 // # Locks
 //
-// No lock of this package is held while another is taken, or while another
-// package is called, but for one: replica.starting is held while raft is
-// opened. It is taken before replica.mu, and by nothing that raft calls.
+// No lock of this package is held while another is taken, or while another package is called. The
+// only exception is replica.starting, which is held while raft is opened. It is taken before
+// replica.mu, and never by code that raft calls.
 //
 // # Stability
 //
-// The package and those below it are internals of the server, although Go can import
-// them: their names may change with any version. Only what package hawsertest shows of
-// them stays: Config, Tuning and Node.
+// The package and those below it are internals of the server, although Go can import them: their
+// names may change with any version. Only the names that package hawsertest exposes are stable:
+// Config, Tuning and Node.
 package cluster

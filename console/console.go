@@ -3,12 +3,12 @@
 
 // Package console has the files of the web console, which package gateway serves on each node.
 //
-// The console is a program for browsers. It uses the HTTP API with the rights of the person who
-// looks at it, and has nothing of its own on the server. Its source is in src; `make console-build`
-// writes the folder built, which is committed, so that nobody needs Node.js to build Hawser.
+// The console is a program for browsers. It calls the HTTP API with the rights of its user, and
+// stores nothing on the server. Its source is in src; `make console-build` writes the folder built,
+// which is committed, so that nobody needs Node.js to build Hawser.
 //
-// States, names and labels are text of strangers. [File] therefore tells browsers to run nothing
-// but the console's own file, and to send nothing to anybody but its own node.
+// States, names and labels are untrusted text. [File] therefore tells browsers to run only the
+// console's own file, and to send requests only to the console's node.
 package console
 
 import (

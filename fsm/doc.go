@@ -7,22 +7,19 @@
 //
 // # Determinism
 //
-// [Machine.Apply] is a function of the state and the log entries. It reads no
-// clock, no randomness and nothing of the machine it runs on; time is the
-// stamp in each batch, and moves forward only. Replicas that applied the same
-// entries have the same [Machine.Digest], however the entries were grouped,
-// whatever restarts, crashes and swaps lay between. So a refusal is a
-// [Result], the same everywhere, and never an error; an error stops the
-// replica, because one that guesses diverges.
+// [Machine.Apply] is a function of the state and the log entries. It reads no clock, no randomness
+// and nothing about its host. Time is the stamp in each batch, and only moves forward. Replicas
+// that applied the same entries have the same [Machine.Digest], regardless of batching, restarts,
+// crashes and swaps. So a refusal is a [Result], the same on every replica, and never an error. An
+// error stops the replica, because a replica that guesses would diverge.
 //
 // # Durability
 //
-// All that one call of Apply does is one batch of the engine, with the index
-// of the last entry in it. It is in memory until the engine flushes: a crash
-// leaves the state of some earlier index, exactly, and the log must still hold
-// the entries after it. [Machine.Durable] names that index, [Machine.Flush]
-// moves it. The state itself is the raft snapshot; [Machine.Checkpoint] copies
-// it by hard links, [Machine.Swap] puts such a copy in its place.
+// Each call of Apply writes one batch of the engine, which includes the index of the last entry.
+// The batch stays in memory until the engine flushes. A crash leaves the state of some earlier
+// index, exactly, and the log must still hold the entries after it. [Machine.Durable] names that
+// index, [Machine.Flush] moves it. The state itself is the raft snapshot; [Machine.Checkpoint]
+// copies it by hard links, [Machine.Swap] puts such a copy in its place.
 //
 // # Levels
 //
@@ -34,20 +31,20 @@
 //   - a command is a type with its methods (see [Command]) and a line with [table.Level3] in commandTypes;
 //   - a new field of an older command, see extended;
 //   - a new rule, or a new field of a stored record, applies where tx.State.Level >= [table.Level3];
-//   - the leader asks [Info].Level >= [table.Level3] before it proposes any of it, and does without if not.
+//   - the leader asks [Info].Level >= [table.Level3] before it proposes any of it, and otherwise
+//     works without the new feature.
 //
-// Before the first release the formats of the log and of the state changed in
-// place: what an earlier development build made is refused with halt.Level too.
+// Before the first release the formats of the log and of the state changed in place. Data from an
+// earlier development build is also refused with halt.Level.
 //
 // # Concurrency
 //
-// Apply and Swap are called by one goroutine at a time; everything else by
-// any. A [View] is a moment of the state and stays what it is, also over a
-// Swap. The machine starts no goroutine of its own; the engine's end with
-// [Machine.Close].
+// Only one goroutine at a time may call Apply and Swap. Everything else is safe for concurrent use.
+// A [View] is a snapshot of the state and never changes, even across a Swap. The machine starts no
+// goroutine. The engine's goroutines end with [Machine.Close].
 //
 // # Stability
 //
-// The package is an internal of the server, although Go can import it: its names may
-// change with any version. What it stores and replicates does not.
+// The package is an internal of the server, although Go can import it: its names may change with
+// any version. Its stored and replicated formats are stable.
 package fsm

@@ -4,26 +4,26 @@
 // Package gateway serves Hawser over HTTP, for every language and for curl. A state is the body
 // of a request or an answer, all else is JSON; docs/http.md shows how to use it.
 //
-// A [Server] stands on each node and calls that node through package client, so that retries,
-// deltas, fences and unknown outcomes work as they do for Go programs. It keeps nothing that a
-// repeat at another node would miss: what makes a write safe to repeat travels in its headers.
+// Each node runs a [Server], which calls that node through package client. So retries, deltas,
+// fences and unknown outcomes work as they do for Go programs. A request can be retried at any
+// node, because the headers carry everything that makes the retry safe.
 //
 // # Adding a route
 //
-// A route is a line in the table of [Server] (routes.go), a struct that says which parameters
-// it takes, and a method that gets them decoded and returns what is written. The struct's tags
-// are the documentation too: openapi.json is made of them, and a test compares both.
+// A route has three parts: a line in the table of [Server] (routes.go), a struct that declares the
+// parameters, and a method that receives the decoded struct and returns the response. openapi.json
+// is generated from the struct's tags, and a test checks that the file is current.
 //
 // # Who may call
 //
-// Before any handler a request must name a host that is this node's, and must not come from
-// another site's page in somebody's browser. [Config.Identify] has the place for finding out
-// who calls.
+// Before any handler runs, the server checks that the request names one of this node's hosts, and
+// that no page of another site sent it from a browser. [Config.Identify] is the hook that
+// identifies the caller.
 //
 // # Bounds
 //
-// Requests that carry states are bounded in number and in bytes together. What exceeds that is
-// refused with hawser.CodeOverloaded before it is read. A body that stops coming is given up.
-// Every request needs a place of internal/httproom. A route that waits takes wait_ms or embeds
-// lasting, so that it counts as a stream there.
+// The server limits the number and total size of the requests that carry states. It refuses a
+// request above these limits with hawser.CodeOverloaded, before reading the body. It abandons a
+// body that stalls. Every request needs a slot from internal/httproom. A route that waits must take
+// wait_ms or embed lasting, so that httproom counts it as a stream.
 package gateway

@@ -15,8 +15,8 @@
 //	c := cluster.Client()
 //	cluster.KillLeader()
 //
-// Freeze and CutOff show what it does when a node answers nobody, or loses the others;
-// [Flaky] and [Link] stand between the program under test and what it calls.
+// Freeze makes a node stop answering, and CutOff separates it from the other nodes. [Flaky] and
+// [Link] inject faults between the program under test and the services that it calls.
 //
 // Everything is stopped and removed when the test ends. States are as durable
 // as in production, but a "kill" is only as hard as it can be within one

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package txn is two-phase commit across agents, without the cluster: what a
-// vote, a decision, a deadline or an acknowledgement makes of a transaction.
+// Package txn is the logic of two-phase commit across agents, without the cluster. It defines how a
+// vote, a decision, a deadline or an acknowledgement changes a transaction.
 //
 //	          vote yes, others missing
 //	            +----+
@@ -19,26 +19,23 @@
 //	            |
 //	            +-- all that voted yes acknowledged --> done
 //
-// It is presumed abort (Mohan, Lindsay, Obermarck: Transaction Management in
-// the R* Distributed Database Management System, 1986) with a coordinator whose
-// state is in the replicated log: the decision is an entry, so that no
-// coordinator can be lost with it, and nobody who voted yes stays in doubt for
-// longer than it takes to ask any node.
+// The protocol is presumed abort (Mohan, Lindsay, Obermarck: Transaction Management in the R*
+// Distributed Database Management System, 1986). The coordinator's state is in the replicated log.
+// The decision is a log entry, so it survives the loss of a coordinator, and a participant that
+// voted yes can learn the outcome from any node.
 //
 // # Rules
 //
-// A vote is cast once; a decision is made once. The entry that takes the last
-// yes commits, unless the initiator asked to decide itself. One no, an abort
-// before the decision, and the deadline abort. The deadline is checked first by
-// whatever is done to an undecided transaction, against the time of that entry
-// and nobody's clock, so a nudge ([Expire]) that comes late changes nothing but
-// when others learn of it. Who votes yes is bound until the decision, whoever
-// owns the agent then.
+// A vote is cast once; a decision is made once. The entry with the last yes vote commits the
+// transaction, unless the initiator asked to decide manually. A no vote, an abort before the
+// decision, or the deadline aborts the transaction. Every operation on an undecided transaction
+// first compares the deadline with the time of its log entry, never with a clock. So a late
+// [Expire] only delays the news of the abort. A yes vote binds the agent until the decision, even
+// if the agent's owner changes.
 //
-// [Step] knows no clock, no other transactions and no agents: that it is the
-// transaction's turn at an agent, and that the voter owns it, is for the caller
-// to see to. It checks [Txn.Check] before and after, and that a step takes
-// nothing back.
+// [Step] knows no clock, no other transactions and no agents. The caller must ensure that it is the
+// transaction's turn at the agent, and that the voter owns the agent. Step runs [Txn.Check] before
+// and after each step, and checks that the step reverses no earlier step.
 //
 // # Stability
 //

@@ -1,9 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package agent turns an ordinary Go agent into one that survives: it runs the
-// agent's steps in one process at a time, saves what they come to, and goes on
-// with it elsewhere when the process dies, hangs or is cut off.
+// Package agent makes an ordinary Go agent survive failures. It runs the agent's steps in one
+// process at a time and saves the state that they produce. When that process dies, hangs or is cut
+// off, another process resumes from the saved state.
 //
 //	type state struct{ Pages []string }
 //
@@ -22,29 +22,29 @@
 //
 // # One at a time
 //
-// As many processes as one likes call [Run] for one agent. One of them owns it, the
-// others wait, and keep up with its state meanwhile. When the owner ends, the next
-// one restores what was saved last and goes on; when it is lost without a word,
-// that takes its time to live. A process that is not sure any more that it owns the
-// agent has the context of its step ended before another one may be given it, and
-// then waits like the others. What it tries to write after that is refused by the
-// cluster.
+// Any number of processes can call [Run] for one agent. One process owns the agent. The other
+// processes wait and keep their copy of the state current. When the owner exits, the next process
+// restores the last saved state and resumes. If the owner disappears without releasing its claim,
+// the takeover waits for the claim's TTL.
+//
+// When a process is no longer sure that it owns the agent, Run cancels the context of its step
+// before the cluster can give the agent to another process. The old owner then waits as a standby,
+// and the cluster refuses its later writes.
 //
 // # What is done again
 //
-// A step is done again from the state that was saved last when the process ends
-// before the next save. What a step does elsewhere is therefore to be an effect
-// ([Turn.Effect]), whose result is recorded and not asked for twice; what it takes
-// from its inbox and what it sends to others belongs to the save that follows
-// ([Turn.Message], [Turn.Send]). A transaction that arrives while a step waits saves nothing
-// of that step ([Participant]).
+// If the process dies before the next save, the step runs again from the last saved state. So make
+// each action on another system an effect ([Turn.Effect]): Hawser records the result and does not
+// ask for it twice. Messages that a step receives or sends are committed with the next save
+// ([Turn.Message], [Turn.Send]). A transaction that arrives while a step waits saves none of that
+// step's changes ([Participant]).
 //
 // # Restoring
 //
-// The state is that of the newest version that is whole, that decodes, and that
-// passes the agent's own check. If that is not the newest one, the agent is rolled
-// back to it, by a version of its own, and an event says so; the versions between
-// stay in the history, and the newest of them is pinned. A version of a schema to
-// which no migration leads is no damage but another build's: Run fails with a
-// *SchemaError and writes nothing.
+// Run restores the newest intact version that decodes and passes the agent's own check. If that
+// version is not the head, Run rolls the agent back to it, which adds a new version and records an
+// event. The skipped versions stay in the history, and the newest of them is pinned.
+//
+// A version whose schema no migration can convert is not damaged: another build wrote it. Run then
+// fails with a *SchemaError and writes nothing.
 package agent

@@ -1,36 +1,36 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package anomaly tells which of an agent's metric vectors are odd beside those that
-// came before, inside the agent's process, and which metrics make them so.
+// Package anomaly finds outliers among an agent's metric vectors, compared with earlier vectors,
+// and names the metrics that are responsible. It runs inside the agent's process.
 //
 //	d, err := anomaly.New(anomaly.Config{})
 //	defer d.Close()
 //	verdict, err := d.ObserveMap(time.Now(), map[string]float64{"latency_ms": 210, "errors": 0})
 //
-// It is an isolation forest (Liu, Ting and Zhou, "Isolation Forest", ICDM 2008): trees
-// split random parts of the vectors at random places until each vector is alone, and
-// those that are soon alone are odd. It knows nothing of what the metrics mean, and
-// nothing of order: a vector is judged by itself.
+// The detector is an isolation forest (Liu, Ting and Zhou, "Isolation Forest", ICDM 2008): trees
+// split random samples of the vectors at random values until each vector is isolated. A vector that
+// is isolated after few splits is an outlier. The detector does not know what the metrics mean. It
+// ignores trends, and judges each vector by itself.
 //
 // # What is promised
 //
-// A [Detector] keeps the newest vectors, 10,000 at most, learns from them anew as they
-// move on, and judges each vector by a forest that was made from vectors before it. The
-// same seed and the same vectors in the same order give the same verdicts, on machines
-// of one kind. A vector that is refused changes nothing. Everything is bounded.
+// A [Detector] keeps the newest vectors, at most 10,000, and retrains as new vectors arrive. It
+// judges each vector with a forest that was trained on earlier vectors. On machines of one kind,
+// the same seed and the same vectors in the same order give the same verdicts. A refused vector
+// changes nothing. Memory and work are bounded.
 //
 // # What is not
 //
-// Up to a tenth of the vectors ([Config.Contamination]) are taken to be odd, whether or
-// not anything is wrong: one anomaly means little, a rate well above that does. What
-// lasts becomes usual.
+// The detector reports up to a tenth of the vectors ([Config.Contamination]) as outliers, even if
+// nothing is wrong. So one anomaly means little: look for a rate well above that share. A lasting
+// change becomes the new normal.
 //
-// A detector forgets all when its process ends, unless it is in the configuration of a running agent
-// (agent.Config.Anomalies), or [Detector.Keep] carries it over.
+// A detector loses its vectors when its process ends. To keep them, put the detector into the
+// configuration of a running agent (agent.Config.Anomalies), or use [Detector.Keep].
 //
 // # Goroutines
 //
-// A forest is made by a goroutine of the detector, one at a time, which [Detector.Close]
-// waits for. It reads no clock: times come with the vectors.
+// The detector trains one forest at a time in a goroutine, and [Detector.Close] waits for that
+// goroutine. The detector reads no clock: the caller passes a time with each vector.
 package anomaly

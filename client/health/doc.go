@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package health says whether an instance of an agent is well: checks that are run in
-// its process, by turns, and what their results and its progress come to.
+// Package health reports whether an instance of an agent is healthy. It runs periodic checks in the
+// agent's process, and combines their results with the agent's progress into a verdict.
 //
 //	m, err := health.Start(health.Config{Progress: time.Minute, Checks: []health.Check{
 //		{Name: "memory", Run: health.Memory(2 << 30)},
@@ -13,14 +13,14 @@
 //
 // # The parts
 //
-// A [Judge] makes a [Verdict] of results and steps. It has no clock and no goroutine:
-// times are passed in, so that results from anywhere can be judged, and tested. A
-// [Monitor] runs checks and has a judge for each.
+// A [Judge] turns check results and steps into a [Verdict]. It has no clock and no goroutine. The
+// caller passes in the times, so a Judge accepts results from any source and is easy to test. A
+// [Monitor] runs checks and has a judge for each check.
 //
 // # Goroutines
 //
-// A monitor has one goroutine for each check, and one more while a check runs, so that
-// one that hangs is seen: it counts as failed, again at each turn, and is not begun
-// again before it has returned. [Monitor.Close] stops and joins all of them; it says
-// which checks do not heed their context, and leaves those behind.
+// A monitor has one goroutine for each check, and a second goroutine while the check runs, so that
+// it notices a hang. A hung check counts as failed at every interval, and does not start again
+// until it has returned. [Monitor.Close] stops and joins these goroutines. If a check ignores its
+// context, Close reports the check and leaves it running.
 package health

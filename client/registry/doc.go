@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package registry is for services of which all instances are active: each tells where
-// it is, how it does and how busy it is, and callers choose one.
+// Package registry provides discovery for services whose instances are all active. Each instance
+// publishes its address, health and load, and callers choose an instance.
 //
 //	go registry.Register(ctx, c, registry.Registration{Service: "search", Address: addr, Load: busy})
 //
@@ -12,14 +12,13 @@
 //
 // # How it works
 //
-// An instance owns the agent service/instance, by a claim, and saves there where it is:
-// nobody else can. Its claim is what says that it lives; its load and its health go with
-// the signs of life of the claim to the cluster's leader and cost no entry of the log
-// (see docs/resilience.md).
+// An instance claims the agent service/instance and saves its address there, so nobody else can
+// change the address. The claim shows that the instance is alive. The claim's heartbeats carry load
+// and health to the cluster's leader, and write no log entry (see docs/resilience.md).
 //
-// A [Directory] reads who owns agents of the service once a second, and at once when one
-// of them is claimed, given up, or does otherwise than before. So an instance that ends
-// as it should is gone within milliseconds, one that is killed a time to live later, and
-// one that fails its checks is left alone about three seconds later. That it fails calls
-// its callers notice themselves, at the first one: [Do] goes to another instance at once.
+// A [Directory] reads the owners of the service's agents once a second. It also reads them as soon
+// as an agent is claimed or released, or its health changes. An instance that exits cleanly leaves
+// the directory within milliseconds, and a killed instance leaves after its TTL. An instance that
+// fails its checks gets no more calls after about three seconds. Callers notice failed calls
+// themselves: after the first failure, [Do] tries another instance at once.
 package registry

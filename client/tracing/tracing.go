@@ -1,13 +1,13 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package tracing has the calls of a client appear in the traces of OpenTelemetry:
+// Package tracing adds a client's calls to OpenTelemetry traces:
 //
 //	c, err := client.Dial(client.Config{DialOptions: tracing.DialOptions(otel.GetTracerProvider())})
 //
-// Each call that is sent is a span within that of the caller's context; a call that was repeated
-// has one for each time. Nodes that know where to send theirs (hawser server --trace-to) add what
-// they did.
+// Each attempt of a call is a child of the span in the caller's context, so a retried
+// call has several spans. Nodes that export traces (hawser server --trace-to) add their
+// own spans.
 package tracing
 
 import (

@@ -3,20 +3,21 @@
 
 // Package backup writes archives of the whole cluster by schedule, and removes old ones.
 //
-// Every node has a [Schedule] and looks at the place of the archives now and then. The first in
-// turn writes when the newest archive is old enough. Each further node waits longer, so it writes
-// only if those before it do not: they are gone, or cannot write. What is in the place decides,
-// not what nodes know of each other. An archive that grows keeps all others from beginning one.
+// Every node has a [Schedule], which periodically lists the backup location. The first node in turn
+// writes an archive when the newest archive is old enough. Each later node waits longer, so it
+// writes only if the earlier nodes are gone or cannot write. Nodes decide by the files in the
+// location, not by what they know of each other. While an archive is growing, no other node begins
+// one.
 //
-// No archive is written while the newest one holds all data of the cluster and is good, once
-// there are three.
+// Once three archives exist, a node skips the backup if the newest archive is good and holds all
+// data of the cluster.
 //
-// Archives are dated by the cluster's clock. An archive is too old only if the node's own clock
-// agrees, few go at a time, and the newest good ones always stay. The last archive before an idle
-// time stays as long as the first one after it.
+// Archives are dated by the cluster's clock. A node removes an archive as too old only if its own
+// clock agrees. It removes few archives at a time, and always keeps the newest good archives. The
+// last archive before an idle period is kept as long as the first archive after that period.
 //
-// After each new archive, a node takes agents that were purged out of the older ones. It writes
-// each anew, and others go on where it stops.
+// After each new archive, a node rewrites the older archives without the agents that were purged.
+// If the node stops, other nodes continue the work.
 //
 // A Schedule owns one goroutine.
 package backup

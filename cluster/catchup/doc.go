@@ -8,32 +8,29 @@
 //
 // # The side that has the state
 //
-// A [Source] makes checkpoints (hard links) on request, at most two at a time,
-// and lists their files with sizes and SHA-256 ([Manifest]). Members that fetch at
-// about the same time share one. It is removed some minutes after the last
-// read, and when the node starts. Hashing and sending are held to a rate for
-// the whole node, so that saves are not starved.
+// A [Source] makes checkpoints (hard links) on request, at most two at a time, and lists their
+// files with sizes and SHA-256 ([Manifest]). Members that fetch at about the same time share a
+// checkpoint. The source removes a checkpoint a few minutes after the last read, and when the node
+// starts. Hashing and sending are held to a rate for the whole node, so that saves are not starved.
 //
 // # The side that fetches
 //
-// A [CatchUp] is asked by consensus when the leader's log does not reach back
-// far enough and the leader wants to send its state. It refuses that and
-// fetches instead, while raft runs on and votes. It asks the members how far
-// their logs reach and to keep them; takes the checkpoint of one that does not
-// lead if it can; and when all files are there and verified, has the machine
-// swapped by consensus.Adopt, with raft stopped for that moment only. Then it
-// tells the leader, at its next attempt, that it needs no state, so that the
-// leader goes on from the checkpoint's index.
+// When the leader's log does not reach back far enough, the leader offers its state, and package
+// consensus asks the [CatchUp]. The CatchUp refuses the offer and fetches the state itself, while
+// raft keeps running and voting. It asks the members how far their logs reach, and tells them to
+// keep the logs. It fetches a follower's checkpoint if possible. When all files are verified,
+// consensus.Adopt swaps the machine; raft stops only for the swap. At the leader's next offer, the
+// node answers that it needs no state, and the leader continues from the checkpoint's index.
 //
 // In the directory of a fetch:
 //
 //	manifest     what is being fetched, from whom; written first, durably
 //	files/NAME   the files, complete or the beginning of one
 //
-// Nothing there is trusted: a file counts once its bytes, read again after a
-// restart, have the manifest's SHA-256. If the source has lost the checkpoint,
-// a new one is begun, and every file that it shares with the old one (same
-// name, size and SHA-256: tables never change) is kept.
+// The fetcher trusts nothing in that directory. A file counts only when its bytes match the
+// manifest's SHA-256, and is read again after a restart. If the source has lost the checkpoint, the
+// fetcher starts on a new checkpoint. It keeps every file that both checkpoints share (same name,
+// size and SHA-256: tables never change).
 //
 // Invariant: nothing outside the directory changes before every file is
 // complete, durable and verified, and the engine has opened them and found the
@@ -41,21 +38,20 @@
 //
 // # It ends
 //
-// An attempt that brings nothing new counts; after six in a row, or when a
-// checkpoint was taken over twice and the leader's log still did not reach back
-// to it, the node lets the leader send its state by raft for a while. Who
-// founds a cluster never fetches: nobody's log begins after the first entry.
+// The node falls back to raft's own state transfer for a while in two cases: after six attempts in
+// a row without progress, or after it has twice adopted a checkpoint that the leader's log did not
+// reach back to. A founder of a cluster never fetches, because every log still begins at the first
+// entry.
 //
 // # Trust
 //
-// What a source sends is checked: names that the engine gives its files,
-// sizes that add up and fit on the disk, not a byte more than declared.
-// It has proved that it knows the cluster secret, but a defect of it must not
-// write outside the directory.
+// The fetcher checks what a source sends. Names must be names of engine files, sizes must add up
+// and fit on the disk, and no file may exceed its declared size. The source has proved that it
+// knows the cluster secret, but a bug in the source must not cause a write outside the directory.
 //
 // # Goroutines
 //
-// A Source owns one that removes what expired and one for each checkpoint being
-// prepared; a CatchUp one that fetches, and below it one that asks for the log
-// to be kept. Close joins them.
+// A Source owns one goroutine that removes expired checkpoints, and one for each checkpoint being
+// prepared. A CatchUp owns one goroutine that fetches, which starts another that asks members to
+// keep their logs. Close joins them.
 package catchup

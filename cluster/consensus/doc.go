@@ -8,15 +8,15 @@
 //
 // # What it guarantees
 //
-//   - Nothing is acknowledged before it is on disk: every append ends in an
-//     fsync, and a failed one is never repeated. After the first error or
-//     hang of a store the replica takes no further part; see latch.
-//   - Bytes read are the bytes written. Log entries carry a checksum from the
-//     leader that made them to every disk they lie on; term and vote, the
-//     list of log files and the end of the log have their own.
+//   - Nothing is acknowledged before it is on disk: every append ends in an fsync, and a failed
+//     fsync is never retried. After the first error or hang of a store the replica takes no further
+//     part; see latch.
+//   - Bytes read are the bytes written. A log entry keeps the leader's checksum on every disk that
+//     stores it. Term and vote, the list of log files and the end of the log have their own
+//     checksums.
 //   - An entry that the machine applied, that is committed, or that a
 //     snapshot covers is never removed from the end of the log.
-//   - Entries reach the machine once, in order, one call a delivered batch.
+//   - Entries reach the machine once, in order, with one call for each delivered batch.
 //
 // # What it refuses
 //
@@ -27,11 +27,11 @@
 //
 // # Goroutines
 //
-// raft's own, started by NewRaft and joined by its shutdown; the dispatcher
-// (transport.go), and one for each call that it holds back and each snapshot being
-// received (receive.go); one that reports leadership and restarts raft (control.go);
-// one that takes snapshots (maintain.go); and short-lived ones that end with what
-// they watch. Close joins all of ours and waits a bounded time for raft's.
+// NewRaft starts raft's goroutines, and raft's shutdown joins them. The package adds the dispatcher
+// (transport.go), a goroutine for each call that the dispatcher holds back, and one for each
+// snapshot being received (receive.go). One goroutine reports leadership and restarts raft
+// (control.go), and one takes snapshots (maintain.go). Short-lived goroutines end with the thing
+// that they watch. Close joins all of ours and waits a bounded time for raft's.
 //
 // # Files
 //

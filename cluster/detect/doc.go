@@ -4,16 +4,15 @@
 // Package detect notices that the leader is gone long before raft's own timeout
 // does, and has the node stand for election.
 //
-// Raft's timeouts stay calm, so that a disk that stalls for a second costs no
-// election. Speed comes from signs that a timeout does not see. Every node keeps
-// an idle connection, a line, to the leader: a process that dies takes it with
-// it at once, and then nobody listens, or another process does. A host that is
-// frozen or cut off leaves the line open; there gossip, raft's contact and pings
-// on the peer port have to agree. The decision itself is [policy.Elect], a pure
-// function; this package collects what it is made from, and carries it out.
+// Raft's timeouts stay long, so that a disk that stalls for a second causes no election. Fast
+// detection uses other signs. Every node keeps an idle connection, called a line, to the leader.
+// When the leader's process dies, the line closes at once, and a new dial finds no listener or a
+// different process. A frozen or partitioned host leaves the line open. In that case gossip, raft's
+// last contact and pings on the peer port must all agree. The pure function [policy.Elect] makes
+// the decision. This package collects its inputs and carries out the decision.
 //
-// Nothing here is needed for safety. A node that stands wrongly costs an
-// election; raft's rules of voting hold.
+// Nothing here is needed for safety. A false alarm costs only an election, because raft's voting
+// rules still hold.
 //
 // A [Detector] runs one goroutine, one more for the line, and at most one ping;
 // Close ends and joins them.

@@ -3,23 +3,22 @@
 
 // Package janitor does a cluster's housekeeping.
 //
-// A [Janitor] works on the leader: it removes the versions that
-// retention does not keep, erases the bytes of those that somebody removed, deletes agents that nobody has
-// changed for as long as their policy says, gives segments a new keyframe so that what lies dead
-// before it can go, reclaims what deleted agents have left behind, removes
-// uploads that were given up and the counters of agents that were deleted long
-// ago, and raises the feature level once every member knows it. All of it is
-// decided by the state machine, in bounded commands, so two janitors that both
-// believe to lead do no harm.
+// A [Janitor] works on the leader. It removes the versions that retention does not keep, and erases
+// the bytes of versions that a user removed. It deletes agents that have been idle for as long as
+// their policy says, and reclaims what deleted agents have left behind. It gives a segment a new
+// keyframe so that the unused contents before the keyframe can be removed. It removes abandoned
+// uploads and the counters of long-deleted agents. It raises the feature level once every member
+// supports the level. The state machine decides all of this, in bounded commands, so two janitors
+// that both believe they lead do no harm.
 //
-// It paces itself by how long its own commands take, so that saves hardly
-// notice it. Keyframes are built here, off the path of commands, and compared
-// with the state that they stand for; what they replace may have changed
-// meanwhile, then the machine refuses them.
+// The janitor paces itself by the latency of its own commands, so that saves hardly slow down. It
+// builds keyframes outside the command path, and compares each keyframe with the state that it
+// represents. If the replaced content has changed in the meantime, the machine refuses the
+// keyframe.
 //
-// [Sweep], also on the leader, nudges transactions that are past their deadline,
-// ten times a second, and removes those that are over.
+// [Sweep], also on the leader, aborts overdue transactions ten times a second, and removes finished
+// transactions.
 //
-// A [Compactor], on every node, gives back the disk of what was removed. It owns one
-// goroutine, ended and joined by its Close. Package lead runs the other two.
+// A [Compactor], on every node, frees the disk space of removed data. It owns one goroutine, ended
+// and joined by its Close. Package lead runs Janitor and Sweep.
 package janitor

@@ -13,7 +13,7 @@
 //
 // # Goroutines
 //
-// A [Runner] owns one that waits for changes of the term, and one for each job
-// while the node leads. The jobs of one term have returned before those of the
-// next begin. Close ends and joins them all.
+// A [Runner] owns one goroutine that waits for changes of the term, and one for each job while the
+// node leads. The jobs of one term have returned before those of the next begin. Close ends and
+// joins them all.
 package lead

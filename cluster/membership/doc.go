@@ -7,21 +7,20 @@
 //   - [Directory] is a node's data directory: locked, private, and of exactly
 //     one node. Its node.json ([NodeFile], [State]) holds who the node is,
 //     which cluster it belongs to or promised itself to, and where the others are.
-//   - [Founder] founds a cluster by promise, answers the promises that others
-//     ask for, and falls over to joining where the cluster exists already.
-//   - [Joiner] asks to be taken in; [Taker] is the leader's side of it.
+//   - [Founder] founds a cluster by promise, answers other nodes' requests for promises, and joins
+//     instead if the cluster already exists.
+//   - [Joiner] asks to join a cluster; [Taker] handles that request on the leader.
 //   - [Book] knows the peer addresses of the members.
 //   - [Tracker] asks the members how far they are, [Controller] lets package
 //     policy decide about them once a second, [Manager] does what operators ask.
 //
 // # Founding
 //
-// N nodes are started with the same start line: N peer addresses. The node at
-// the lowest address coordinates. It asks who answers at each address; when
-// all N answer, none belongs to a cluster and all have the same start line, it
-// promises itself, durably, to a new cluster id, and asks each of the others
-// for the same durable promise. When all N hold it, and only then, the
-// coordinator writes the first configuration with all N as voters.
+// N nodes are started with the same start line: N peer addresses. The node at the lowest address
+// coordinates. It asks which node answers at each address. It waits until all N answer, none
+// belongs to a cluster, and all have the same start line. Then it durably promises itself to a new
+// cluster id, and asks every other node for the same durable promise. When all N hold it, and only
+// then, the coordinator writes the first configuration with all N as voters.
 //
 // A node speaks raft only under the cluster id that it belongs to or promised.
 // A promise may be replaced while the node has no raft state, which happens
@@ -33,9 +32,9 @@
 //     state again after it stopped.
 //   - A node that has raft state, or was taken in, never promises anything.
 //
-// A node also calls the coordinator's address back before it promises. Safety
-// does not need that; it keeps a coordinator that lives from losing its
-// promises to a request that was delayed, or to a stranger.
+// A node also calls the coordinator's address back before it promises. Safety does not depend on
+// this call. The call keeps a live coordinator from losing its promises to a delayed request or to
+// a stranger.
 //
 // Invariant: of all cluster ids that were ever founded from one start line, at
 // most one has a majority of its founders able to vote. Say X < Y were both

@@ -22,36 +22,33 @@
 //	hello:  0        8        10     11    12           28        92        100        108
 //	        | magic  | format | kind | 0   | cluster id | node id | boot id | reserved |
 //
-// A node may take two secrets: while the secret is changed, its file has the next one, too
-// ([Port.SetSecret]), and a file with a byte order mark or text around the secret is another
-// secret to earlier builds. The dialer shows first the secret by which it last met the
-// acceptor, then the other one. The first reserved byte of the acceptor's hello says that it
-// reads files as this build does; one without that is first shown what an earlier build makes
-// of the file.
+// A node may accept two secrets, for two reasons. During a rotation, the secret's file also holds
+// the next secret ([Port.SetSecret]). And earlier builds derive a different secret from a file with
+// a byte order mark or with text around the secret. The dialer first tries the secret that last
+// worked with this acceptor, then the other secret. The first reserved byte of the acceptor's hello
+// says that the acceptor reads files as this build does. If that byte is not set, the dialer first
+// tries the secret that an earlier build would derive.
 //
-// The keying material ties a proof to one TLS session, so that it can be
-// neither replayed nor relayed; the roles differ, so that it cannot be
-// reflected. The dialer proves first: whoever lacks the secret gets the
-// acceptor's hello and not one byte more. Everything before that is of fixed
-// length, under a deadline, in a bounded number of goroutines; when that
-// number is reached the oldest unfinished handshake is given up, so that
-// silent connections cannot keep good ones out.
+// The keying material ties a proof to one TLS session, so that it can be neither replayed nor
+// relayed; the roles differ, so that it cannot be reflected. The dialer proves first: whoever lacks
+// the secret gets the acceptor's hello and not one byte more. All messages before the proof have a
+// fixed length and a deadline, and a bounded number of goroutines handle them. At that bound the
+// port drops the oldest unfinished handshake, so that silent connections cannot lock out good
+// peers.
 //
 // # What it may do then
 //
-// The cluster ids must be equal. A dialer without one (zero) may call only
-// Promise and Join; a node without one serves only such dialers. A Raft
-// stream is taken only from a node that AllowRaft knows. A holder of the
-// secret can claim any node id: the secret makes peers trusted, and Raft does
-// not defend against its own members.
+// The cluster ids must be equal. A dialer without a cluster id (zero) may call only Promise and
+// Join. A node without a cluster id serves only such dialers. A Raft stream is taken only from a
+// node that AllowRaft knows. A holder of the secret can claim any node id: the secret makes peers
+// trusted, and Raft does not defend against its own members.
 //
 // # Lines
 //
-// A [Line] is a connection that carries nothing. When its process dies the
-// kernel closes it, so whoever holds the other end knows within a moment that
-// something happened; whether the process is gone, the next dial tells: refused,
-// or answered under another boot id. At most 64 lines are held for others, the
-// oldest gives way.
+// A [Line] is a connection that carries nothing. When a process dies, the kernel closes its lines,
+// so the other end notices almost at once. The next dial shows whether the process is gone: the
+// dial is refused, or answered with another boot id. A port holds at most 64 lines for other nodes,
+// and drops the oldest line first.
 //
 // # Goroutines and failure
 //

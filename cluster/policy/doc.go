@@ -10,12 +10,11 @@
 //
 // # Members
 //
-// The aim is Wanted live voters, or as many as there are voters where operators
-// promoted more. A dead voter is one that the leader has had no
-// raft contact with for the stabilisation time and that gossip does not see
-// either; neither of the two is enough alone. A standby that has followed
-// closely for the stabilisation time is promoted in its place, and then the
-// dead voter becomes a standby, which is removed when it stays dead. One change at a time: nothing is decided before the
-// previous configuration is committed. Even numbers of voters, which tolerate
-// no more failures than the odd number below, are only passed through.
+// The goal is Wanted live voters, or the current number of voters if operators promoted more. A
+// voter is dead only if both hold: the leader has had no raft contact with it for the stabilisation
+// time, and gossip does not see it. A standby that has kept up for the stabilisation time is
+// promoted to replace the dead voter. The dead voter then becomes a standby, and is removed if it
+// stays dead. One change at a time: nothing is decided before the previous configuration is
+// committed. The number of voters is even only during a change, because an even number tolerates no
+// more failures than the odd number below it.
 package policy

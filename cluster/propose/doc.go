@@ -4,34 +4,31 @@
 // Package propose carries commands to the raft log and their results back to
 // those who wait for them.
 //
-// A [Proposer] gathers the commands that wait together into one log entry, a
-// batch, stamps it with machine time (see [Clock]) and hands it to raft. A few
-// batches are under way at a time; while they are, the next one grows by
-// itself. A waiter gets its result when the own machine has applied the batch,
-// found by the batch's id. Nobody waits for raft's futures: some are never
-// answered.
+// A [Proposer] gathers the commands that wait together into one log entry, a batch, stamps it with
+// machine time (see [Clock]) and hands it to raft. A few batches are in flight at a time, and new
+// commands collect in the next batch. A caller gets its result, matched by the batch's id, when the
+// local machine has applied the batch. Nobody waits for raft's futures: some are never answered.
 //
-// A vote that leaves others of its transaction missing waits a moment for them, or for any other
-// command, instead of taking an entry for itself.
+// If a transaction still lacks other votes, a vote waits briefly to share an entry with those votes
+// or with any other command.
 //
 // # Pacing
 //
 // An entry costs the cluster much more than a command in it. Callers that were answered together
-// mostly write again at once. If the next entry left without them, two groups of callers would
-// take turns, each with entries of half the size. So an entry waits until the callers of the
-// previous entry have sent again, for at most as long as that entry took. A full entry does not
-// wait, and a lone caller never does. If callers do not return, or send regardless of their
-// answers, waiting is in vain: then 96 entries leave at once before one waits again.
+// mostly write again at once. If the next entry left without them, two groups of callers would take
+// turns, each with entries of half the size. So an entry waits until the callers of the previous
+// entry have sent again, for at most as long as that entry took. A full entry does not wait, and a
+// lone caller never does. Waiting is useless if callers do not return, or send without waiting for
+// their answers. In that case the next 96 entries leave at once, and then the proposer tries
+// waiting again.
 //
 // # Lanes
 //
-// Parts of something large go by a lane of their own, one to an entry, and
-// wait for a place in it instead of being refused. Other commands are always
-// taken first and have places under way of their own; while any of them waits
-// for one of these, at most one part is handed over, and otherwise at most
-// maxInFlight. So a command finds few entries of 128 KiB before its own that
-// would not be there without the parts, and parts still go on whatever else is
-// saved.
+// Parts of large contents use a separate lane, with one part in each entry. When that lane is full,
+// a part waits instead of being refused. Other commands always go first and have their own
+// in-flight slots. While a command waits for such a slot, at most one part is handed to raft;
+// otherwise at most maxInFlight parts are. So parts put only a few entries of 128 KiB ahead of a
+// command, and parts still make progress under any load of saves.
 //
 // # What a caller learns
 //
@@ -40,11 +37,11 @@
 //
 //   - a queue. It has not been executed and, once taken out, never will be:
 //     CodeNotLeader, CodeUnavailable, CodeDeadline, CodeCanceled.
-//   - a registered batch, under an id that no other batch ever has. Whoever
-//     takes the batch out ends it: OnApplied with results; loss of leadership,
-//     a new term, Close or the bound on waiting with CodeOutcomeUnknown; and
-//     the loop, if raft refused to take the entry, with CodeNotLeader or
-//     CodeUnavailable. Only a refusal is proof that it was not executed.
+//   - a registered batch, under an id that no other batch ever has. The party that removes the
+//     batch ends it. OnApplied ends it with results. Loss of leadership, a new term, Close or the
+//     wait limit ends it with CodeOutcomeUnknown. If raft refused the entry, the loop ends the
+//     batch with CodeNotLeader or CodeUnavailable. Only such a refusal proves that the batch was
+//     not executed.
 //   - a caller that has left. The batch's end is told to nobody.
 //
 // # Races with leadership and application
@@ -66,15 +63,14 @@
 //   - Applied after step-down, or twice: the id is no longer registered.
 //   - Propose refuses a batch that has already been ended as unknown: the loop
 //     finds it gone and tells nobody; unknown stays true.
-//   - Submit against step-down: it enters a queue in the critical section in
-//     which it sees the ready term, and OnLeadership empties the queues in the
-//     one in which it clears the term. No command stays behind in the queues of
-//     a node that does not lead.
-//   - The ready term is set in OnApplied, under the same mutex, only for the
-//     LeaderStart that this process proposed for the term it leads in by the
-//     last OnLeadership, and only while raft agrees. If raft lost that term and
-//     has not told yet, the ready term is wrong for a moment: raft then refuses
-//     entries, and a read compares it with raft's term and asks a majority.
+//   - Submit against step-down: Submit sees the ready term and queues the command in one critical
+//     section. OnLeadership clears the term and empties the queues in one critical section. No
+//     command stays behind in the queues of a node that does not lead.
+//   - OnApplied sets the ready term, under the same mutex, and only while raft agrees. The
+//     LeaderStart must be the one that this process proposed for the term that OnLeadership last
+//     reported. If raft has lost that term without reporting it yet, the ready term is briefly
+//     wrong. Raft then refuses entries, and a read compares the ready term with raft's term and
+//     asks a majority.
 //
 // A command's buffer is copied into the entry outside the mutex, while others
 // may end the batch. So a buffer is used again only after a result from the

@@ -12,10 +12,9 @@
 //     the own machine has applied, so that the commit index covers everything
 //     that was ever acknowledged before,
 //  3. notes the commit index,
-//  4. asks as many voters of the latest configuration as it needs in which term
-//     they are, the others too when one fails or takes 5 ms, and demands that a
-//     majority, itself included, answers exactly the ready term to a question
-//     asked after 3.
+//  4. asks enough voters of the latest configuration for their term, and asks the remaining voters
+//     too if one fails or takes 5 ms. A majority, including the leader, must answer with exactly
+//     the ready term, to a question asked after step 3.
 //
 // A voter raises its term durably before it votes for a newer leader, and the
 // majority that elected it shares a voter with the majority of step 4; so no
@@ -23,12 +22,12 @@
 // questions asked earlier prove nothing and never count, which is the hole in
 // raft's own VerifyLeader. Clocks play no part.
 //
-// One round serves all who waited when it began; who arrives later waits for
-// the next. On other nodes the Indexer asks the leader, with the same rule:
-// one request serves all who waited when it was sent. The caller then waits
-// for its own machine; a node's own commit index is never used there.
+// One round serves all who waited when it began; a later caller waits for the next round. On other
+// nodes the Indexer asks the leader, with the same rule: one request serves all who waited when it
+// was sent. The caller then waits for its own machine; a node's own commit index is never used
+// there.
 //
-// While the node leads, a round that asks all runs every second even without readers: the
+// While the node leads, a round that asks all voters runs every second even without readers: the
 // answers carry the voters' wall clocks and free disk space.
 //
 // An Indexer owns one goroutine for rounds, one for questions to the leader,

@@ -3,25 +3,22 @@
 
 // Package scrub finds stored versions that are not what was saved.
 //
-// The machine takes a delta without applying it, and a disk may return other
-// bytes than were written. So every node rebuilds, within a minute and at a
-// bounded rate, each new head, and in the course of about a day each version
-// that is there, and compares the SHA-256. A version that does not match is compared
-// with the voters' copies:
+// The machine takes a delta without applying it, and a disk may return other bytes than were
+// written. So every node rebuilds versions at a bounded rate and checks their SHA-256: each new
+// head within a minute, and every stored version about once a day. A version that does not match is
+// compared with the voters' copies:
 //
-//   - A voter has it and it verifies: this node's bytes were altered. It
-//     fetches what differs and puts it in place. Where that does not help, the
-//     node stops, as one whose data are damaged.
-//   - A majority has the same bytes and none of them verifies: the saver gave a
-//     wrong hash. The leader, who looks for
-//     itself, proposes that the version is bad; then it is never served, and
-//     nothing is saved on top of it. The rollbacks and forks that repeat it are
-//     looked into next.
+//   - A voter has a copy that verifies: the local copy is damaged. The node fetches the bytes that
+//     differ and repairs its copy. If the repair does not help, the node stops because of damaged
+//     data.
+//   - A majority has the same bytes and none of them verifies: the saver gave a wrong hash. The
+//     leader checks this itself and proposes to mark the version bad. A bad version is never
+//     served, and nothing is saved on top of it. The scrubber then checks the rollbacks and forks
+//     that copy the version.
 //   - Otherwise it is too early to tell: a node is behind, or does not answer.
 //     The question is asked again.
 //
-// A [Scrubber] owns two goroutines, ended and joined by Close: one verifies, the
-// other looks into what does not, so that a node that does not answer keeps no
-// head from being verified. Applied entries are
-// noted on raft's goroutine, which never waits.
+// A [Scrubber] owns two goroutines, ended and joined by Close: one verifies versions, and the other
+// investigates mismatches. So a silent peer never delays the verification of a head. Applied
+// entries are noted on raft's goroutine, which never waits.
 package scrub

@@ -5,22 +5,19 @@
 // takes it to the leader, and reads from the node's own machine. Every call
 // reaches its handler by a [Path].
 //
-// Any node takes any call. Writes run at the leader: a node that does not
-// lead forwards them over the peer port and repeats them, with the same
-// request id, while nothing says what became of them. Reads run here, on a
-// snapshot that is at least as new as an index the leader confirmed.
+// Any node takes any call. Writes run at the leader: a node that does not lead forwards them over
+// the peer port and retries them, with the same request id, until it learns their outcome. Reads
+// run here, on a snapshot that is at least as new as an index the leader confirmed.
 //
-// What is too long for one message is a stream: a save or an archive that comes
-// in is relayed to the leader message by message, and is not repeated on the
-// way, since only the caller has all of it; until its end has been handed on it
-// is certain that it was not executed. A part of it that the leader has put
-// into the log already is found again by the repetition. The other side of a
-// stream may keep the node waiting for a while only; calls that cost much, in
-// memory or in snapshots of the engine, have a number of places each.
+// Data that is too long for one message travels in a stream. A node relays an incoming save or
+// archive to the leader message by message. It does not retry, because only the caller has all the
+// data. Until the node has forwarded the end of the stream, the call has certainly not been
+// executed. The caller's retry reuses the parts that the leader has already logged. A node waits
+// only a limited time for the other side of a stream. Each kind of call that needs much memory or
+// an engine snapshot has a limited number of slots.
 //
-// A Service exists from the start of the process; until the node belongs to a
-// cluster ([Service.Start]) every call is answered with hawser.ErrUnavailable
-// and the reason; while an archive is being restored, all but Import and the
-// calls about the cluster are. The package starts no goroutine that outlives
-// the call for which it stages parts.
+// A Service exists from the start of the process. Until the node belongs to a cluster
+// ([Service.Start]), it answers every call with hawser.ErrUnavailable and the reason. During the
+// restore of an archive it answers in the same way, except for Import and calls about the cluster.
+// The package's goroutines stage parts, and none outlives its call.
 package service

@@ -1,9 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Order is a shop in which an order is taken by three agents together, or by none:
-// the book has it, the stock falls, the payment is due. Each agent is a process; kill
-// any of them with -9.
+// Order is a shop in which three agents accept an order together or not at all: one records the
+// order, one reduces the stock, and one charges the payment. Each agent is a process; kill any of
+// them with -9.
 //
 //	go run ./cmd/hawser dev --nodes 3      # in another terminal
 //	go run ./examples/order                # all of them, one process each, and what became of 30 orders

@@ -1,15 +1,15 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Payment is an agent that pays once, whatever becomes of its process:
+// Payment is an agent that pays once, even if its process dies:
 //
 //	go run ./examples/payment bank                  # counts what it is asked for
 //	go run ./examples/payment buy order-1 --die     # dies after the call, before it is recorded
 //	go run ./examples/payment buy order-1           # goes on
 //
-// The bank recognises a second call by its key, as payment services do. With --ask
-// the agent does not count on that: after a death it asks nothing of the bank, and
-// stops until somebody has found out whether it paid (hawser effect resolve).
+// The bank recognises a duplicate call by its key, as payment services do. With --ask the agent
+// does not rely on that. After a crash it does not call the bank again, and stops until somebody
+// records whether it paid (hawser effect resolve).
 package main
 
 import (

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Postgres moves money between a table in PostgreSQL and the state of an agent,
-// both or neither, whoever is killed. README.md says what to type.
+// Postgres moves money between a table in PostgreSQL and the state of an agent. Both change or
+// neither does, even if a process is killed. README.md says what to type.
 package main
 
 import (

@@ -1,13 +1,13 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package commit runs transactions: a state change of several agents, or of none.
+// Package commit runs transactions: several agents change their states together or not at all.
 //
-// Package txn decides what a vote, a decision or a deadline makes of a transaction. This package
-// keeps the queues of the agents, their locks and the staged votes. A vote stores its state as a save
-// does, with a reference to the content and no version: only the record of the staged vote leads
-// there, and no view follows it. The commit turns all staged votes into versions, at one revision. An
-// abort takes the references back.
+// Package txn decides how a vote, a decision or a deadline changes a transaction. This package
+// keeps the queues of the agents, their locks and the staged votes. A vote stores its state as a
+// save does, with a reference to the content, but creates no version. Only the record of the staged
+// vote refers to the content, and no view shows it. The commit turns all staged votes into
+// versions, at one revision. An abort takes the references back.
 //
 // Every command that names an undecided transaction first compares the time of its entry with the
 // deadline, so [SweepTxns] is only a nudge. An archive holds transactions without payloads and staged

@@ -4,11 +4,11 @@
 // Package inbox delivers messages between agents: inboxes, and the sessions of those who send.
 //
 // A message reaches an inbox in one of two ways. [SendMessage] sends it in a session, where a
-// sequence number tells a retry from a new message. A save emits it, together with the version
-// that it makes, and consumes messages in the same way: [Inboxes.Move]. A consumed message is
+// sequence number tells a retry from a new message. Or a save emits the message atomically with its
+// new version. A save consumes messages in the same way ([Inboxes.Move]). A consumed message is
 // removed.
 //
-// Messages of a deleted agent stay until [Inboxes.Reclaim] has removed them, a few at a time.
-// The package knows no time but that of the entries: the leader lists sessions that are over
+// Messages of a deleted agent stay until [Inboxes.Reclaim] has removed them, a few at a time. The
+// package knows only the time of log entries. The leader lists expired sessions
 // ([Inboxes.ExpiredSessions]) and proposes [ExpireSessions].
 package inbox

@@ -4,10 +4,9 @@
 // Package table is the base of all nouns of the state machine: keys, records and their
 // encoding, and one way to read and write them.
 //
-// A record or a command names its fields once, and [Fields] encodes and decodes them. A [Tx]
-// shows the stored rows as the commands of a batch have left them, and gathers what they
-// write; a view reads through one that writes nothing. There are three ways to keep
-// something:
+// A record or a command names its fields once, and [Fields] encodes and decodes them. A [Tx] shows
+// the stored rows as the commands of a batch have left them, and gathers what they write; a view
+// reads through a read-only Tx. There are three ways to keep something:
 //   - [Tx.Put], [Tx.Get] and [Tx.Scan] for small values;
 //   - a [Family] for records that one batch reads and changes again and again;
 //   - [Tx.Set] and [Tx.Delete] for what no command reads.

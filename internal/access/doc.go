@@ -1,8 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package access has the words in which Hawser says who may do what: roles,
-// rules, tokens and callers.
+// Package access defines the vocabulary of access control: roles, rules, tokens and callers.
 //
 // It is pure: no clock, no network, no storage. Package fsm/access stores
 // tokens and rules, package cluster/access finds the caller of each request and

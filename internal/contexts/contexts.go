@@ -1,9 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package contexts keeps the clusters that a person works with, by name: where each is, and
-// the files that prove who calls. The command line, the Go client and the packages for Python
-// and TypeScript read the same file.
+// Package contexts stores the clusters that a person works with, by name: their addresses and the
+// files with the credentials. The command line, the Go client and the packages for Python and
+// TypeScript read the same file.
 //
 // A context is a set of the variables that all of them take from the environment:
 //

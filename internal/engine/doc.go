@@ -6,12 +6,11 @@
 //
 // # Durability
 //
-// There is no write-ahead log, because the raft log is one already. A
-// committed [Batch] is in memory; it becomes durable when the engine flushes,
-// by itself or on [DB.Flush]. A crash leaves an exact prefix of the committed
-// batches, never a part of one. So whoever puts the index of the last applied
-// log entry into every batch finds after a crash exactly the state that this
-// index names. [DB.Durable] reads keys as a power cut now would leave them.
+// There is no write-ahead log, because the raft log is one already. A committed [Batch] is in
+// memory; it becomes durable when the engine flushes, by itself or on [DB.Flush]. A crash leaves an
+// exact prefix of the committed batches, never a part of one. So if the caller puts the index of
+// the last applied log entry into every batch, the state after a crash matches that index exactly.
+// [DB.Durable] reads keys as a power cut now would leave them.
 //
 // # Long values
 //
@@ -29,10 +28,9 @@
 // where it is known, Directory when the directory cannot be used, Hung when
 // the disk does not answer, else Engine.
 //
-// A goroutine on which the store fails beyond repair is blocked for ever
-// rather than let go on; callers get their error all the same. The process is
-// expected to end. [DB.Close] of a failed engine leaves its files and
-// goroutines as they are.
+// When the store fails beyond repair, the goroutine that hit the failure blocks for ever. Callers
+// still get their error. The process is expected to end. [DB.Close] of a failed engine leaves its
+// files and goroutines as they are.
 //
 // # Concurrency
 //

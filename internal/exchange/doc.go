@@ -3,15 +3,16 @@
 
 // Package exchange carries short calls between a client and a node together, in one stream.
 //
-// A call of its own costs both sides of gRPC several times what a save costs the node. In a
-// stream, whatever calls wait while a message is under way go in the next one, and so do their
-// answers. All else is as for a call of its own: each has its deadline and can be canceled, is
-// answered when it is ready, passes the interceptors of both sides, and ends with the same error.
+// A separate gRPC call costs both sides several times as much as a save costs the node. In a
+// stream, all calls that arrive while a message is in flight share the next message, and so do
+// their answers. Otherwise each call behaves like a separate call: it has a deadline, can be
+// canceled, is answered when it is ready, passes the interceptors of both sides, and ends with the
+// same error.
 //
-// A [Line] is the client's end of a connection. It is the innermost interceptor of its calls: it
-// opens a stream when calls come, ends it when none have come for a while, and leaves alone what
-// is not short, and every call while the node takes no stream, as one of an earlier release. The
-// [Server] is the node's end. session.take is where a single call begins there.
+// A [Line] is the client's end of a connection. It is the innermost interceptor of its calls. It
+// opens a stream when calls arrive, and closes the stream after an idle period. Calls that are not
+// short bypass the stream. All calls bypass it while the node accepts no stream, as with a node of
+// an earlier release. The [Server] is the node's end, where each call begins in session.take.
 package exchange
 
 import hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package patience learns how long a node takes to answer, as TCP does for its segments. Who
-// gives up a node that is only busy sends the same work another way, and makes all busier.
+// Package patience learns how long a node takes to answer, as TCP does for its segments. A caller
+// that abandons a busy node sends the same work elsewhere, and so increases the load.
 package patience
 
 import (

@@ -1,10 +1,10 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rendezvous ranks nodes for keys by rendezvous hashing (Thaler and
-// Ravishankar, "Using Name-Based Mappings to Increase Hit Rates", IEEE/ACM Transactions
-// on Networking 6, 1998): each key goes to the node with which it hashes highest, so
-// that when a node goes only its keys move. All processes come to the same.
+// Package rendezvous ranks nodes for keys by rendezvous hashing (Thaler and Ravishankar, "Using
+// Name-Based Mappings to Increase Hit Rates", IEEE/ACM Transactions on Networking 6, 1998): each
+// key goes to the node with which it hashes highest, so that when a node goes only its keys move.
+// All processes compute the same ranking.
 package rendezvous
 
 import (

@@ -1,15 +1,15 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package seal encrypts the files of a node and archives, so that who reads or
-// changes the disk learns nothing and can put nothing in another's place.
+// Package seal encrypts the files of a node and archives, so that someone with access to the disk
+// cannot read them, or substitute one piece of data for another.
 //
 // # Keys
 //
-// The operator has a [Secret]. A node has data keys ([Keys]), which the secret
-// seals in the file "keys" of the data directory. A new secret therefore counts
-// at once; the node then takes a new data key and renews its files in the
-// background ([Keys.Renew]). An archive is sealed by the secret itself.
+// The operator has a [Secret]. A node has data keys ([Keys]), which the secret seals in the file
+// "keys" of the data directory. A new secret therefore takes effect at once; the node then takes a
+// new data key and renews its files in the background ([Keys.Renew]). An archive is sealed by the
+// secret itself.
 //
 // # Files
 //
@@ -24,11 +24,11 @@
 //
 //   - Tables (kind 't') and archives ('a') have records of 16 KiB, so that each
 //     is found by its number. The last one is marked, so that a file cannot be cut.
-//   - Streams (kind 's'), to which a crash may leave half a write, have a record
-//     for each write. They end before the first record that does not verify.
+//   - Streams (kind 's') have a record for each write, because a crash may leave half a write. They
+//     end before the first record that does not verify.
 //
-// Invariant: no nonce is used twice. Only the [Writer] that made a file, and its
-// key, ever writes to it, and it counts its records.
+// Invariant: no nonce is used twice. Only the [Writer] that created a file and its key ever writes
+// to that file, and the Writer counts its records.
 //
 // # Limits
 //

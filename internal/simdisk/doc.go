@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package simdisk is a disk in memory for tests. A node runs on it as on the machine's, see
+// Package simdisk is a disk in memory for tests. A node runs on it as on a real disk; see
 // [disk.FS]. The disk freezes at a crash, loses or tears what was not synced, runs full, fails
 // syncs, is slow, and rots. Every choice comes from its seed.
 //
@@ -11,10 +11,10 @@
 //
 //   - A sync of a file keeps its bytes and its size, and not its name.
 //   - A sync of a directory keeps the names in it, and not its own name.
-//   - Of the other writes any sectors of 512 bytes may stay. A file may have its new size
-//     without its new bytes.
-//   - Of the other changes of names any may stay, except that a change needs the earlier changes
-//     of the same name. A rename stays whole or not at all.
+//   - Any 512-byte sector of an unsynced write may survive. A file may have its new size without
+//     its new bytes.
+//   - Any unsynced change of a name may survive, except that a change needs the earlier changes of
+//     the same name. A rename stays whole or not at all.
 //   - The bytes of a sync that failed can be read until Uncache, and no later sync writes them.
 //
 // Modes are noted and not enforced, and there are no symbolic links.

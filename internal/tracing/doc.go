@@ -4,6 +4,6 @@
 // Package tracing joins the spans that clients and nodes make of one call into one trace of
 // OpenTelemetry.
 //
-// The context of a trace travels in the metadata of gRPC, in the form of the W3C. A span is made
-// where the caller records one; calls of others cost a look at their metadata.
+// The context of a trace travels in the metadata of gRPC, in the form of the W3C. A node makes a
+// span only if the caller records a trace. Other calls cost one look at their metadata.
 package tracing

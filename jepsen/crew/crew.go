@@ -4,9 +4,9 @@
 // Package crew runs clients in processes of their own, which can be paused and
 // killed as those of users are.
 //
-// Such a process is the harness's own executable with [Command] as its first
-// argument. What its clients see it tells on its standard output, before they go
-// on; it ends when its standard input does.
+// Such a process is the harness's own executable with [Command] as its first argument. It reports
+// each result on its standard output before the client continues, and it ends when its standard
+// input closes.
 package crew
 
 import (

@@ -4,9 +4,9 @@
 // Package history records what clients of a cluster asked for and were told,
 // and when, as a file of JSON lines that checkers read.
 //
-// Times are of the machine's monotonic clock, counted from the beginning of the
-// run, also in processes of their own whose records one recorder follows: what it
-// says came before something else did.
+// Times come from the machine's monotonic clock and count from the start of the run. That also
+// holds for separate processes that report to one recorder, so the recorded order is the real
+// order.
 package history
 
 import (

@@ -5,8 +5,8 @@
 // that accepts what is written to it if the writer's fence is good, and remembers
 // what it accepted and refused, in order.
 //
-// It runs in a process of its own with a file of its own, as a bucket or a database
-// does, so that its order is nobody's opinion.
+// It runs in a process of its own with a file of its own, as a bucket or a database does, so that
+// the order of writes is an independent fact.
 package judge
 
 import (

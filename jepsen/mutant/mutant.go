@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mutant builds programs with one defect each, of a kind that has lost
-// people's data elsewhere. A harness that does not find them would not find ours.
+// Package mutant builds programs with one defect each, of a kind that has lost people's data
+// elsewhere. A harness that does not find them would miss real bugs too.
 package mutant
 
 import (

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package nemesis does to a cluster what happens to clusters.
+// Package nemesis injects realistic faults into a cluster.
 //
 // Every fault says how it ends, and how one can see that it was there: a fault
 // that had no effect proves nothing.

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command authorities prints the public certificate authorities that Mozilla trusts, as a PEM file
-// for the container image. The list is that of go.mod, not of this machine: the same commit gives
-// the same file, and no image trusts the private authorities of whoever has built it.
+// for the container image. The list comes from go.mod, not from this machine. So the same commit
+// gives the same file, and no image trusts the private authorities of its builder.
 package main
 
 import (

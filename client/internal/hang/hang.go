@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package hang has the rule that tells a hang from long work when a program has set no limit.
+// Package hang distinguishes a hang from long work when a program has set no limit.
 package hang
 
 import "time"

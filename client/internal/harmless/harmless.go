@@ -1,9 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package harmless marks calls that do no harm in a wrong cluster, although they make
-// something new there: the lock by which members of a pool know of each other has a name
-// that nobody else uses.
+// Package harmless marks calls that create something but do no harm in the wrong cluster. For
+// example, the lock through which members of a pool find each other has a name that nobody else
+// uses.
 package harmless
 
 import "context"

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package kernel reads what Linux tells of the memory that a process may have. Elsewhere
-// nothing is known, and everything is 0.
+// Package kernel reads a process's memory limits from Linux. On other systems the limits are
+// unknown, and every value is 0.
 package kernel
 
 import (

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package lossy loses the answers to calls that were executed, or whatever is sent, for
-// tests of what a client does then.
+// Package lossy drops requests, or the answers to executed calls, so that tests can check how a
+// client reacts.
 package lossy
 
 import (

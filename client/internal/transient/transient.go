@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package transient tells the errors of the store that another attempt may not have.
+// Package transient recognises the errors of the store that a retry may resolve.
 package transient
 
 import (

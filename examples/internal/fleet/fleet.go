@@ -3,9 +3,9 @@
 
 //go:build linux
 
-// Package fleet runs a cluster of real processes, and programs beside it that can be
-// killed as hard as a machine dies, for the tests of the examples. What it starts has
-// ended when the test has.
+// Package fleet runs a cluster and programs as real processes for the tests of the
+// examples. A test can kill them as abruptly as a machine dies. All processes stop when
+// the test ends.
 package fleet
 
 import (

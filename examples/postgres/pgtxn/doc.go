@@ -9,49 +9,47 @@
 //
 // # What is promised
 //
-// What [Work] did in PostgreSQL becomes permanent if the transaction is
-// committed, and is undone if it is aborted: whoever is killed, stands still or
-// changes in between, as long as PostgreSQL and a majority of the cluster come
-// back with their disks and somebody claims the agent. It is done at most once
-// for each id of a transaction, also when the id is used again after the cluster
-// has forgotten it.
+// The changes that [Work] made in PostgreSQL become permanent if the transaction commits, and are
+// undone if it aborts. This holds even if processes are killed, freeze or are replaced. It requires
+// that PostgreSQL and a majority of the cluster come back with their disks, and that some process
+// claims the agent. The work takes effect at most once for each transaction id, even if the id is
+// reused after the cluster has forgotten it.
 //
 // # What is not
 //
-// The two are not seen to change at one moment. The cluster decides, the agent's
-// new version is visible, and PostgreSQL follows a moment later: when the agent's
-// owner has been told, or, if it was killed, when the next one has claimed the
-// agent. Until then others read the old rows, and who wants to change them waits:
-// from the vote to the end the rows are locked. A reader that needs both waits
-// until the transaction is done (hawser.TxnInfo.Done).
+// The two changes do not become visible at the same moment. The cluster decides, and the agent's
+// new version becomes visible. PostgreSQL follows when the agent's owner learns of the decision or,
+// if the owner was killed, when the next owner has claimed the agent. Until then readers see the
+// old rows and writers wait, because the rows are locked from the vote to the end. A reader that
+// needs both changes must wait until the transaction is done (hawser.TxnInfo.Done).
 //
-// Agents that lock the same rows can wait for each other: one holds them for a
-// transaction that waits for the other one's vote, and that one has to do with an
-// earlier transaction first, which wants the rows. There is no deadlock detection;
-// a lock is waited for as long as Config.LockTimeout, again and again, and at its
-// deadline the transaction is aborted. Let each agent have rows of its own.
+// Agents that lock the same rows can deadlock. Agent A holds the rows for a transaction that waits
+// for the vote of agent B, while B must first finish an earlier transaction that needs those rows.
+// There is no deadlock detection. An agent waits for a lock for Config.LockTimeout and then
+// retries, until the transaction aborts at its deadline. Give each agent its own rows.
 //
-// A commit that somebody else has rolled back by hand (ROLLBACK PREPARED), or
-// that a restored backup of the database does not have, cannot be done any more.
-// [Participant.Commit] finds that out, and does not acknowledge it. Nobody finds it out of a
-// commit that was acknowledged before: what a standby with asynchronous replication had not got
-// when it was promoted is lost, unless it is prepared there, and then it is committed again.
-// Replicate synchronously (synchronous_standby_names) where that must not be. What was
-// prepared in another generation of the cluster is in doubt: it is reported and
-// left for a person to decide. So is what an operator has resolved in the agent's
-// place.
+// A prepared transaction can no longer commit if somebody rolled it back by hand (ROLLBACK
+// PREPARED), or if the database was restored from a backup without it. [Participant.Commit] detects
+// that and does not acknowledge the commit. The loss of an already acknowledged commit goes
+// undetected. If you promote an asynchronous standby that had not received the commit, the change
+// is lost, unless the standby holds it as prepared: then it is committed again. To rule out this
+// loss, replicate synchronously (synchronous_standby_names).
 //
-// Names of what is prepared are unique in a whole server, so an agent can take
-// part in one database of a server only.
+// A transaction that was prepared in another generation of the cluster is in doubt. The participant
+// reports it and leaves the decision to a person. It does the same with a transaction that an
+// operator has resolved on the agent's behalf.
+//
+// Names of prepared transactions are unique across a server, so an agent can use only one database
+// on each server.
 //
 // PostgreSQL refuses to prepare a transaction that used temporary tables, WITH
 // HOLD cursors, LISTEN or NOTIFY.
 //
 // # Roles
 //
-// PostgreSQL lets nobody but the role that has prepared a transaction, and superusers, finish
-// it. So whoever may own the agent next needs the same role, or its transactions wait. Logins
-// that change, as rotated credentials do, take on one role that is their own to keep:
+// Only a superuser or the role that prepared a transaction can finish it. So every possible owner
+// of the agent needs the same role, or the agent's transactions wait. If your logins change, as
+// rotated credentials do, let them all assume one permanent role:
 //
 //	GRANT wallet TO wallet_monday, wallet_tuesday;
 //	ALTER ROLE wallet_monday SET role = 'wallet';
@@ -64,20 +62,18 @@
 //
 // # How
 //
-// The agent's owner prepares under a name that says all: cluster, generation,
-// transaction, agent and the epoch of its claim ([hawser.PreparedID]). The
-// decision says which epoch's vote was counted. So whoever finds something
-// prepared can tell what becomes of it, from a linearizable read: under the
-// counted epoch it is committed or rolled back as decided, or left alone while
-// there is no decision; under an older one it is void and rolled back. Nobody
-// touches what a newer owner has prepared, so an owner that stood still does no
-// harm when it goes on. It is looked for at the start, every ten seconds, and
-// before anything is prepared, because what is void still holds its locks.
+// The name of a prepared transaction contains the cluster, generation, transaction, agent and claim
+// epoch ([hawser.PreparedID]). The decision records which epoch's vote was counted. So an owner
+// that finds a prepared transaction learns its outcome from one linearizable read. If the
+// transaction has the counted epoch, the owner commits it or rolls it back as decided, or leaves it
+// alone while it is undecided. If it has an older epoch, it is void, and the owner rolls it back.
+// An owner never touches what a newer owner has prepared, so a frozen owner does no harm when it
+// resumes. Void transactions still hold locks, so the participant looks for leftovers at the start,
+// every ten seconds, and before each prepare.
 //
-// With its work each transaction inserts a row into the table
-// hawser_transactions. By it a second execution is refused, and a commit that
-// finds nothing prepared knows whether it was done. Rows of transactions whose
-// ids nobody will use again may be deleted.
+// With its work each transaction inserts a row into the table hawser_transactions. The row prevents
+// a second execution. It also tells a commit that finds nothing prepared whether the work was
+// committed. You may delete the rows of transaction ids that will never be used again.
 //
 // [Participant.Participate] runs one goroutine, which looks for what is left
 // over, and joins it before it returns.

@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Registry is an instance of a service with the argument "serve", else its caller. The caller
-// gets its answers while instances die or freeze.
+// Registry runs an instance of a service if its argument is "serve". Otherwise it calls the
+// service. The caller gets its answers while instances die or freeze.
 package main
 
 import (

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package servertest tests package s3 against a server of the protocol, gofakes3, which the tests
-// start on loopback, also with the rules of vendors before it. With -minio PROGRAM they test against
-// MinIO too. It is a module of its own, so that no user gets what the server requires.
+// start on loopback, also behind a layer that enforces the rules of vendors. With -minio PROGRAM
+// they test against MinIO too. It is a module of its own, so that no user gets the server's
+// dependencies.
 package servertest

@@ -1,9 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pgtest runs a PostgreSQL of its own for tests: a new cluster in a
-// temporary directory, reached by a Unix socket only, which ends with the process
-// that started it, however that ends.
+// Package pgtest runs a private PostgreSQL server for tests, in a temporary directory and
+// on a Unix socket only. The server stops when the process that started it ends, even by
+// a crash.
 package pgtest
 
 import (
