@@ -24,7 +24,7 @@ sim: ## check the guarantees in virtual time, for SEEDS (120) minutes of faults
 	$(GO) run ./sim -seed $(TEST_SEED) -seeds $(or $(SEEDS),120)
 
 sim-mutants: ## have the simulator find the known defects
-	$(GO) run ./sim -mutants all -seed 1 -seeds 20 -duration 20s -pace 4 -parallel 1
+	$(GO) run ./sim -mutants all -seed 1 -seeds 60 -duration 20s -pace 4 -parallel 1
 
 jepsen-mutants: ## build programs with known defects, and have each found
 	$(GO) run ./jepsen -mutants all -duration 40s
