@@ -7,28 +7,33 @@ from __future__ import annotations
 
 import collections
 import heapq
+import math
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from ..hold import now
 from .workflow import WorkflowFunction
 
 LOOK = 1.0  # seconds between two looks at the clock, which may be set
+MOST = 10_000  # due runs of a workflow that are kept; also the sleeping runs that stay when there are twice as many
 
 
 class Backlog:
-    """Hands runs to the threads of a worker. It keeps the name of each run that is open or waits for a time.
+    """Hands runs to the threads of a worker.
 
+    It drops the runs for which it has no room. When such a run is due and its workflow has no other
+    due run, the backlog calls ``look_again``, so that the worker adds all runs again.
     Two threads never have the same run, because they would compete for it after an outage.
     """
 
-    def __init__(self, workflows: Sequence[WorkflowFunction], threads: int) -> None:
-        self._threads = threads
+    def __init__(self, workflows: Sequence[WorkflowFunction], threads: int, look_again: Callable[[], object]) -> None:
+        self._threads, self._look_again = threads, look_again
         self._changed = threading.Condition()  # guards all below
         self._due = {workflow: collections.OrderedDict[str, float]() for workflow in workflows}  # runs, and since when
         self._later: dict[str, tuple[float, WorkflowFunction]] = {}  # runs, and when they wake
         self._wakes: list[tuple[float, str]] = []  # a heap of _later, and of entries that were replaced
+        self._dropped: dict[WorkflowFunction, float] = {}  # when the first dropped run is due
         self._busy: dict[str, WorkflowFunction] = {}
         self._again: set[str] = set()  # busy runs that were found again
         self._is_closed = False
@@ -42,8 +47,11 @@ class Backlog:
             elif self._later.get(name) != (wake, workflow):
                 self._later[name] = wake, workflow
                 heapq.heappush(self._wakes, (wake, name))
-                if len(self._wakes) > 2 * len(self._later):
+                if len(self._wakes) > 2 * min(len(self._later), MOST):
                     self._wakes = sorted((at, run) for run, (at, _) in self._later.items())
+                    for _, run in self._wakes[MOST:]:
+                        self._drop(*self._later.pop(run))
+                    del self._wakes[MOST:]
             self._changed.notify()
 
     def forget(self, name: str) -> None:
@@ -63,7 +71,8 @@ class Backlog:
                         return name, since
                     self._again.add(name)
                 else:
-                    self._changed.wait(min(self._wakes[0][0] - time.time(), LOOK) if self._wakes else None)
+                    first = self._wakes[0][0] if self._wakes else math.inf
+                    self._changed.wait(min(first - time.time(), LOOK) if self._wakes or self._dropped else None)
         return None
 
     def give_back(self, name: str, *, again: bool) -> None:
@@ -91,8 +100,13 @@ class Backlog:
     def _queue(self, name: str, workflow: WorkflowFunction) -> None:
         if name in self._busy:
             self._again.add(name)
-        else:
+        elif len(self._due[workflow]) < MOST and self._dropped.get(workflow, math.inf) > time.time():  # else it would overtake
             self._due[workflow].setdefault(name, now())
+        elif name not in self._due[workflow]:
+            self._drop(0, workflow)
+
+    def _drop(self, wake: float, workflow: WorkflowFunction) -> None:
+        self._dropped[workflow] = min(wake, self._dropped.get(workflow, math.inf))
 
     def _next(self) -> WorkflowFunction | None:
         """Return the workflow whose oldest run comes next: by priority, then by the fewest threads, then by age."""
@@ -100,6 +114,9 @@ class Backlog:
             wake, name = heapq.heappop(self._wakes)
             if name in self._later and self._later[name][0] == wake:
                 self._queue(name, self._later.pop(name)[1])
+        if any(wake <= time.time() and not self._due[workflow] for workflow, wake in self._dropped.items()):
+            self._dropped.clear()
+            self._look_again()
         busy = collections.Counter(self._busy.values())
         ready = [
             workflow for workflow, runs in self._due.items() if runs and busy[workflow] < (workflow._limit or self._threads + 1)

@@ -36,7 +36,7 @@ class Worker:
 
     def __init__(self, hawser: Hawser, workflows: Mapping[str, WorkflowFunction], threads: int, ttl: float = TTL) -> None:
         self._hawser, self._workflows, self._ttl = hawser, list(workflows.values()), ttl
-        self._backlog = Backlog(self._workflows, threads)
+        self._backlog = Backlog(self._workflows, threads, self._end_watch)
         self._threads = [threading.Thread(target=self._work, name=f"run {i}") for i in range(threads)]
         self._stopped = threading.Event()
         self._executions: dict[str, Execution] = {}
@@ -65,6 +65,10 @@ class Worker:
         self._backlog.close()
         for execution in list(self._executions.values()):
             _close(execution)
+        self._end_watch()
+
+    def _end_watch(self) -> None:
+        """End _find. It begins again unless the worker is stopped."""
         if self._events:
             self._events.close()
 
@@ -76,9 +80,8 @@ class Worker:
                 if self._stopped.is_set():
                     return
                 self._consider(agent)
-            while not self._stopped.is_set():
-                event = next(events, None)
-                if event and (event.kind == "CLAIM_ENDED" or event.number == 1 or event.reason):  # an undelete has a reason
+            while not self._stopped.is_set() and (event := next(events, None)):
+                if event.kind == "CLAIM_ENDED" or event.number == 1 or event.reason:  # an undelete has a reason
                     try:
                         self._consider(self._hawser.agent(event.name).show())
                     except NotFound:
