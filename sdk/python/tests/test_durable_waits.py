@@ -13,6 +13,7 @@ import pathlib
 import re
 import secrets
 import threading
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -21,8 +22,11 @@ from outside import working
 from wait import until
 
 from hawserdb import Hawser, Invalid, NotFound, durable, testing
+from hawserdb.calls import in_thread
 from hawserdb.durable import execution
+from hawserdb.durable.__main__ import work
 from hawserdb.durable.backlog import Backlog
+from hawserdb.durable.journal import labels_of
 from hawserdb.durable.run import Stopped
 
 DAY = datetime.timedelta(1)
@@ -158,7 +162,7 @@ def test_runs_that_wait_for_a_retry_make_room(db: Any, monkeypatch: pytest.Monke
 
 def test_the_backlog_keeps_priorities_and_limits() -> None:
     bulk, other, urgent = (durable.workflow(**more)(str) for more in ({"limit": 2}, {}, {"priority": 1}))  # type: ignore[call-overload]
-    backlog = Backlog([bulk, other, urgent], 6)
+    backlog = Backlog([bulk, other, urgent], 6, lambda: pytest.fail("no run was dropped"))
     backlog.add("tomorrow", urgent, math.inf)
     for name in ("b1", "b2", "b3", "o1", "o2", "u1", "u2"):
         backlog.add(name, {"b": bulk, "o": other, "u": urgent}[name[0]])
@@ -172,6 +176,80 @@ def test_the_backlog_keeps_priorities_and_limits() -> None:
     assert backlog.take()[0] == "b3"  # type: ignore[index]
     with pytest.raises(Invalid, match="limit"):
         durable.workflow(limit=0)(str)
+
+
+def test_the_backlog_is_bounded_and_asks_for_what_it_has_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("hawserdb.durable.backlog.MOST", 2)
+    bulk, other = (durable.workflow(str) for _ in range(2))
+    looks: list[None] = []
+    backlog = Backlog([bulk, other], 8, lambda: looks.append(None))
+    for number in range(50):
+        backlog.add(f"due {number}", bulk)
+        backlog.add(f"asleep {number}", other, time.time() + (100 - number) * 86400)
+        assert len(backlog._later) <= len(backlog._wakes) <= 4
+    assert "asleep 49" in backlog._later
+    assert backlog.take()[0] == "due 0"  # type: ignore[index]
+    backlog.add("late", bulk)
+    backlog.add("other", other)
+    assert ({backlog.take()[0] for _ in range(2)}, looks) == ({"due 1", "other"}, [])  # type: ignore[index]
+    assert (backlog.is_in_the_way("due 1"), looks) == (False, [None])
+
+
+def test_new_runs_do_not_keep_a_dropped_run_asleep() -> None:
+    nap = durable.workflow(str)
+    looks: list[None] = []
+    backlog = Backlog([nap], 8, lambda: looks.append(None))
+    backlog.add("a", nap)
+    backlog._drop(time.time() - 1, nap)
+    backlog.add("b", nap)
+    backlog.take()
+    assert (backlog.is_in_the_way("a"), looks) == (False, [None])
+
+
+@pytest.mark.parametrize("asleep", [False, True])
+def test_a_worker_does_more_runs_than_its_backlog_holds(db: Any, monkeypatch: pytest.MonkeyPatch, asleep: bool) -> None:
+    monkeypatch.setattr("hawserdb.durable.backlog.MOST", 1)
+    name = durable.workflow(lambda run: run.id)
+    runs = list("abcde")
+    for run in runs:
+        name.start(run)
+    if asleep:
+        wake = time.time() + 1
+        for agent in (db.agent(f"runs/{run}") for run in runs):
+            agent.save(agent.load(), labels=labels_of(name.full_name, "sleeping", wake))
+    with working(db, name):
+        assert [name.result(run, timeout=120) for run in runs] == runs
+
+
+def test_a_worker_needs_a_thread() -> None:
+    with pytest.raises(SystemExit, match="--threads is 0"):
+        work("orders", 0, 3)
+
+
+def test_the_released_result_outlasts_a_failure(db: Any, caplog: pytest.LogCaptureFixture) -> None:
+    errors = [ValueError("no number")]
+
+    @durable.workflow
+    def order(run: durable.Run) -> int:
+        if errors:
+            raise errors.pop()
+        return 17
+
+    with working(db, order):
+        order.start("a")
+        waiting = in_thread(order.result, "a")
+        until(lambda: waiting.done() or re.search(r"WARNING.*result\(\) waits: run 'a' .* is failed", caplog.text))
+        durable.answer("a", "again")
+        assert waiting.result(120) == 17
+
+
+def test_an_agent_that_is_no_run_is_left_alone(db: Hawser) -> None:
+    with db.agent("runs/plain").claim(ttl=60) as own:
+        own.save(1)
+        for call in (durable.cancel, durable.status, durable.result):
+            with pytest.raises(Invalid, match="is no durable run"):
+                call("plain")
+            own.save(2)
 
 
 def test_result_tells_why_there_is_none(db: Any) -> None:
@@ -190,7 +268,9 @@ def test_result_tells_why_there_is_none(db: Any) -> None:
         order.result("a", timeout=0.05)
     with working(db, order):
         with pytest.raises(durable.RunFailed, match="run 'a' has failed: ValueError: no number"):
-            order.result("a")
+            durable.result("a")
+        with pytest.raises(durable.RunFailed):
+            order.result("a", timeout=120)
         assert durable.status("a").state == "failed"
         durable.answer("a", "again")
         rests("a", "waiting")

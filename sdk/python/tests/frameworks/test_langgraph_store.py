@@ -196,11 +196,19 @@ def test_tells_of_embeddings_that_do_not_fit(store: HawserStore) -> None:
         with_model(lambda _: []).put(("n",), "a", {})
     with pytest.raises(Invalid, match="NaN"):
         with_model(lambda _: [[math.nan, 1]]).put(("n",), "a", {})
+    with pytest.raises(Invalid, match="empty"):
+        with_model(lambda _: [[]]).put(("n",), "a", {})
     with_model(embed).put(("n",), "old", {})
     zeros = with_model(lambda _: [[0, 0]])
     zeros.put(("n",), "new", {})
     with pytest.warns(UserWarning, match="another length"):
         assert [(item.key, item.score) for item in zeros.search(("n",), query="knot")] == [("new", 0), ("old", None)]
+
+
+@pytest.mark.parametrize("minutes", [-1, math.inf, math.nan, "5"])
+def test_the_sweeper_refuses_what_is_no_interval(store: HawserStore, minutes: Any) -> None:
+    with pytest.raises(Invalid, match="sweep_interval_minutes"):
+        store.start_ttl_sweeper(minutes)
 
 
 def test_expired_items_are_not_shown_and_few_reads_save(store: HawserStore, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -68,6 +68,8 @@ def main() -> None:
 
 def work(module: str, threads: int, ttl: float) -> None:
     """Do runs until SIGINT or SIGTERM. The second one ends the process at once."""
+    if threads < 1:
+        sys.exit(f"--threads is {threads}, so the worker would do nothing; set it to 1 or more")
     sys.path.insert(0, "")
     try:
         names = vars(importlib.import_module(module))

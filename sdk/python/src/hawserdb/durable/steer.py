@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import logging
 import math
 import secrets
 import threading
@@ -102,18 +103,25 @@ def result(id: str, *, timeout: float | None = None, hawser: Hawser | None = Non
     It raises :class:`durable.RunFailed` or :class:`durable.RunCancelled` if the run has no result to wait for.
     After ``timeout`` seconds it raises TimeoutError, which tells how the run stands.
     """
+    return await_result(id, timeout, hawser, waits_for_again=False)
+
+
+def await_result(id: str, timeout: float | None, hawser: Hawser | None, *, waits_for_again: bool) -> Any:  # noqa: A002
+    """Do what :func:`result` does. With ``waits_for_again`` a failure is logged, and the wait goes on."""
     if timeout is not None and not (isinstance(timeout, (int, float)) and timeout >= 0):
         raise Invalid(f"timeout must be a number of seconds from 0 on, not {timeout!r}")
     agent, end = client_of(hawser).agent(PREFIX + id), now() + (math.inf if timeout is None else timeout)
+    told = 0  # the last version that the log has named
 
     def patience(version: Version, owner: str) -> float:
+        nonlocal told
         if version.labels.get(STATUS) in (DONE, CANCELLED):
             return 0
-        if version.labels.get(STATUS) == WAITING:
-            found = _status(agent, version, owner)
-            if found.reason:
+        if version.labels.get(STATUS) == WAITING and version.number != told:
+            found, told = _status(agent, version, owner), version.number
+            if found.reason and not waits_for_again:
                 raise RunFailed(f"run {id!r} has failed: {found.reason}")
-            log.info("result() waits: %s", found)
+            log.log(logging.WARNING if found.reason else logging.INFO, "result() waits: %s", found)
         if (left := end - now()) <= 0:
             raise TimeoutError(f"there is no result after {timeout:g} s: {_status(agent, version, owner)}")
         return left
@@ -191,13 +199,13 @@ def _newest(agent: Agent) -> tuple[Version, str]:
     with contextlib.suppress(NotFound):
         found = agent.show()
         if found.version:
+            if STATUS not in found.version.labels:
+                raise Invalid(f"agent {agent.name!r} is no durable run")
             return found.version, found.owner
     raise NotFound(f"there is no run {agent.name.removeprefix(PREFIX)!r}")
 
 
 def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
-    if STATUS not in version.labels:
-        raise Invalid(f"agent {agent.name!r} is no durable run")
     state, wake = version.labels[STATUS], wake_of(version.labels)
     found = {} if state == DONE else agent.load()
     questions = {text: asked.get("choices", []) for text, asked in found.get("questions", {}).items() if "answer" not in asked}

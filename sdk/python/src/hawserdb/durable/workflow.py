@@ -25,7 +25,7 @@ from .claim import log
 from .execution import Clock, Execution, Stopped
 from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, Journal, is_old, labels_of, wake_of
 from .resume import resume
-from .steer import RunCancelled, result, wait_for
+from .steer import RunCancelled, await_result, wait_for
 from .step import PAUSE
 
 
@@ -111,8 +111,11 @@ class WorkflowFunction:
                 time.sleep(PAUSE)
 
     def result(self, id: str, *, timeout: float | None = None, hawser: Hawser | None = None) -> Any:  # noqa: A002
-        """Wait until a run is done, and return its result. See :func:`durable.result`."""
-        return result(id, timeout=timeout, hawser=hawser)
+        """Wait until a run is done, and return its result, as :func:`durable.result` does.
+
+        Without a ``timeout`` a failed run raises no error: the call logs a warning, and waits until somebody answers ``again``.
+        """
+        return await_result(id, timeout, hawser, waits_for_again=timeout is None)
 
     def _continue(self, own: Owned, on_begin: Callable[[Execution], object] = lambda _: None, *, retry: bool = False) -> Any:
         """Do the rest of a run that this process owns, and return the result."""

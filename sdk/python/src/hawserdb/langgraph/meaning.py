@@ -35,8 +35,8 @@ def texts_of(op: PutOp, config: IndexConfig) -> list[str]:
 def unit(vector: Vector) -> list[float]:
     """Return a vector with length 1, or with zeros only."""
     length = math.hypot(*vector)
-    if not math.isfinite(length):
-        raise Invalid("the embedding has NaN or infinity: check the function in index['embed']")
+    if len(vector) == 0 or not math.isfinite(length):
+        raise Invalid("the embedding is empty, or has NaN or infinity: check the function in index['embed']")
     return [number / (length or 1) for number in vector]
 
 

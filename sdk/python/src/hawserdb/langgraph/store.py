@@ -257,6 +257,8 @@ class HawserStore(BaseStore):
     def start_ttl_sweeper(self, sweep_interval_minutes: float | None = None) -> Future[None]:
         """Call :meth:`sweep_ttl` on a thread, by default every five minutes, until the returned future is cancelled."""
         minutes = sweep_interval_minutes or (self.ttl_config or {}).get("sweep_interval_minutes") or SWEEP
+        if not (isinstance(minutes, (int, float)) and 0 < 60 * minutes < threading.TIMEOUT_MAX):
+            raise Invalid(f"sweep_interval_minutes is a number of minutes above 0, not {minutes!r}")
         if self._sweeper and not self._sweeper[1].done():
             return self._sweeper[1]
         future, stopped = Future[None](), threading.Event()
