@@ -4,6 +4,7 @@
 // A stream is a series of pages, so that a write costs the same however long the stream is. A page is an agent,
 // named by the index of its first chunk. It has a row for each chunk, and null after the last chunk of the stream.
 
+import { createHash } from "node:crypto";
 import type { Streamer } from "@workflow/world";
 import type { Hawser, Watch } from "hawserdb";
 import { Recent, Remembered } from "hawserdb/adapter";
@@ -14,6 +15,12 @@ type Page = (Uint8Array | null)[];
 /** A full page never changes, and the next chunk begins the next page. */
 const isFull = (page: Page) =>
   page.at(-1) !== null && page.reduce((size, chunk) => size + 16 + (chunk?.length ?? 0), 0) >= 32 << 10;
+
+/** Returns the prefix of a stream's pages. A hash stands for a name that leaves no room for the index of a page. */
+function pagesOf(prefix: string, name: string): string {
+  const plain = nameOf(prefix, name);
+  return Buffer.byteLength(plain) <= 490 ? plain : `${prefix}/%-${createHash("sha256").update(plain).digest("hex").slice(0, 32)}`;
+}
 
 class Stream extends Remembered {
   readonly #hawser: Hawser;
@@ -70,7 +77,7 @@ class Stream extends Remembered {
 export function createStreams(hawser: Hawser, prefix: string, signal: AbortSignal): Streamer["streams"] {
   const names = new Rows<string>(hawser, `${prefix}/streams`);
   const recent = new Recent((pages) => new Stream(hawser, pages));
-  const streamOf = (name: string) => recent.get(nameOf(`${prefix}/chunks`, name));
+  const streamOf = (name: string) => recent.get(pagesOf(`${prefix}/chunks`, name));
   const append = (runId: string, name: string, chunks: (string | Uint8Array | null)[]) =>
     streamOf(name).append(
       chunks.map((chunk) => (typeof chunk === "string" ? new TextEncoder().encode(chunk) : chunk)),

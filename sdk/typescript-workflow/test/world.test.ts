@@ -166,6 +166,13 @@ test("a reader follows a stream of two writers across its pages", async () => {
   assert.deepEqual([first.hasMore, rest.hasMore, rest.done, await b.streams.list("wrun_s")], [true, false, true, ["out"]]);
 });
 
+test("a stream may have a name that just fits into the name of an agent", async () => {
+  const name = "n".repeat(512 - "workflow/chunks/".length);
+  await a.streams.write("wrun_long", name, "whole");
+  await a.streams.close("wrun_long", name);
+  assert.equal(await text((await b.streams.get("wrun_long", name)) as never), "whole");
+});
+
 test("the server's handler gets a message from the queue, and none from a request", async () => {
   const queueName = "__wkf_workflow_order";
   const got: unknown[] = [];

@@ -57,8 +57,9 @@ export class Rows<T> {
     this.#lines = new Recent((name) => new Lines(hawser, name));
   }
 
-  /** Returns the name of the agent of an id. */
+  /** Returns the name of the agent of an id. It throws a `TypeError` for an empty id. */
   nameOf(id: string): string {
+    if (!id) throw new TypeError(`an id below ${JSON.stringify(this.#prefix)} cannot be empty`);
     return nameOf(this.#prefix, id).replace(/ $/, "%20");
   }
 
