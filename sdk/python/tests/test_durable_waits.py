@@ -23,7 +23,7 @@ from wait import until
 
 from hawserdb import Hawser, Invalid, NotFound, durable, testing
 from hawserdb.calls import in_thread
-from hawserdb.durable import execution
+from hawserdb.durable import execution, steer
 from hawserdb.durable.__main__ import work
 from hawserdb.durable.backlog import Backlog
 from hawserdb.durable.journal import labels_of
@@ -241,6 +241,19 @@ def test_the_released_result_outlasts_a_failure(db: Any, caplog: pytest.LogCaptu
         until(lambda: waiting.done() or re.search(r"WARNING.*result\(\) waits: run 'a' .* is failed", caplog.text))
         durable.answer("a", "again")
         assert waiting.result(120) == 17
+
+
+def test_a_cancel_during_a_look_is_no_failure(db: Hawser, monkeypatch: pytest.MonkeyPatch) -> None:
+    advance(db, durable.workflow(lambda run: run.ask("Ship?")), "a", 0)
+    status = steer._status
+
+    def cancel_first(*args: Any) -> durable.RunStatus:
+        durable.cancel("a", reason="a mistake")
+        return status(*args)
+
+    monkeypatch.setattr(steer, "_status", cancel_first)
+    with pytest.raises(durable.RunCancelled):
+        durable.result("a")
 
 
 def test_an_agent_that_is_no_run_is_left_alone(db: Hawser) -> None:

@@ -184,7 +184,12 @@ test("the server's handler gets a message from the queue, and none from a reques
       return void server.emit("handled");
     },
   );
-  const post = (body: string) => handle(new Request("http://localhost", { method: "POST", body }));
+  const posts: Promise<Response>[] = [];
+  const post = (body: string) => {
+    const answer = handle(new Request("http://localhost", { method: "POST", body }));
+    posts.push(answer);
+    return answer;
+  };
   const server = createServer(async (request, answer) => answer.writeHead((await post(await text(request))).status).end());
   await once(server.listen(0, "127.0.0.1"), "listening");
   assert.equal((await post("no JSON")).status, 400);
@@ -196,6 +201,7 @@ test("the server's handler gets a message from the queue, and none from a reques
   const worker = createWorld({ hawser, baseUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
   await Promise.all([once(server, "handled"), worker.start()]);
   await worker.close();
+  await Promise.all(posts); // the handler still deletes the job, and needs the node for that
   server.close();
   assert.deepEqual(
     got,

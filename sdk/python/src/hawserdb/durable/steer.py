@@ -119,9 +119,10 @@ def await_result(id: str, timeout: float | None, hawser: Hawser | None, *, waits
             return 0
         if version.labels.get(STATUS) == WAITING and version.number != told:
             found, told = _status(agent, version, owner), version.number
-            if found.reason and not waits_for_again:
+            has_failed = found.state == "failed"
+            if has_failed and not waits_for_again:
                 raise RunFailed(f"run {id!r} has failed: {found.reason}")
-            log.log(logging.WARNING if found.reason else logging.INFO, "result() waits: %s", found)
+            log.log(logging.WARNING if has_failed else logging.INFO, "result() waits: %s", found)
         if (left := end - now()) <= 0:
             raise TimeoutError(f"there is no result after {timeout:g} s: {_status(agent, version, owner)}")
         return left
