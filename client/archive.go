@@ -150,7 +150,7 @@ func (c *Client) Import(ctx context.Context, start ImportStart, items iter.Seq2[
 	case broken != nil && ended && classify(broken, true).executed:
 		return Imported{}, &hawser.Error{
 			Code: hawser.CodeOutcomeUnknown, Op: "import",
-			Msg: "it may be complete; repeat it with the same archive, that tells", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),
+			Msg: "it may be complete; repeat it with the same archive to find out", Err: joinCause(ctx.Err(), wire.FromStatus(broken)),
 		}
 	case errors.Is(wire.FromStatus(broken), hawser.ErrRefused):
 		return Imported{}, wire.FromStatus(broken) // repeating it is refused again

@@ -165,7 +165,7 @@ func checkEndpoint(endpoint string) error {
 	case err != nil:
 		return fmt.Errorf("%q is not host:port: %w", endpoint, err)
 	case strings.ContainsAny(endpoint, "\"'"):
-		return fmt.Errorf("%s has quotes in it; docker --env-file, for one, leaves them in a variable", endpoint)
+		return fmt.Errorf("%s has quotes in it; remove them (docker --env-file, for example, keeps quotes in a variable)", endpoint)
 	case host == "" || port == "" || strings.ContainsAny(endpoint, " \t\r\n/"):
 		return fmt.Errorf("%q is not host:port", endpoint)
 	}

@@ -146,7 +146,7 @@ func (c *Client) joint(saves []Saving) (*jointSave, error) {
 		j.parts = append(j.parts, p)
 	}
 	if j.repeat = named > 0; named > 0 && named < len(j.parts) {
-		return refuse("%d of %d saves have a request id; all are repeated or none", named, len(j.parts))
+		return refuse("%d of %d saves have a request id; give a request id to every save or to none", named, len(j.parts))
 	}
 	return j, nil
 }
@@ -240,7 +240,7 @@ func (j *jointSave) prepare(req *hawserv1.SaveAllRequest) (size int, err error) 
 	if size > hawser.MaxSavesSize {
 		return size, &hawser.Error{
 			Code: hawser.CodeTooLarge, Op: "save all",
-			Msg: fmt.Sprintf("the states have %d bytes as they are sent, %d are possible; use a transaction", size, hawser.MaxSavesSize),
+			Msg: fmt.Sprintf("the states have %d bytes as they are sent, the limit is %d; use a transaction", size, hawser.MaxSavesSize),
 		}
 	}
 	return size, nil

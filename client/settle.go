@@ -34,7 +34,7 @@ func (a *Agent) settle(ctx context.Context, op string) error {
 	default:
 		return &hawser.Error{
 			Code: hawser.CodeOf(err), Op: op, Key: a.id.String(),
-			Msg: fmt.Sprintf("nothing was sent, the outcome of the %s before it could not be found out", open.Kind), Err: err,
+			Msg: fmt.Sprintf("nothing was sent, because the outcome of the previous %s is still unknown", open.Kind), Err: err,
 		}
 	}
 	switch out.State {

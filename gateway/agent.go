@@ -193,7 +193,7 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 		return nil, err
 	}
 	if _, isOne := in.Match.one(); in.Key != nil && !isOne {
-		return nil, invalid("Idempotency-Key", "a delete with a key needs If-Match with one version: only then is its repeat known from a delete of what was made since")
+		return nil, invalid("Idempotency-Key", "a delete with a key needs If-Match with one version: otherwise a retry could delete an agent that was created in between")
 	}
 	err = in.perform(ctx, s, hawser.RequestDelete, a, func(options []client.WriteOption) error {
 		deletes := make([]client.DeleteOption, len(options))

@@ -68,7 +68,7 @@ func (s *Server) fork(ctx context.Context, in *forkRequest) (*madeAnswer, error)
 		return nil, invalid("from", "a fork stays in the namespace of its source")
 	}
 	if in.Match != nil {
-		return nil, &hawser.Error{Code: hawser.CodeConflict, Op: "fork", Key: target.ID().String(), Msg: "If-Match needs a version, and a fork needs a name that has none"}
+		return nil, &hawser.Error{Code: hawser.CodeConflict, Op: "fork", Key: target.ID().String(), Msg: "If-Match needs a version, and a fork needs a target without versions"}
 	}
 	options := []client.ForkOption{client.AtVersion(from.Version), client.WithFence(uint64(in.Fence))}
 	if in.Key != nil {

@@ -56,7 +56,7 @@ type share struct {
 }
 
 var errLoad error = &hawser.Error{
-	Code: hawser.CodeOverloaded, Op: "request", Msg: "this node handles as many states as it may; repeat it after a moment, or at another node",
+	Code: hawser.CodeOverloaded, Op: "request", Msg: "this node is at its limit of concurrent state transfers; retry in a moment, or at another node",
 }
 
 // begin admits a request of an identity. The caller calls end in any case.

@@ -197,7 +197,7 @@ func (s *Server) unknown(w http.ResponseWriter, r *http.Request) {
 	answer := &muted{header: w.Header()}
 	s.mux.ServeHTTP(answer, r) // which knows the methods of a path
 	w.Header().Del("Content-Length")
-	err := refuse(hawser.CodeUnimplemented, r, "this node has no such route; GET /v1/openapi.json lists those that it has")
+	err := refuse(hawser.CodeUnimplemented, r, "this node has no such route; GET /v1/openapi.json lists its routes")
 	if answer.status == http.StatusMethodNotAllowed {
 		err = refuse(hawser.CodeUnimplemented, r, "this route takes "+w.Header().Get("Allow"))
 	}

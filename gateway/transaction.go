@@ -66,7 +66,7 @@ func (s *Server) transact(ctx context.Context, in *transactRequest) (*transactio
 		return nil, err
 	}
 	if (in.Txn.ID == "") != in.Txn.Deadline.IsZero() {
-		return nil, invalid("transaction", "an id needs a deadline and the reverse: only both together are recognised when they come again")
+		return nil, invalid("transaction", "give an id and a deadline together: the cluster needs both to recognise a retry")
 	}
 	ctx, end := s.untilClosing(ctx)
 	defer end()
@@ -125,7 +125,7 @@ func (s *Server) resolveTxn(ctx context.Context, in *resolveTxnRequest) (*transa
 		return nil, err
 	}
 	if strings.TrimSpace(in.Resolution.Reason) == "" {
-		return nil, invalid("reason", "is missing: say how the agent's part was looked after")
+		return nil, invalid("reason", "is missing: say how the agent's part of the transaction was handled")
 	}
 	t, err := c.ResolveTxn(ctx, in.ID, in.Resolution.Agent, in.Resolution.Reason)
 	view := viewTxn(t)

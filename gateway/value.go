@@ -66,7 +66,7 @@ func (s *seen) UnmarshalText(text []byte) error {
 	g, err := strconv.ParseUint(generation, 10, 64)
 	n, numberErr := strconv.ParseUint(number, 10, 64)
 	if err != nil || numberErr != nil {
-		return fmt.Errorf("%.40q is not a value that a node has given; repeat it as it was", text)
+		return fmt.Errorf("%.40q is not a value that a node has returned; send the value back unchanged", text)
 	}
 	*s = seen{hawser.Generation(g), n}
 	return nil

@@ -58,7 +58,7 @@ func (w *writing) perform(ctx context.Context, s *Server, kind hawser.RequestKin
 			return err
 		}
 	}
-	return &hawser.Error{Code: hawser.CodeOverloaded, Op: kind.String(), Key: a.ID().String(), Msg: "other writers came first every time; repeat it after a moment"}
+	return &hawser.Error{Code: hawser.CodeOverloaded, Op: kind.String(), Key: a.ID().String(), Msg: "every attempt conflicted with another writer; retry in a moment"}
 }
 
 // resolve returns the number of the version on which to write, 0 for none.
@@ -124,7 +124,7 @@ func (w *writing) options(s *Server, kind hawser.RequestKind, a *client.Agent, e
 	}
 	if w.Seen == nil && expect == nil {
 		return nil, invalid("Idempotency-Key", "needs If-Match, If-None-Match or Hawser-Seen beside it, the same for all attempts; "+
-			"without them another node would execute a repeat again")
+			"without such a header, a retry at another node would be executed twice")
 	}
 	return append(options, w.request(s, kind, a.ID(), expect)), nil
 }

@@ -44,7 +44,7 @@ func (t *Turn[S]) mayWait() error {
 	}
 	return &hawser.Error{
 		Code: hawser.CodeInvalid, Op: "step", Key: t.tenure.cfg.Name,
-		Msg: "the call of Turn.Wait must not save or wait, since a transaction may change the state meanwhile: do that after it",
+		Msg: "the function passed to Turn.Wait must not save or wait, because a transaction may change the state while it runs: do that after Wait returns",
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 const flagEverywhere = "everywhere"
 
 func everywhereFlag() cli.Flag {
-	return &cli.BoolFlag{Name: flagEverywhere, Usage: "for all agents of all namespaces; the role admin always is"}
+	return &cli.BoolFlag{Name: flagEverywhere, Usage: "for all agents of all namespaces; the role admin always covers them"}
 }
 
 // accessRuleOf returns the rule that a command line names.
@@ -28,7 +28,7 @@ func accessRuleOf(c *cli.Context, role, prefix string) (client.AccessRule, error
 	rule := client.AccessRule{Identity: c.Args().First(), Role: role, Namespace: c.String(flagNamespace), Prefix: prefix}
 	if c.Bool(flagEverywhere) || role == "admin" {
 		if prefix != "" {
-			return rule, usageErrorf("%q is a prefix, and this is for the whole cluster: name one of them", prefix)
+			return rule, usageErrorf("%q is a prefix, but this role applies to the whole cluster: leave out the prefix, or choose a role for one namespace", prefix)
 		}
 		rule.Namespace = ""
 	}
@@ -38,9 +38,9 @@ func accessRuleOf(c *cli.Context, role, prefix string) (client.AccessRule, error
 func (p *program) accessGrant() *cli.Command {
 	return &cli.Command{
 		Name: "grant", Usage: "give an identity a role for some agents", ArgsUsage: "IDENTITY ROLE [PREFIX]",
-		Description: `PREFIX has the first segments of the agents' names: crew is crew and crew/a, not
-crew2. Without it the role is for all agents of the namespace. The roles, of which
-each includes those before it:
+		Description: `PREFIX matches whole segments of agent names: crew matches crew and crew/a, but
+not crew2. Without PREFIX the role applies to all agents of the namespace. Each role
+includes the roles above it:
 
    read     states, histories, messages, events
    write    what agents do: save, claim, effects, messages, votes
@@ -65,7 +65,8 @@ Examples:
 func (p *program) accessRevoke() *cli.Command {
 	return &cli.Command{
 		Name: "revoke", Usage: "take away the role that an identity has for some agents", ArgsUsage: "IDENTITY [PREFIX]",
-		Description: `Names the agents as "hawser access grant" did, and leaves rules for others.
+		Description: `Name the same agents as in "hawser access grant". The identity keeps its roles
+for other prefixes.
 
 Examples:
    hawser access revoke ci-runner crew
@@ -114,14 +115,14 @@ func placeText(r client.AccessRule) string {
 func (p *program) accessList() *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list who may do what", ArgsUsage: "[IDENTITY]",
-		Description: `With --agent it says who may read or change that agent: everybody listed may read it,
-and may do what their role says.
+		Description: `With --agent the command lists who may read or change that agent. Every listed
+identity may read the agent, and its role says what else it may do.
 
 Examples:
    hawser access list
    hawser access list ci-runner
    hawser access list --agent crew/a`,
-		Flags: []cli.Flag{&cli.StringFlag{Name: flagAgent, Usage: "leave out who has no role for this `AGENT`"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: flagAgent, Usage: "list only identities with a role for this `AGENT`"}},
 		Action: func(c *cli.Context) error {
 			return withClient(c, func(ctx context.Context, conn *client.Client) error {
 				state, err := conn.Access().Show(ctx, c.Args().First())
@@ -162,14 +163,14 @@ Examples:
 func (p *program) accessExplain() *cli.Command {
 	return &cli.Command{
 		Name: "explain", Usage: "say whether somebody may do something, and by which rule", ArgsUsage: "ACTION [AGENT]",
-		Description: `ACTION is a call of a node, such as save, restore, rollback-to or export; the page
-docs/access-table.md lists them with the role that each takes. The exit code is 1
-if it is not allowed.
+		Description: `ACTION is a call to a node, such as save, restore, rollback-to or export.
+docs/access.md lists all calls with the role that each needs. The exit code is 1 if the
+call is not allowed.
 
 Examples:
    hawser access explain --as ci-runner save crew/a
    hawser access explain restore crew/a`,
-		Flags: []cli.Flag{&cli.StringFlag{Name: "as", Usage: "ask about this `IDENTITY`; without it about the caller"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: "as", Usage: "ask about this `IDENTITY`; the default is the caller"}},
 		Action: func(c *cli.Context) error {
 			action, agent := c.Args().First(), c.Args().Get(1)
 			return withClient(c, func(ctx context.Context, conn *client.Client) error {

@@ -27,13 +27,13 @@ const (
 
 func (p *program) accessEnable() *cli.Command {
 	return &cli.Command{
-		Name: "enable", Usage: "switch access control on: whoever calls then needs a role",
-		Description: `Creates the token of the first administrator, and asks for it: access control is
-not switched on before that token was used, so that you cannot lock yourself out.
-An administrator who shows a token already is not asked.
+		Name: "enable", Usage: "switch access control on: every caller then needs a role",
+		Description: `Creates the first administrator's token and asks you to enter it. Access control
+starts only after that token has been used, so you cannot lock yourself out. If you
+already call with an administrator's token, the command does not ask.
 
---dry-run changes nothing, and names the clients of the last hour that would be
-locked out. Give them tokens first ("hawser token create"), and roles.
+--dry-run changes nothing, and names the clients of the last hour that would be locked
+out. Give these clients tokens ("hawser token create") and roles first.
 
 Examples:
    hawser access enable --dry-run
@@ -107,7 +107,7 @@ func (p *program) keepToken(c *cli.Context, secret string) (used string, err err
 		return "", fmt.Errorf("write the token: %w", err)
 	}
 	say(p.stderr, "This is the token of the administrator %s. Nobody can show it again: keep it in a safe place.\n"+
-		"Paste it here from there, and access control is switched on: ", escape(c.String(flagAdminName)))
+		"Paste the token from that place to switch access control on: ", escape(c.String(flagAdminName)))
 	line, err := bufio.NewReader(io.LimitReader(p.stdin, 1<<10)).ReadString('\n')
 	if line = strings.TrimSpace(line); line == "" {
 		return "", errors.Join(errors.New("no token came"), ignoreEOF(err))

@@ -137,7 +137,7 @@ func (p *program) agentHandover() *cli.Command {
 func (p *program) agentUnclaim() *cli.Command {
 	return &cli.Command{
 		Name: "unclaim", Usage: "open an agent to writes without a claim", ArgsUsage: "AGENT",
-		Description: "Ends the claim that there is, if any. Who waits for the agent still gets it, and\n" +
+		Description: "Ends the current claim, if any. A waiting process still gets the agent, and\n" +
 			"closes it again.\n\nExamples:\n   hawser agent unclaim researcher-7 --reason mended",
 		Flags: []cli.Flag{&cli.StringFlag{Name: flagReason, Usage: "tell the owner why: `TEXT`"}},
 		Action: func(c *cli.Context) error {

@@ -22,15 +22,15 @@ const purgeLevel = 2
 func (p *program) agentDelete() *cli.Command {
 	return &cli.Command{
 		Name: "delete", Usage: "delete an agent and all its versions", ArgsUsage: "AGENT",
-		Description: `The delete is conditional on the head that the command finds when it starts, or
-that --expect-version names. Numbers are not given again: an agent made anew
-under the name goes on counting. "hawser agent undelete" brings the agent back for
-7 days, unless the disks need the space.
+		Description: `The command deletes the agent only if the head has not changed since the command
+started, or is the version in --expect-version. Version numbers are never reused: a new
+agent with the same name continues the numbering. "hawser agent undelete" brings the agent
+back for 7 days, unless the disks need the space.
 
-Archives that were made before still hold the agent, and a restore from one brings it
-back. With --purge the cluster takes it out of its own archives, too, and the command
-says when. That works after a delete, too. For your copies there is "hawser snapshot
-purge".
+Older archives still contain the agent, and restoring one of them brings the agent back.
+With --purge the cluster also removes the agent from its own archives, and the command
+says when. --purge also works on an agent that is already deleted. For your own copies of
+archives, use "hawser snapshot purge".
 
 Examples:
    hawser agent delete researcher-7
@@ -96,7 +96,7 @@ func archivedText(status client.Status) string {
 	case status.FeatureLevel < purgeLevel:
 		return fmt.Sprintf("the cluster's archives may hold it for another %s, others until you remove them", ageText(status.BackupKeep+status.BackupEvery))
 	}
-	return fmt.Sprintf("the cluster takes it out of its archives after the next one, which it begins within %s; from others \"hawser snapshot purge\" takes it",
+	return fmt.Sprintf("the cluster removes the agent from its archives after the next backup, which begins within %s; for your own copies use \"hawser snapshot purge\"",
 		ageText(status.BackupEvery))
 }
 

@@ -19,9 +19,10 @@ import (
 
 func (p *program) agentEvents() *cli.Command {
 	return &cli.Command{
-		Name: "events", Aliases: []string{"decisions"}, Usage: "list what was decided about an agent that has failed", ArgsUsage: "AGENT",
-		Description: `The newest first: what kind of failure it was, from what evidence, what was done,
-and what came of it. They are the versions of the agent recovery/AGENT.
+		Name: "events", Aliases: []string{"decisions"}, Usage: "list the recovery decisions about a failed agent", ArgsUsage: "AGENT",
+		Description: `Lists the decisions, newest first. Each shows the kind of failure, the evidence,
+the action and its result. The decisions are stored as versions of the agent
+recovery/AGENT.
 
 Examples:
    hawser agent events researcher-7
@@ -77,9 +78,9 @@ func (p *program) printRecords(records []agent.Record) error {
 func (p *program) agentQuarantine() *cli.Command {
 	return &cli.Command{
 		Name: "quarantine", Usage: "keep an agent from being run", ArgsUsage: "AGENT",
-		Description: `Programs that run the agent by the client's runtime, and supervisors, leave it alone
-until "hawser agent unquarantine". One that runs goes on, and is not started again when it
-ends: end it, if it is to stop now.
+		Description: `Supervisors and the client's runtime do not start the agent until "hawser agent
+unquarantine". A process that already runs the agent continues, but is not restarted. To
+stop the agent now, end that process.
 
 Example:
    hawser agent quarantine researcher-7 --reason "spends too much"`,
@@ -91,7 +92,7 @@ Example:
 func (p *program) agentRelease() *cli.Command {
 	return &cli.Command{
 		Name: "release", Aliases: []string{"unquarantine"}, Usage: "end the quarantine of an agent", ArgsUsage: "AGENT",
-		Description: "It is run again when a program asks for it.\n\nExample:\n   hawser agent unquarantine researcher-7 --reason \"build 43 is fixed\"",
+		Description: "The agent runs again as soon as a program starts it.\n\nExample:\n   hawser agent unquarantine researcher-7 --reason \"build 43 is fixed\"",
 		Flags:       []cli.Flag{&cli.StringFlag{Name: flagReason, Usage: "tell others why: `TEXT`; required"}},
 		Action:      p.decideByHand(agent.Unquarantine, "may be run again"),
 	}

@@ -18,9 +18,9 @@ import (
 func (p *program) agentFork() *cli.Command {
 	return &cli.Command{
 		Name: "fork", Usage: "make an agent from a version of another one", ArgsUsage: "SOURCE[@VERSION] TARGET",
-		Description: `The target's first version is the source's head, or the version named. It costs
-one small entry, whatever the size; later changes on either side stay apart. The
-target must not exist.
+		Description: `The target's first version is the source's head, or the version named. A fork
+costs one small log entry, whatever the state's size. Later changes to one agent do not
+affect the other. The target must not exist.
 
 Examples:
    hawser agent fork researcher-7 researcher-7b

@@ -21,11 +21,11 @@ const flagResults = "results"
 
 func (p *program) agentHealth() *cli.Command {
 	return &cli.Command{
-		Name: "health", Usage: "show how the instances do that own agents or wait for them", ArgsUsage: "[PREFIX]",
-		Description: `Shows the instances that report, as the client's runtime does. The leader judges their
-reports; after a change of the leader every state is unknown at first. TREND is the
-share of good results, of how many, and in brackets the share to expect at least of
-many such results, with 95 % confidence.
+		Name: "health", Usage: "show the health of instances that own agents or wait for them", ArgsUsage: "[PREFIX]",
+		Description: `Shows the instances that report their health, as the client's runtime does. The
+leader judges the reports, so every state is unknown just after the leader changes. TREND
+shows the share of good results and the number of results. The figure in brackets is the
+lower bound of that share, at 95 % confidence.
 
 PREFIX is whole segments of a name: "crew" shows crew and crew/a, not crewman.
 
@@ -33,7 +33,7 @@ Examples:
    hawser agent health
    hawser agent health crew -o json
    hawser agent health researcher-7 --results`,
-		Flags: []cli.Flag{&cli.BoolFlag{Name: flagResults, Usage: "show the newest results of an agent's instances, PREFIX being its name"}},
+		Flags: []cli.Flag{&cli.BoolFlag{Name: flagResults, Usage: "show the newest results of each instance of the agent named PREFIX"}},
 		Action: func(c *cli.Context) error {
 			if c.Bool(flagResults) && c.Args().First() == "" {
 				return usageErrorf("--%s needs the name of an agent", flagResults)
@@ -180,9 +180,10 @@ func viewAll[T, V any](list []T, view func(T) V) []V {
 func (p *program) agentAnomalies() *cli.Command {
 	return &cli.Command{
 		Name: "anomalies", Usage: "show what is odd about agents", ArgsUsage: "[PREFIX]",
-		Description: `What the store notices by itself (the cadence of saves, the growth of states, the same
-states or calls over and over, errors), odd metrics, and what instances report.
-They are hints: nothing is done about them. An agent without a line has nothing odd.
+		Description: `Lists odd metrics, anomalies that instances report, and anomalies that the store
+notices itself: the rate of saves, the growth of states, repeated states or calls, and
+errors. Anomalies are only hints, and Hawser does not act on them. An agent that is not
+listed has no anomaly.
 
 Examples:
    hawser agent anomalies

@@ -24,7 +24,7 @@ func (p *program) agentList() *cli.Command {
 		Description: "PREFIX is whole segments of a name: \"crew\" lists crew and crew/a, not crewman.\n\n" +
 			"Examples:\n   hawser agent list\n   hawser agent list crew -o json\n   hawser agent list --sort size --limit 10",
 		Flags: []cli.Flag{limitFlag(), &cli.BoolFlag{Name: flagAllNamespaces, Usage: "all namespaces, not only --namespace"}, &cli.StringFlag{
-			Name: flagSort, Value: "name", Usage: "list by `ORDER`: name, or the most first of size (bytes stored), versions, saved (time)",
+			Name: flagSort, Value: "name", Usage: "list by `ORDER`: name, or in descending order size (bytes stored), versions or saved (time)",
 		}},
 		Action: func(c *cli.Context) error {
 			if order := c.String(flagSort); agentOrders[order] == nil && order != "name" {

@@ -18,12 +18,12 @@ import (
 func (p *program) agentUndelete() *cli.Command {
 	return &cli.Command{
 		Name: "undelete", Usage: "bring back an agent that was deleted", ArgsUsage: "AGENT",
-		Description: `The agent comes back with all its versions, pins and effects, within 7 days after
-it was deleted. Messages that waited for it are gone, and so is its owner's claim.
+		Description: `Brings back an agent that was deleted in the last 7 days, with all its versions,
+pins and effects. Its waiting messages and its owner's claim do not come back.
 
-If a program has made a new agent of that name, the deleted versions come back
-before the new ones, and the newest version stays the newest. The command prints
-how to continue from the last version before the delete, under this name or another.
+If a program has made a new agent of that name, the deleted versions are inserted before
+the new versions, and the head does not change. The command prints how to continue from
+the last version before the delete, under this name or another.
 
 Example:
    hawser agent undelete researcher-7`,

@@ -36,7 +36,7 @@ func withAnswers(c *cli.Context, f func(context.Context, *client.Client) error) 
 	}
 	late := errors.Is(err, hawser.ErrUnavailable) || errors.Is(err, hawser.ErrDeadline) || errors.Is(err, context.DeadlineExceeded)
 	if late && a.any.Load() && !saysWhy(err) {
-		return hint(err, "a node has answered, but not for %s now; --%s gives it more time", c.Duration(flagTimeout), flagTimeout)
+		return hint(err, "a node answered, but has now been silent for %s; --%s gives it more time", c.Duration(flagTimeout), flagTimeout)
 	}
 	return explain(err, endpoints(c))
 }

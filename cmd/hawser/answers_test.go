@@ -54,7 +54,7 @@ func TestAnswers_TimeoutOfEach(t *testing.T) {
 	}
 
 	got = list("1s", func() { cluster.Freeze(0) })
-	if got.code != codeUnavailable || !strings.Contains(got.stderr, "a node has answered, but not for 1s now; --timeout gives it more time") {
+	if got.code != codeUnavailable || !strings.Contains(got.stderr, "a node answered, but has now been silent for 1s; --timeout gives it more time") {
 		t.Errorf("a node that stops in between: code %d, %s", got.code, got.stderr)
 	}
 	got = list("1s", func() {})

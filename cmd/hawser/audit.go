@@ -22,13 +22,13 @@ const flagSince = "since"
 func (p *program) audit() *cli.Command {
 	return &cli.Command{
 		Name: "audit", Usage: "list who did what",
-		Description: `Lists changes of nodes, of access, and of the histories and claims of agents, whichever
-node was called: the oldest first. Saves are only in it if they ended a claim (--force);
-"hawser state versions" lists all.
+		Description: `Lists changes to nodes, to access, and to the histories and claims of agents,
+oldest first. The list covers calls to all nodes. A save appears only if it ended a claim
+(--force). "hawser state versions" lists all saves.
 
-IDENTITY is a name that was proved, and empty where access control is off. INSTANCE is
-what the caller calls itself. What the cluster does by itself, such as retention, has no
-address. With --output json every line is an object.
+IDENTITY is the authenticated name of the caller, and is empty while access control is
+off. INSTANCE is the name that the caller gave itself. The cluster's own actions, such as
+retention, have no address. With --output json every line is an object.
 
 Examples:
    hawser audit --since 1h
@@ -36,9 +36,9 @@ Examples:
    hawser audit --identity ci-runner --refused
    hawser audit --follow -o json`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: flagSince, Usage: "begin this `TIME` ago, such as 1h or 7d, or at one such as 2026-01-31T08:00:00Z"},
+			&cli.StringFlag{Name: flagSince, Usage: "begin this `TIME` ago, such as 1h or 7d, or at a time such as 2026-01-31T08:00:00Z"},
 			&cli.StringFlag{Name: "identity", Usage: "only what `NAME` did"},
-			&cli.StringFlag{Name: "agent", Usage: "only what concerns `AGENT`, or with a slash at its end all below it"},
+			&cli.StringFlag{Name: "agent", Usage: "only what concerns `AGENT`, or the agents below it if the name ends with a slash"},
 			&cli.Uint64Flag{Name: "version", Usage: "only what concerns version `N` of the agent"},
 			&cli.BoolFlag{Name: "refused", Usage: "only calls that were refused"},
 			&cli.BoolFlag{Name: "follow", Usage: "wait for more until interrupted"},
@@ -183,8 +183,8 @@ func viewAudit(e client.AuditEntry) auditView {
 func (p *program) clusterAudit() *cli.Command {
 	return &cli.Command{
 		Name: "audit", Usage: "show and change what the audit trail keeps",
-		Description: `Without flags it says what is kept. Entries go when they are too old or too many, the
-oldest first. "hawser audit" lists them.
+		Description: `Without flags the command shows what the trail keeps. The cluster removes the
+oldest entries when they exceed the age or size limit. "hawser audit" lists them.
 
 Examples:
    hawser cluster audit
@@ -192,8 +192,8 @@ Examples:
    hawser cluster audit --reads`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "keep", Usage: "keep entries for this `DURATION`, such as 90d"},
-			&cli.Uint64Flag{Name: "max-mib", Usage: "let them take `N` MiB"},
-			&cli.BoolFlag{Name: "reads", Usage: "note who restores states; --reads=false ends that"},
+			&cli.Uint64Flag{Name: "max-mib", Usage: "limit the entries to `N` MiB"},
+			&cli.BoolFlag{Name: "reads", Usage: "record who restores states; --reads=false turns that off"},
 		},
 		Action: func(c *cli.Context) error {
 			return withClient(c, func(ctx context.Context, conn *client.Client) error {

@@ -30,13 +30,13 @@ const (
 )
 
 func (p *program) backup() *cli.Command {
-	return group("backup", "list, make and try the archives that a cluster keeps of itself",
+	return group("backup", "list, make and test the backups of a cluster",
 		offline(p.backupList()), p.backupNow(), offline(p.backupDrill(), flagCluster))
 }
 
 // placeFlag is for commands that work with the place of the archives.
 func placeFlag() cli.Flag {
-	return &cli.StringFlag{Name: flagBackupTo, Usage: "`PLACE` of the archives, as the nodes have it"}
+	return &cli.StringFlag{Name: flagBackupTo, Usage: "`PLACE` of the archives, as in the nodes' --backup-to"}
 }
 
 // openPlace returns the place with an address, nil for none.

@@ -27,13 +27,15 @@ const flagTextfile = "textfile"
 
 func (p *program) backupDrill() *cli.Command {
 	return &cli.Command{
-		Name: "drill", Usage: "restore the newest archive into a cluster of its own, and compare",
-		Description: `Starts a node on loopback, restores everything into it, saves it again and compares
-both archives. The node and its files, in the folder for temporary files ($TMPDIR),
-are removed at the end. Exit code 1 if the archive cannot be restored whole.
+		Name: "drill", Usage: "restore the newest archive into a temporary cluster, and check it",
+		Description: `Starts a node on loopback, restores the archive into it, saves a new archive
+from it, and compares the two archives. The node keeps its files in $TMPDIR, and the drill
+removes the node and the files at the end. Exit code 1 if the archive cannot be restored
+whole.
 
-After a recovery the place has archives of the old cluster and of the new one. The
-drill takes the new cluster's. Among unrelated clusters, choose with --cluster.
+After a recovery the backup location has archives of the old cluster and of the new one.
+The drill uses an archive of the new cluster. If the clusters are unrelated, choose one
+with --cluster.
 
 Examples:
    hawser backup drill --backup-to /var/backups/hawser

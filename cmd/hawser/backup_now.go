@@ -22,9 +22,10 @@ const clockLevel = 3
 
 func (p *program) backupNow() *cli.Command {
 	return &cli.Command{
-		Name: "now", Usage: "make an archive at once, beside those that the nodes make",
-		Description: `It gets a name like theirs, counts as the newest one, and is removed when it is old.
---timeout is how long the cluster may send nothing (here 1m unless it is given).
+		Name: "now", Usage: "write an archive now, in addition to the scheduled archives",
+		Description: `The archive is treated like a scheduled archive: it is named in the same way,
+counts as the newest, and is removed when it is old. --timeout limits how long the cluster
+may send nothing (default here: 1m).
 
 Examples:
    hawser backup now --backup-to /var/backups/hawser

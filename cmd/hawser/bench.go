@@ -40,7 +40,7 @@ func benchFlags() []cli.Flag {
 		&cli.IntFlag{Name: "clients", Value: 64, Usage: "run `N` clients, each with one call at a time"},
 		&cli.IntFlag{Name: "size", Value: 1024, Usage: "states of `BYTES`, random ones"},
 		&cli.DurationFlag{Name: "duration", Value: 10 * time.Second, Usage: "measure for this `DURATION`, after a second to warm up"},
-		&cli.IntFlag{Name: "agents", Usage: "spread over `N` agents, at least one a client", DefaultText: "one a client"},
+		&cli.IntFlag{Name: "agents", Usage: "spread over `N` agents, at least one for each client", DefaultText: "one a client"},
 	}
 }
 

@@ -18,11 +18,11 @@ import (
 func (p *program) benchAgents() *cli.Command {
 	return &cli.Command{
 		Name: "agents", Usage: "own many agents, each of which reports its health every second",
-		Description: `Claims agents named bench/..., spread over some clients, and reports for each of them
-every second that it has done a step. Says how fast they were claimed, how many claims
-were lost, how the leader judges the agents in the end, and how many processor cores each
-node used while they reported. Nodes tell that on their HTTP ports (--http-addr): of one
-that cannot be reached from here it is not known.
+		Description: `Claims agents named bench/..., spread over some clients, and reports for each of
+them every second that it has done a step. Says how fast they were claimed, how many
+claims were lost, how the leader judges the agents in the end, and how many processor
+cores each node used while they reported. The command reads processor use from each node's
+HTTP port (--http-addr), so the figure is missing if that port is unreachable.
 
 Example:
    hawser bench agents --agents 100 --duration 11s -o json`,

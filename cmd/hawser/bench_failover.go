@@ -18,10 +18,10 @@ import (
 func (p *program) benchFailover() *cli.Command {
 	return &cli.Command{
 		Name: "failover", Usage: "measure how long a cluster takes no writes when its leader fails",
-		Description: `Clients save small states all the time, to agents named bench/..., which stay
-there. Says how long the longest time between two acknowledged saves of any of
-them was, and when it began. Kill or freeze the leader meanwhile. --endpoints
-must name all nodes.
+		Description: `Clients continuously save small states to agents named bench/..., which are not
+deleted afterwards. Kill or freeze the leader during the run. The command reports the
+longest gap between two acknowledged saves of any of the clients, and when the gap began.
+--endpoints must name all nodes.
 
 Example:
    hawser bench failover --duration 2s -o json`,

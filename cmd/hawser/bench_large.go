@@ -19,10 +19,10 @@ import (
 
 func (p *program) benchLarge() *cli.Command {
 	return &cli.Command{
-		Name: "large", Usage: "measure saves of a large state, and what they do to small ones beside them",
-		Description: `Clients save small states all the time: for a while alone, then for as long as
-another client saves large states one after the other. The large ones are random,
-so that nothing makes them smaller.
+		Name: "large", Usage: "measure saves of a large state, and how they slow small saves",
+		Description: `Clients continuously save small states. They first run alone, then for the same
+time beside a client that saves one large state after another. The large states are
+random, so they cannot be compressed.
 
 Example:
    hawser bench large --large-size 33554432 --clients 4 --duration 2s -o json`,

@@ -18,11 +18,11 @@ import (
 func (p *program) benchLeases() *cli.Command {
 	return &cli.Command{
 		Name: "leases", Usage: "hold many locks, each under a lease that is renewed",
-		Description: `Takes locks named bench/..., holds them for a while and releases them. Each has a
-lease of its own, renewed six times in its TTL. Says how fast they were taken, how
-many were lost, and how many processor cores each node used while they were held. Nodes
-tell that on their HTTP ports (--http-addr): of one that cannot be reached from here it is
-not known.
+		Description: `Takes locks named bench/..., holds them for a while and releases them. Each has
+a lease of its own, renewed six times in its TTL. Says how fast they were taken, how many
+were lost, and how many processor cores each node used while they were held. The command
+reads processor use from each node's HTTP port (--http-addr), so the figure is missing if
+that port is unreachable.
 
 Example:
    hawser bench leases --leases 100 --duration 1s -o json`,

@@ -12,8 +12,8 @@ import (
 func (p *program) benchRestore() *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "measure linearizable restores",
-		Description: `Every client first saves one version of agents of its own, named bench/..., which
-stay there, and then restores their heads.
+		Description: `Every client saves one version of its own agents, and then restores their heads.
+The agents are named bench/... and are not deleted afterwards.
 
 Example:
    hawser bench restore --clients 8 --size 1024 --duration 2s -o json`,

@@ -13,7 +13,8 @@ import (
 func (p *program) benchSave() *cli.Command {
 	return &cli.Command{
 		Name: "save", Usage: "measure saves",
-		Description: `Every client saves to agents of its own, named bench/..., which stay there.
+		Description: `Every client saves to its own agents. The agents are named bench/... and are not
+deleted afterwards.
 
 Example:
    hawser bench save --clients 8 --size 1024 --duration 2s -o json`,

@@ -37,9 +37,9 @@ func (p *program) benchTrace() *cli.Command {
 		Name: "trace", Usage: "measure what whole histories of agents cost",
 		Description: `Every agent saves a whole history step by step, all agents at once, and restores
 its head at the end. The histories are synthetic, or those in a directory: files
-0001.json, 0002.json, ... or folders of such files, which the agents share. Says
-what was sent and what the nodes have on disk for it; run it on a cluster with
-nothing else to do. --keyframes sends whole states only, to compare with.
+0001.json, 0002.json, ... or folders of such files, which the agents share. The command
+reports the bytes sent and the disk space used, so run it on an otherwise idle cluster.
+For comparison, --keyframes sends only whole states.
 
 Examples:
    hawser bench trace --agents 4 --steps 20

@@ -23,8 +23,8 @@ func (p *program) benchWatch() *cli.Command {
 	return &cli.Command{
 		Name: "watch", Usage: "measure how soon many watchers learn of saves",
 		Description: `Watchers follow agents named bench/..., one each, at the first of --endpoints;
-clients save to the agents at a fixed rate. Says how long after a save was sent
-its watcher was told of it.
+clients save to the agents at a fixed rate. The command reports the time from sending a
+save until its watcher gets the event.
 
 Example:
    hawser bench watch --watchers 100 --rate 100 --duration 1s -o json`,

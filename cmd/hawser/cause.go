@@ -22,7 +22,7 @@ func withReason(err error, endpoints []string) error {
 	}
 	if proxy := proxyTo(endpoints); proxy != "" {
 		return hint(fmt.Errorf("by way of the proxy %s, which HTTPS_PROXY names: %w", proxy, err),
-			"if the nodes are reached without it, put their names or addresses into NO_PROXY; asked %s", strings.Join(endpoints, ", "))
+			"if the nodes need no proxy, put their names or addresses into NO_PROXY; asked %s", strings.Join(endpoints, ", "))
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func dirFlag() cli.Flag {
 }
 
 func validFlag(value string) cli.Flag {
-	return &cli.StringFlag{Name: flagValidFor, Value: value, Usage: "`TIME` until the certificate ends, such as 30d or 2w"}
+	return &cli.StringFlag{Name: flagValidFor, Value: value, Usage: "`TIME` until the certificate expires, such as 30d or 2w"}
 }
 
 // authorityFlags say which authority signs.
@@ -53,8 +53,8 @@ func authorityFlags() []cli.Flag {
 func (p *program) certCreateCA() *cli.Command {
 	return &cli.Command{
 		Name: "create-ca", Usage: "make a certificate authority, which signs the certificates of a cluster",
-		Description: `Writes ca.pem, which every node and every client gets, and ca-key.pem, with which
-certificates are made: keep that one where no node and no client is. Files that exist are
+		Description: `Writes ca.pem and ca-key.pem. Give ca.pem to every node and client. ca-key.pem
+signs certificates: keep it off the machines of nodes and clients. Files that exist are
 never overwritten.
 
 Example:
@@ -77,8 +77,8 @@ Example:
 func (p *program) certCreateNode() *cli.Command {
 	return &cli.Command{
 		Name: "create-node", Usage: "make the certificate of a node", ArgsUsage: "NAME",
-		Description: `NAME is the node's --name. The certificate is good for the hosts that you name and for
-localhost. Writes NAME.pem and NAME-key.pem.
+		Description: `NAME is the node's --name. The certificate is valid for the hosts that you name
+and for localhost. Writes NAME.pem and NAME-key.pem.
 
 Example:
    hawser cert create-node n1 --host n1.example.com,10.0.0.1`,
@@ -131,13 +131,13 @@ func certifiedHosts(c *cli.Context) ([]string, error) {
 func (p *program) certCreateClient() *cli.Command {
 	return &cli.Command{
 		Name: "create-client", Usage: "make the certificate by which a client proves who it is", ArgsUsage: "NAME",
-		Description: `NAME is the identity that nodes with --tls-client-ca take from it. Writes NAME.pem and
-NAME-key.pem, and ca.pem if DIR has none.
+		Description: `NAME is the identity that nodes with --tls-client-ca read from the certificate.
+Writes NAME.pem and NAME-key.pem, and ca.pem if DIR has none.
 
 Example:
    hawser cert create-client ci-runner --valid-for 30d`,
 		Flags: append([]cli.Flag{
-			dirFlag(), validFlag("90d"), &cli.BoolFlag{Name: flagIfMissing, Usage: "leave a certificate that is there as it is, and succeed"},
+			dirFlag(), validFlag("90d"), &cli.BoolFlag{Name: flagIfMissing, Usage: "keep an existing certificate, and succeed"},
 		}, authorityFlags()...),
 		Action: func(c *cli.Context) error {
 			dir := setting.InHome(c.String(flagDir))

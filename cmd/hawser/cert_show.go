@@ -31,7 +31,7 @@ type certificateView struct {
 
 func (p *program) certShow() *cli.Command {
 	return &cli.Command{
-		Name: "show", Usage: "show whose the certificates in a file are, and when they end", ArgsUsage: "FILE",
+		Name: "show", Usage: "show the owner and expiry of each certificate in a file", ArgsUsage: "FILE",
 		Description: `For a client's certificate it shows the identity that a node takes from it.
 
 Example:

@@ -23,13 +23,13 @@ const (
 func (p *program) clusterHistory() *cli.Command {
 	return &cli.Command{
 		Name: "history", Usage: "tell what happened: elections, lost nodes, agents that changed owners",
-		Description: `Lists what happened by itself, the oldest first: elections with their reasons, nodes
-that came, fell silent or went, agents that lost their owners, writes that were
-refused, quarantines, and conditions such as a slow disk. "hawser audit" lists what
-people and programs asked for.
+		Description: `Lists events that nobody requested, oldest first: elections with their reasons,
+nodes that joined, fell silent or left, agents that lost their owners, writes that were
+refused, quarantines, and conditions such as a slow disk. "hawser audit" lists what people
+and programs asked for.
 
-TIME is an age such as 2h or 3d, a time such as 2026-01-31T03:00:00Z, or the last
-03:00 of your clock. With --output json every line is an object.
+TIME is an age such as 2h or 3d, a time such as 2026-01-31T03:00:00Z, or a local time such
+as 03:00, which means the most recent 03:00. With --output json every line is an object.
 
 Examples:
    hawser cluster history --since 03:00 --until 03:30
@@ -38,7 +38,7 @@ Examples:
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: flagSince, Usage: "begin at this `TIME`", Value: "1d"},
 			&cli.StringFlag{Name: flagUntil, Usage: "end before this `TIME`", DefaultText: "now"},
-			&cli.StringFlag{Name: flagAgent, Usage: "only what concerns `AGENT`, or with a slash at its end all below it"},
+			&cli.StringFlag{Name: flagAgent, Usage: "only what concerns `AGENT`, or the agents below it if the name ends with a slash"},
 			&cli.BoolFlag{Name: flagMarkdown, Usage: "write a table in Markdown, for a post-mortem"},
 		},
 		Action: p.runHistory,

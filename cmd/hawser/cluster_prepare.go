@@ -27,7 +27,7 @@ const (
 func (p *program) clusterPrepare() *cli.Command {
 	return &cli.Command{
 		Name: "prepare", Usage: "make the secrets and certificates that a new cluster needs", ArgsUsage: "DIR",
-		Description: `Writes to DIR, which it makes, each of these files that is not there yet:
+		Description: `Creates DIR and writes each of these files, unless the file already exists:
 
    secret         the cluster secret: --cluster-secret-file of each node
    node.pem       a certificate that all nodes share: --tls-cert

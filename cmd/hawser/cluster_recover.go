@@ -25,19 +25,22 @@ const (
 
 func (p *program) clusterRecover() *cli.Command {
 	return &cli.Command{
-		Name: "recover", Usage: "go on from the data directories that are left when a majority of the nodes is lost", ArgsUsage: "DIR [DIR...]",
-		Description: `Name all data directories of the cluster that are left, also copies from other
-machines, and stop their nodes first. It asks no node.
+		Name: "recover", Usage: "rebuild a cluster from its remaining data directories after it lost its majority", ArgsUsage: "DIR [DIR...]",
+		Description: `Stop the remaining nodes first. Then name all remaining data directories of the
+cluster, including copies from other machines. The command contacts no node.
 
-Without --into it changes nothing: it shows what each directory holds, which one it
-would take, and what may be lost. With --into it makes a new data directory of the best
-one, after it has asked (--yes does not). That is the first node of a new cluster with
-everything that the state holds: versions, messages, effects, cuts and transactions.
-Programs of the old cluster go over to it. Nodes of the old cluster are refused: start
-them with empty data directories.
+Without --into the command changes nothing. It shows what each directory holds, which
+directory it would use, and what may be lost.
 
-Beside each directory there must be room for a copy of its log while this runs, and for
-one of the state where the file system has no hard links; --scratch names another place.
+With --into the command asks for confirmation (--yes skips that) and builds a new data
+directory from the best directory. The result is the first node of a new cluster, with all
+versions, messages, effects, cuts and transactions. Clients of the old cluster switch to
+the new cluster. The new cluster refuses the old nodes: start them with empty data
+directories.
+
+The command needs temporary space next to each directory for a copy of its log. On a file
+system without hard links it also copies the state. --scratch names another place for the
+copies.
 
 Examples:
    hawser cluster recover data/n1 data/n2

@@ -14,8 +14,8 @@ import (
 func (p *program) clusterRemove() *cli.Command {
 	return &cli.Command{
 		Name: "remove", Usage: "take a node out of the cluster", ArgsUsage: "NODE",
-		Description: `NODE is the id of a node or, where only one has it, the name. It is refused when
-too few live voters would be left, unless --force is given.
+		Description: `NODE is a node's id, or its name if the name is unique. Without --force the
+cluster refuses a removal that would leave no live majority.
 
 Example:
    hawser cluster remove n3`,

@@ -18,9 +18,9 @@ import (
 func (p *program) clusterStatus() *cli.Command {
 	return &cli.Command{
 		Name: "status", Usage: "show what one of the nodes knows of the cluster",
-		Description: `A node answers without a leader too, so this works when nothing else does.
-Give one address with --endpoints to ask that node. The notes about what is done
-with members, and why not, come from the leader.
+		Description: `A node answers without a leader too, so this works when nothing else does. Give
+one address with --endpoints to ask that node. The notes on planned or blocked changes of
+members come from the leader.
 
 Examples:
    hawser cluster status

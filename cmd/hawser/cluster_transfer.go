@@ -14,8 +14,8 @@ import (
 func (p *program) clusterTransfer() *cli.Command {
 	return &cli.Command{
 		Name: "transfer", Usage: "hand the leadership to another voter", ArgsUsage: "[NODE]",
-		Description: `NODE is the id or the name of a voter. Without it the leader chooses the one that
-follows best.
+		Description: `NODE is the id or the name of a voter. Without NODE the leader chooses the most
+up-to-date voter.
 
 Examples:
    hawser cluster transfer

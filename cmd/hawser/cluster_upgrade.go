@@ -21,7 +21,7 @@ const holdManual = "manual"
 
 func (p *program) clusterFinishUpgrade() *cli.Command {
 	return &cli.Command{
-		Name: "finish-upgrade", Usage: "make an upgrade final that --hold-upgrade holds",
+		Name: "finish-upgrade", Usage: "finish an upgrade that --hold-upgrade has held back",
 		Description: `New features work from then on, and no node can go back to the earlier version.
 Every node must run the new version and answer the leader. If the upgrade is final
 already, the command changes nothing.

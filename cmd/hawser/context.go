@@ -25,16 +25,17 @@ var contextFlags = []string{flagEndpoints, flagCluster, flagNamespace, flagTLSCA
 func keyOf(flag string) string { return strings.ReplaceAll(flag, "-", "_") }
 
 func (p *program) context() *cli.Command {
-	return group("context", "name clusters, and what proves who calls there",
+	return group("context", "store the addresses and credentials of clusters under names",
 		offline(p.contextAdd(), contextFlags...), offline(p.contextUse()), offline(p.contextList()), offline(p.contextRemove()))
 }
 
 func (p *program) contextAdd() *cli.Command {
 	return &cli.Command{
 		Name: "add", Usage: "give a name to a cluster", ArgsUsage: "NAME",
-		Description: `Keeps what the other flags say, for "hawser --context NAME", HAWSER_CONTEXT and "hawser
-context use". The Go client and the packages for Python and TypeScript read the same file,
-contexts.json in the folder hawser of your configuration. Of a token it has the file alone.
+		Description: `Stores the values of the other flags under NAME, for "hawser --context NAME",
+HAWSER_CONTEXT and "hawser context use". The Go client and the packages for Python and
+TypeScript read the same file, contexts.json in the folder hawser of your configuration. A
+context stores the path of a token file, never the token.
 
 Example:
    hawser context add prod --endpoints n1:7420,n2:7420 --url https://n1:7480`,
@@ -92,9 +93,10 @@ func contextOf(c *cli.Context) (map[string]string, error) {
 
 func (p *program) contextUse() *cli.Command {
 	return &cli.Command{
-		Name: "use", Usage: "have commands and programs use a context unless they name a cluster", ArgsUsage: "[NAME]",
-		Description: `Without a name none is used. --context and HAWSER_CONTEXT name another one; --endpoints,
-HAWSER_ENDPOINTS and HAWSER_URL name a cluster without a context.
+		Name: "use", Usage: "set the default context for commands and programs", ArgsUsage: "[NAME]",
+		Description: `Without NAME, no context is the default. --context and HAWSER_CONTEXT override
+the default. --endpoints, HAWSER_ENDPOINTS and HAWSER_URL name a cluster without a
+context.
 
 Example:
    hawser context use prod`,

@@ -23,10 +23,10 @@ func (p *program) cut() *cli.Command {
 func (p *program) cutCreate() *cli.Command {
 	return &cli.Command{
 		Name: "create", Usage: "record the current versions of several agents", ArgsUsage: "NAME [AGENT...]",
-		Description: `The agents may work meanwhile: the versions are those of one revision. Each AGENT
-must have a version; --prefix takes those that have one. Retention removes none of
-the versions until the cut is deleted. A cut that is there already, of the same
-agents and with the same label, is printed and stays what it is.
+		Description: `The agents can keep working, because the cut records their versions at one
+revision. Each AGENT must have a version; --prefix skips agents without one. Retention
+keeps these versions until the cut is deleted. If the cut already exists with the same
+agents and label, the command prints it and changes nothing.
 
 Examples:
    hawser cut create before-upgrade --prefix crew --label "before v2"
@@ -90,7 +90,7 @@ func cutOf(cut hawser.Cut) string {
 func (p *program) cutShow() *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "show a cut with its agents", ArgsUsage: "NAME",
-		Description: "Says of each agent that cannot be restored any more why.\n\nExamples:\n   hawser cut show before-upgrade\n   hawser cut show before-upgrade -o json",
+		Description: "If an agent can no longer be restored, the command says why.\n\nExamples:\n   hawser cut show before-upgrade\n   hawser cut show before-upgrade -o json",
 		Action: func(c *cli.Context) error {
 			return withClient(c, func(ctx context.Context, conn *client.Client) error {
 				cut, err := conn.ShowCut(ctx, c.Args().First())
@@ -134,10 +134,9 @@ func because(reason string) string {
 func (p *program) cutRollback() *cli.Command {
 	return &cli.Command{
 		Name: "rollback", Usage: "roll all agents of a cut back to it, at once", ArgsUsage: "NAME",
-		Description: `Each agent gets a new version equal to the one in the cut; its undecided
-transactions are aborted, its claim ends and its epoch rises, so that no worker of
-before can write. If one of them cannot be rolled back, nothing is done. Look at
---dry-run first.
+		Description: `Each agent gets a new version equal to the one in the cut. The agent's undecided
+transactions are aborted, its claim ends and its epoch rises, so that no earlier worker
+can write. If any agent cannot be rolled back, nothing changes. Look at --dry-run first.
 
 Examples:
    hawser cut rollback before-upgrade --dry-run
@@ -145,8 +144,8 @@ Examples:
    hawser cut rollback before-upgrade --leave-out`,
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: flagDryRun, Usage: "change nothing, print what would happen"},
-			&cli.BoolFlag{Name: "leave-out", Usage: "leave agents that cannot be rolled back as they are"},
-			&cli.StringFlag{Name: flagReason, Usage: "tell all why: `TEXT`"},
+			&cli.BoolFlag{Name: "leave-out", Usage: "skip agents that cannot be rolled back"},
+			&cli.StringFlag{Name: flagReason, Usage: "tell the agents why: `TEXT`"},
 			&cli.StringFlag{Name: flagRequestID, Usage: "repeat the rollback that printed this `ID`, unchanged"},
 		},
 		Action: func(c *cli.Context) error {
@@ -168,7 +167,7 @@ Examples:
 				report, err := conn.RollbackTo(ctx, c.Args().First(), options...)
 				switch {
 				case errors.Is(err, hawser.ErrRefused):
-					return hint(err, "%s shows what there is; --leave-out rolls the others back", suggest(c, "hawser cut rollback", c.Args().First(), "--"+flagDryRun))
+					return hint(err, "%s shows the state of each agent; --leave-out rolls back only the agents that can be restored", suggest(c, "hawser cut rollback", c.Args().First(), "--"+flagDryRun))
 				case err != nil:
 					return err
 				}

@@ -27,11 +27,11 @@ const (
 func (p *program) demo() *cli.Command {
 	return &cli.Command{
 		Name: "demo", Usage: "kill the leader of a local cluster while an agent saves, and check every version",
-		Description: `Starts three nodes, saves the history of an agent step by step, kills the leader
-(kill -9) in the middle, goes on saving, restores every version and compares it
-by SHA-256, then restarts the killed node and reads every version through it.
-At last it kills the process that owns the agent, and lets another one go on.
-The history is synthetic, or the files 0001.json, 0002.json, ... of a directory.
+		Description: `Starts three nodes and saves the history of an agent step by step. Halfway
+through, the demo kills the leader (kill -9) and keeps saving. It restores every version
+and checks its SHA-256. Then it restarts the killed node and reads every version through
+that node. Finally it kills the process that owns the agent, and another process takes
+over. The history is synthetic, or the files 0001.json, 0002.json, ... of a directory.
 Fails if a single byte differs.
 
 Examples:

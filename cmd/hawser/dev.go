@@ -21,10 +21,10 @@ import (
 func (p *program) dev() *cli.Command {
 	return &cli.Command{
 		Name: "dev", Usage: "run a local cluster of real processes until Ctrl-C",
-		Description: `Every node is a process of its own on loopback, so it can be killed to see what
-happens. Node 1 has the ports 7420 (clients), 7421 (peers), 7422 (gossip) and
-7480 (HTTP), every further node the same plus 10, 20, ... With --data-dir the
-cluster goes on where it was; without it nothing is kept.
+		Description: `Every node is a separate process on loopback, so you can kill a node to see what
+happens. Node 1 uses the ports 7420 (clients), 7421 (peers), 7422 (gossip) and 7480
+(HTTP). Node 2 adds 10 to each port, node 3 adds 20, and so on. With --data-dir the
+cluster keeps its data for the next start. Without --data-dir nothing is kept.
 
 Examples:
    hawser dev

@@ -19,12 +19,13 @@ const (
 func (p *program) doctor() *cli.Command {
 	return &cli.Command{
 		Name: "doctor", Usage: "examine a cluster: what is wrong, what follows, and what to type",
-		Description: `Asks every node that the endpoints know, and compares what they say. Then it looks at
-tokens, agents and runs. It answers within seconds, whatever is dead or hangs, and lists
-what it had no time or no right to examine. It changes nothing. Where a command has words
-in capitals, fill them in.
+		Description: `Asks every node that the endpoints know, and compares what they say. Then it
+looks at tokens, agents and runs. The doctor answers within seconds, even if nodes are
+dead or hang, and lists what it had no time or permission to examine. It changes nothing.
+In the commands that it suggests, replace the words in capitals.
 
-Exit code 0: nothing is wrong; there may be hints. 1: something is. 5: no node answers.
+The exit code is 0 if nothing is wrong (there may be hints), 1 if the doctor found a
+problem, and 5 if no node answers.
 
 Examples:
    hawser doctor
@@ -34,9 +35,9 @@ Examples:
 			&cli.StringFlag{Name: flagBackups, Usage: "look for archives of this cluster in `DIR`, too, or in s3://BUCKET/PREFIX"},
 			&cli.StringFlag{
 				Name: flagBackupEvery, Value: "1d",
-				Usage: "with --backups: `TIME` from one archive to the next, such as 6h; two hours later the newest is too old; the nodes' schedule replaces the default",
+				Usage: "with --backups: `TIME` between archives, such as 6h; an archive may be two hours late; the nodes' schedule replaces the default",
 			},
-			&cli.DurationFlag{Name: flagPatience, Value: doctorPatience, Usage: "wait `TIME` for a node, and look at the agents for as long"},
+			&cli.DurationFlag{Name: flagPatience, Value: doctorPatience, Usage: "wait `TIME` for a node, and spend as long on examining agents"},
 		}, archiveFlags()...),
 		Action: func(c *cli.Context) error {
 			if err := checkClient(c); err != nil {

@@ -51,7 +51,7 @@ var ailments = []condition.Kind{
 	},
 	{
 		Name: "not-ready", Help: "A node answers, but cannot serve yet, or no longer.",
-		Follows: "Clients use the others.",
+		Follows: "Clients use the other nodes.",
 		Do:      "hawser cluster status --endpoints ADDRESS", More: "operations.md#watch-it",
 	},
 	{

@@ -38,21 +38,20 @@ const (
 
 func (p *program) drill() *cli.Command {
 	return &cli.Command{
-		Name: "drill", Usage: "kill and freeze the processes of a crew, and tell how soon its agents go on", ArgsUsage: "PREFIX",
-		Description: `Kills (SIGKILL) or freezes (SIGSTOP) one process after the other that owns
-agents below PREFIX, and waits each time until these agents go on: one has
-saved, done a step, or waits for a message. It ends with exit code 1 at the
-first one that does not.
+		Name: "drill", Usage: "kill and freeze the processes of a crew, and measure how soon its agents resume", ArgsUsage: "PREFIX",
+		Description: `Kills (SIGKILL) or freezes (SIGSTOP) the processes that own agents below PREFIX,
+one at a time. After each fault the drill waits until the affected agents resume. An agent
+has resumed when it saves, does a step, or waits for a message. If an agent does not
+resume, the drill stops with exit code 1.
 
-It touches only processes of this machine, which must run Linux: commands
-that "hawser agent run" has started, and processes that you name with --pid,
-as long as they own such an agent. With a frozen command its "hawser agent
-run" is frozen too, as if the machine stood still; only the command itself is
-killed. The drill starts nothing: what started the process before starts it
-again, or another instance takes over. Frozen processes go on when the drill
-ends, also when it is interrupted.
+The drill touches only processes on this machine, which must run Linux. These are commands
+that "hawser agent run" has started and processes that you name with --pid, as long as
+they own such an agent. A freeze stops both the command and its "hawser agent run", as if
+the machine had stalled. A kill hits only the command. The drill restarts nothing: your
+supervisor restarts the process, or another instance takes over. Frozen processes resume
+when the drill ends or is interrupted.
 
-It asks before it begins; --yes does not.
+The drill asks for confirmation, unless you give --yes.
 
 Examples:
    hawser drill crew --kill
@@ -63,7 +62,7 @@ Examples:
 			&cli.BoolFlag{Name: flagFreeze, Usage: "freeze each process"},
 			&cli.DurationFlag{Name: flagFor, Value: 10 * time.Second, Usage: "freeze for this `TIME`, 10m at most"},
 			&cli.IntSliceFlag{Name: flagPID, Usage: "touch process `PID` too; may be given again"},
-			&cli.DurationFlag{Name: flagWithin, Value: time.Minute, Usage: "give up when an agent has not gone on for this `TIME`"},
+			&cli.DurationFlag{Name: flagWithin, Value: time.Minute, Usage: "give up when an agent has not resumed within this `TIME`"},
 			&cli.IntFlag{Name: flagRounds, Value: 1, Usage: "do all of it `N` times"},
 			&cli.BoolFlag{Name: flagYes, Usage: "do not ask"},
 		},

@@ -134,12 +134,14 @@ func (p *program) printEffect(c *cli.Context, e hawser.Effect) error {
 func (p *program) effectResolve() *cli.Command {
 	return &cli.Command{
 		Name: "resolve", Usage: "record the outcome of an unknown effect", ArgsUsage: "AGENT EFFECT",
-		Description: `Find out first, at the other side, by the effect's key (hawser effect show). Then
---done with the result that the agent would have got; --failed if it did not
-happen and is not to; --retry if it did not happen, and the agent is to run it when
-it comes by again. Refused while the one that has begun it owns the agent, because
-it may be running: --force. What is done stays done, but --done gives a result to an
-effect whose result is gone.
+		Description: `First ask the other system whether the effect happened. "hawser effect show"
+prints the key to look for. If the effect happened, give --done and the result that the
+agent would have received. If it did not happen, give --retry to let the agent run it
+again, or --failed to prevent that.
+
+While the instance that began the effect owns the agent, the effect may still be running,
+so the command needs --force. A done effect stays done, but --done can replace a result
+that is gone.
 
 Examples:
    hawser effect resolve researcher-7 charge-4711 --done -f receipt.json \
@@ -151,10 +153,10 @@ Examples:
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: flagDone, Usage: "it has happened"},
 			&cli.StringFlag{Name: flagFile, Aliases: []string{"f"}, Usage: "with --done: read the result from `FILE`; - is stdin", DefaultText: "no result"},
-			&cli.StringFlag{Name: flagFailed, Usage: "it did not happen, and is not to: tell the agent `WHY`"},
-			&cli.BoolFlag{Name: flagRetry, Usage: "it did not happen, and is to be run again"},
-			&cli.StringFlag{Name: flagReason, Usage: "say how it was found out: `TEXT`; required, but with --failed"},
-			&cli.BoolFlag{Name: flagForce, Usage: "also while the one that has begun it owns the agent"},
+			&cli.StringFlag{Name: flagFailed, Usage: "it did not happen and must not run again: tell the agent `WHY`"},
+			&cli.BoolFlag{Name: flagRetry, Usage: "it did not happen, and the agent should run it again"},
+			&cli.StringFlag{Name: flagReason, Usage: "say how you found out: `TEXT`; required, except with --failed"},
+			&cli.BoolFlag{Name: flagForce, Usage: "even while the instance that began the effect owns the agent"},
 		},
 		Action: func(c *cli.Context) error {
 			r, err := p.resolution(c)
@@ -216,14 +218,15 @@ func (p *program) resolution(c *cli.Context) (client.Resolution, error) {
 func (p *program) effectForget() *cli.Command {
 	return &cli.Command{
 		Name: "forget", Usage: "remove effects that ended long ago", ArgsUsage: "AGENT",
-		Description: `Removes those that ended with the version of --through or before. Under the same ids
-they run again: keep effects that a version needs to which you may roll back. Open,
-rolled back and inherited ones stay. A journal also makes room by itself.
+		Description: `Removes the effects that had ended by the version in --through. Open,
+rolled-back and inherited effects stay. A forgotten effect runs again if the agent uses
+its id again. So never choose a version newer than the oldest version to which you may
+still roll back. A journal also makes room automatically.
 
 Examples:
    hawser effect forget researcher-7 --through 4000`,
 		Flags: []cli.Flag{
-			&cli.Uint64Flag{Name: flagBefore, Usage: "those that ended with version `N` or before; required"},
+			&cli.Uint64Flag{Name: flagBefore, Usage: "remove effects that had ended by version `N`; required"},
 			&cli.Uint64Flag{Name: flagFence, Usage: "do it only while the claim with the fence `TOKEN` lasts"},
 		},
 		Action: func(c *cli.Context) error {

@@ -31,29 +31,31 @@ const (
 
 func (p *program) effectRun() *cli.Command {
 	return &cli.Command{
-		Name: "run", Usage: "run a command that must not run twice, or print what it has printed", ArgsUsage: "AGENT EFFECT COMMAND [ARG...]",
-		Description: `Runs COMMAND and records what it writes to stdout, up to 1 MB, under the id EFFECT.
-Once it has ended with exit code 0, the same call prints the recorded output and runs
-nothing, in any process and after a rollback of the agent. If the output was longer, or
-the journal has dropped it as old, the call runs nothing and fails (exit code 4). While
-the cluster is away, the outcome waits for up to five minutes to be recorded.
+		Name: "run", Usage: "run a command that must not run twice, or print its recorded output", ArgsUsage: "AGENT EFFECT COMMAND [ARG...]",
+		Description: `Runs COMMAND and records what it writes to stdout, up to 1 MB, under the id
+EFFECT. After COMMAND has exited with code 0, the same call prints the recorded output and
+runs nothing. That holds in any process, and after a rollback of the agent. If the output
+was too long, or the journal has dropped it as old, the call runs nothing and fails (exit
+code 4). If the cluster is unavailable, hawser tries for up to five minutes to record the
+outcome.
 
-If it ended otherwise, or this process died, nobody knows what it did. --on-unknown says
-what the next call does: ask fails until somebody records the outcome ("hawser effect
-resolve", exit code 4); retry runs COMMAND again; skip ends with exit code 0 and no output.
-With --failed-code, COMMAND can say that nothing happened and nothing is to happen:
-later calls fail (exit code 4).
+If COMMAND ended in any other way, or hawser died, the outcome is unknown. --on-unknown
+decides what the next call does. With ask, the call fails (exit code 4) until somebody
+records the outcome with "hawser effect resolve". With retry, it runs COMMAND again. With
+skip, it exits with code 0 and no output. --failed-code names an exit code by which
+COMMAND says that the effect did not happen and must not be retried. Later calls then fail
+(exit code 4).
 
-COMMAND finds HAWSER_EFFECT_KEY in its environment: the idempotency key for a service that
-takes one, the same for all attempts. Under "hawser agent run" of the same agent the
-effect is begun and recorded with that fence.
+COMMAND gets HAWSER_EFFECT_KEY in its environment. This idempotency key is the same for
+all attempts: pass it to services that accept such a key. Inside "hawser agent run" for
+the same agent, the effect is begun and recorded with that claim's fence.
 
 Examples:
    hawser effect run researcher-7 "order 4711" -- date
    hawser effect run researcher-7 "mail 12" --on-unknown retry -- env`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: flagOnUnknown, Value: hawser.OnUnknownAsk.String(), Usage: "if nobody knows whether it has run: `POLICY` is ask, retry or skip"},
-			&cli.IntSliceFlag{Name: flagFailedCode, Usage: "exit code `N` of COMMAND says that it did not happen, and is not to; may be given repeatedly"},
+			&cli.StringFlag{Name: flagOnUnknown, Value: hawser.OnUnknownAsk.String(), Usage: "what to do if the outcome is unknown: `POLICY` is ask, retry or skip"},
+			&cli.IntSliceFlag{Name: flagFailedCode, Usage: "exit code `N` of COMMAND means that the effect did not happen and must not be retried; may be given repeatedly"},
 			&cli.StringFlag{Name: flagDescription, Usage: "say what it is in \"hawser effect list\": `TEXT`"},
 			&cli.Uint64Flag{Name: flagFence, Usage: "do it under the claim with the fence `TOKEN`", DefaultText: "HAWSER_FENCE under hawser agent run"},
 			&cli.DurationFlag{Name: flagGrace, Value: 10 * time.Second, Usage: "after a signal, let COMMAND end within `TIME` before it is killed"},

@@ -56,15 +56,15 @@ func globalFlags() []cli.Flag {
 			Name: flagTLSCA, Category: globalCategory,
 			Usage: "use TLS and trust the certificates in this `FILE`; \"system\" trusts the system's",
 		},
-		&cli.StringFlag{Name: flagCert, Category: globalCategory, Usage: "prove who calls by the certificate in this `FILE`"},
+		&cli.StringFlag{Name: flagCert, Category: globalCategory, Usage: "authenticate with the certificate in this `FILE`"},
 		&cli.StringFlag{Name: flagKey, Category: globalCategory, Usage: "`FILE` with the key of that certificate"},
 		&cli.StringFlag{
 			Name: flagTokenFile, Category: globalCategory,
-			Usage: "prove who calls by the token in this `FILE`, or the first line of stdin for -; without it by that in $HAWSER_TOKEN",
+			Usage: "authenticate with the token in this `FILE`; - is the first line of stdin; without the flag, $HAWSER_TOKEN is used",
 		},
 		&cli.StringFlag{
 			Name: flagContext, Category: globalCategory,
-			Usage: "take all this from the context with this `NAME`, as \"hawser context list\" shows them",
+			Usage: "take the connection settings from the context with this `NAME`, as \"hawser context list\" shows them",
 		},
 	}
 }

@@ -54,7 +54,7 @@ type held interface {
 func holdFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.DurationFlag{Name: flagTTL, Value: hawser.DefaultTTL, Usage: "release it this `TIME` after the last heartbeat"},
-		&cli.IntFlag{Name: flagPriority, Usage: "be served before those who wait with a lower `N`"},
+		&cli.IntFlag{Name: flagPriority, Usage: "wait with priority `N`; a higher priority is served first"},
 		&cli.BoolFlag{Name: flagNoWait, Usage: "fail when somebody else holds it (exit code 4)"},
 		&cli.StringFlag{Name: flagInstance, Usage: "say who holds it: `NAME`", DefaultText: "host name, process, random"},
 		&cli.DurationFlag{Name: flagGrace, Value: 10 * time.Second, Usage: "after a signal, let COMMAND end within `TIME` before it is killed"},
@@ -72,31 +72,34 @@ func holdOptions(c *cli.Context) []client.HoldOption {
 func (p *program) agentRun() *cli.Command {
 	return &cli.Command{
 		Name: "run", Usage: "run a command while this process owns an agent", ArgsUsage: "AGENT COMMAND [ARG...]",
-		Description: `Waits until the agent is this process's, runs COMMAND, and releases the agent
-when it ends, so that the next one in the queue takes over at once. COMMAND is
-told to end (SIGTERM) when the agent is lost, and killed before the cluster
-gives the agent to somebody else. What it leaves behind is ended too, unless this
-is run at a terminal. Its exit code is this command's.
+		Description: `Waits until this process owns the agent, and runs COMMAND. When COMMAND exits,
+hawser releases the agent, so that the next process in the queue takes over at once. If
+the claim is lost, COMMAND gets SIGTERM, and is killed before the cluster gives the agent
+to another process. Processes that COMMAND leaves behind are ended too, unless hawser runs
+in a terminal. hawser returns the exit code of COMMAND.
 
-COMMAND finds HAWSER_AGENT, HAWSER_INSTANCE and HAWSER_FENCE in its environment;
-"hawser state save" of that agent carries the fence by itself, other programs
-hand it on to the client (WithFence). Where the cluster is, and what proves who calls, is
-COMMAND's too, in HAWSER_ENDPOINTS, HAWSER_TOKEN_FILE and so on.
+COMMAND gets HAWSER_AGENT, HAWSER_INSTANCE and HAWSER_FENCE in its environment. "hawser
+state save" for that agent uses the fence automatically. Other programs pass the fence to
+the client (WithFence). COMMAND also gets the cluster's addresses and the credentials, in
+HAWSER_ENDPOINTS, HAWSER_TOKEN_FILE and so on.
 
-With --restart, COMMAND is run again when it fails: at once, then after 1 s, 2 s, up to a
-minute. Each decision is recorded ("hawser agent events"). With on-failure, COMMAND has done
-its work when it ends with exit code 0: processes that wait for the agent at that moment end,
-too, and do not run theirs; with --once, so do those that are started later. After --attempts in a row the
-agent is put in quarantine: it is not run, here or elsewhere, and this command ends with
-exit code 77, until "hawser agent unquarantine". One that was well for 10 minutes begins anew.
-COMMAND says by exit code 65 that it cannot use the agent's state, which is then rolled
-back to the newest one that it can, and by 77 that nobody is to run the agent.
+With --restart, hawser restarts COMMAND when it fails: at once, then after 1 s, 2 s and so
+on, up to a minute. Each decision is recorded ("hawser agent events"). With on-failure,
+exit code 0 means that the work is done. Processes that are waiting for the agent then
+exit without running their commands. With --once, processes that start later do the same.
 
-A decision names the failure: a crash, too little memory (HAWSER_SHED counts up), a build that
-does not come up, an outage of others (never quarantine), or a hang. COMMAND hangs if it has
-saved three times, and then does not save, write to standard error or compute for 20 s and four
-times as long as any silence before. It is then stopped and run again, with more time. A server,
-which listens on a TCP port, may be silent for ever.
+If --attempts restarts in a row do not help, the agent is quarantined. Until "hawser agent
+unquarantine" no process runs the agent, and hawser exits with code 77. The count of
+attempts resets after 10 healthy minutes. COMMAND can exit with code 65 to reject the
+agent's state: hawser then rolls the agent back to the newest version that COMMAND has not
+rejected. COMMAND can exit with code 77 to quarantine the agent.
+
+Each decision names the failure: a crash, too little memory (HAWSER_SHED counts up), a
+build that fails to start, an outage of another service (never a quarantine), or a hang.
+COMMAND counts as hung if it has saved three times and then falls silent: it does not
+save, write to standard error or compute. The silence must last 20 s, and four times as
+long as any earlier silence. hawser then restarts COMMAND and allows it more time. A
+server that listens on a TCP port may be silent for ever.
 
 Examples:
    hawser agent run researcher-7 -- env
@@ -105,7 +108,7 @@ Examples:
 		Flags: append(holdFlags(), &cli.StringFlag{
 			Name: flagRestart, Value: restartNever, Usage: "run COMMAND again when it ends: `WHEN` is never, on-failure or always; when the agent is lost, wait for it again",
 		}, &cli.BoolFlag{
-			Name: flagOnce, Usage: "with --restart on-failure, do not run COMMAND if it has ended well before, here or elsewhere",
+			Name: flagOnce, Usage: "with --restart on-failure, do not run COMMAND if it has already succeeded, on any machine",
 		}, &cli.IntFlag{
 			Name: flagAttempts, Value: 5, Usage: "with --restart, put the agent in quarantine when `N` attempts in a row have not helped",
 		}, &cli.DurationFlag{
@@ -172,20 +175,20 @@ func claimAllowed(ctx context.Context, conn *client.Client, f *finish, name stri
 func (p *program) lock() *cli.Command {
 	return &cli.Command{
 		Name: "lock", Usage: "run a command while this process holds a lock", ArgsUsage: "NAME COMMAND [ARG...]",
-		Description: `Waits until the lock is this process's, runs COMMAND, and releases the lock
-when it ends. COMMAND is told to end (SIGTERM) when the lock is lost, and killed
-before the cluster gives it to somebody else. What it leaves behind is ended too,
-unless this is run at a terminal. Its exit code is this command's.
+		Description: `Waits until this process holds the lock, runs COMMAND, and releases the lock
+when COMMAND exits. If the lock is lost, COMMAND gets SIGTERM, and is killed before the
+cluster gives the lock to another process. Processes that COMMAND leaves behind are ended
+too, unless hawser runs in a terminal. hawser returns the exit code of COMMAND.
 
-COMMAND finds HAWSER_LOCK, HAWSER_INSTANCE and HAWSER_FENCE in its environment. A
-lock whose fence nobody checks protects nothing from a process that stood still:
-see docs/ownership.md. "hawser lock list" shows who holds locks, and who waits.
+COMMAND finds HAWSER_LOCK, HAWSER_INSTANCE and HAWSER_FENCE in its environment. A lock
+protects a resource from a paused process only if the resource checks the fence: see
+docs/ownership.md. "hawser lock list" shows who holds locks, and who waits.
 
 Examples:
    hawser lock nightly-report -- date
    hawser lock gpu --capacity 2 --no-wait -- env
    hawser lock list`,
-		Flags: append(holdFlags(), &cli.Uint64Flag{Name: flagCapacity, Value: 1, Usage: "let `N` hold it at once; all must say the same"}),
+		Flags: append(holdFlags(), &cli.Uint64Flag{Name: flagCapacity, Value: 1, Usage: "allow `N` holders at once; all must give the same number"}),
 		Action: func(c *cli.Context) error {
 			return p.hold(c, func(ctx context.Context, conn *client.Client) (held, string, error) {
 				name := c.Args().First()
@@ -303,7 +306,7 @@ func (p *program) holdOnce(c *cli.Context, conn *client.Client, program string, 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context), releaseTime)
 	defer cancel()
 	if releaseErr := h.Release(ctx); releaseErr != nil && err == nil {
-		say(p.stderr, "hawser: %v; the next one waits until the time to live is over\n", releaseErr)
+		say(p.stderr, "hawser: %v; the next holder must wait until the TTL expires\n", releaseErr)
 	}
 	return lost, err
 }

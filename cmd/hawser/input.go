@@ -70,14 +70,14 @@ func (in *input) read() ([]byte, error) {
 		return nil, in.tooLarge()
 	case data.Len() == 0 && in.piped() && !in.mayBeEmpty:
 		return nil, hint(usageErrorf("the %s is empty: the input ended without a byte", in.what),
-			"look whether the command that should write it has failed; if the %s is to be empty, say so with -f %s", in.what, os.DevNull)
+			"check whether the command that writes the input has failed; for an empty %s, use -f %s", in.what, os.DevNull)
 	}
 	return data.Bytes(), nil
 }
 
 func (in *input) tooLarge() error {
 	return &hawser.Error{
-		Code: hawser.CodeTooLarge, Op: "read the " + in.what, Msg: fmt.Sprintf("it has more than %d bytes, which is the most that is possible", in.most),
+		Code: hawser.CodeTooLarge, Op: "read the " + in.what, Msg: fmt.Sprintf("it has more than %d bytes, which is the limit", in.most),
 	}
 }
 

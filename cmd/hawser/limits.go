@@ -25,7 +25,7 @@ func identityFlag() cli.Flag {
 func (p *program) limitsShow() *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "list the limits of namespaces and identities",
-		Description: "It also says how much is stored where that is limited.\n\nExample:\n   hawser limits show",
+		Description: "For a namespace with a storage limit, it also shows the usage.\n\nExample:\n   hawser limits show",
 		Action: func(c *cli.Context) error {
 			return withClient(c, func(ctx context.Context, conn *client.Client) error {
 				limited, err := conn.Cluster().Limits(ctx)
@@ -41,9 +41,9 @@ func (p *program) limitsShow() *cli.Command {
 func (p *program) limitsSet() *cli.Command {
 	return &cli.Command{
 		Name: "set", Usage: "limit what a namespace or an identity may use",
-		Description: `Changes the limits that it names and leaves the others. 0 removes one. What is stored
-beyond a new limit stays; only more is refused. Requests, traffic and streams are
-counted by each node for itself.
+		Description: `Changes only the limits that you name. The value 0 removes a limit. Data above a
+new limit stays, but the cluster refuses more. Each node counts requests, traffic and
+streams separately.
 
 Examples:
    hawser limits set --namespace research --versions 100000 --bytes 10GiB
@@ -51,12 +51,12 @@ Examples:
    hawser limits set --identity ci-runner --requests 50 --traffic 5MiB`,
 		Flags: []cli.Flag{
 			identityFlag(),
-			&cli.StringFlag{Name: "bytes", Usage: "let its versions store `SIZE`, such as 10GiB"},
-			&cli.Uint64Flag{Name: "agents", Usage: "let it have `N` agents"},
-			&cli.Uint64Flag{Name: "versions", Usage: "let them have `N` versions together"},
-			&cli.Uint64Flag{Name: "requests", Usage: "take `N` calls a second"},
-			&cli.StringFlag{Name: "traffic", Usage: "move `SIZE` a second, such as 5MiB"},
-			&cli.Uint64Flag{Name: "streams", Usage: "keep `N` streams open, such as watches"},
+			&cli.StringFlag{Name: "bytes", Usage: "limit stored versions to `SIZE`, such as 10GiB"},
+			&cli.Uint64Flag{Name: "agents", Usage: "allow `N` agents"},
+			&cli.Uint64Flag{Name: "versions", Usage: "allow `N` versions in total"},
+			&cli.Uint64Flag{Name: "requests", Usage: "allow `N` calls a second"},
+			&cli.StringFlag{Name: "traffic", Usage: "allow traffic of `SIZE` a second, such as 5MiB"},
+			&cli.Uint64Flag{Name: "streams", Usage: "allow `N` open streams, such as watches"},
 		},
 		Action: func(c *cli.Context) error {
 			if err := checkIdentity(c); err != nil {

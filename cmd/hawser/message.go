@@ -28,10 +28,10 @@ func (p *program) message() *cli.Command {
 func (p *program) messageSend() *cli.Command {
 	return &cli.Command{
 		Name: "send", Usage: "send a message to an agent", ArgsUsage: "AGENT",
-		Description: `The message is read from stdin or a file, at most 64 KiB. It waits in the agent's
-inbox until a save of the agent consumes it. The agent must have a version or be
-claimed. When the answer is lost (exit code 6) it prints an id; the same command
-with --request-id repeats the message, which is sent once.
+		Description: `The message is read from stdin or a file, at most 64 KiB. It waits in the
+agent's inbox until a save of the agent consumes it. The agent must have a version or be
+claimed. If the outcome is unknown (exit code 6), the command prints a request id. Repeat
+the command with --request-id: the message is delivered only once.
 
 Examples:
    echo 'go on' | hawser message send researcher-7
@@ -142,9 +142,9 @@ func (p *program) runMessageSend(c *cli.Context) error {
 func (p *program) messageAnswer() *cli.Command {
 	return &cli.Command{
 		Name: "answer", Usage: "answer a question to an agent that nobody runs", ArgsUsage: "AGENT MESSAGE",
-		Description: `The answer is read from stdin or a file, at most 64 KiB. MESSAGE is the number of a
-question in the agent's inbox ("hawser agent waiting" lists them). Refused while
-somebody owns the agent, who is to answer then.
+		Description: `The answer is read from stdin or a file, at most 64 KiB. MESSAGE is the number
+of a question in the agent's inbox ("hawser agent waiting" lists them). The command is
+refused while the agent has an owner, because the owner must answer.
 
 Examples:
    echo 'A Hawser at Sea' | hawser message answer editor 12`,
@@ -185,16 +185,16 @@ const flagAfter = "after"
 func (p *program) messageWait() *cli.Command {
 	return &cli.Command{
 		Name: "wait", Usage: "wait for an agent's next message", ArgsUsage: "AGENT",
-		Description: `Writes the oldest message that waits for the agent to stdout, and waits for one if
-there is none. The message stays there until a save consumes it, by the number that
--o json shows. Without a message in time the exit code is 5.
+		Description: `Writes the oldest message that waits for the agent to stdout, and waits for one
+if there is none. The message stays in the inbox until a save consumes it. -o json shows
+the message number that the save needs. Without a message in time the exit code is 5.
 
 Examples:
    hawser message wait researcher-7
    hawser message wait researcher-7 --after 12 --wait 10m -o json
    hawser state save researcher-7 -f state.json --consume 13`,
 		Flags: []cli.Flag{
-			&cli.Uint64Flag{Name: flagAfter, Usage: "pass over the messages up to number `N`"},
+			&cli.Uint64Flag{Name: flagAfter, Usage: "skip the messages up to number `N`"},
 			&cli.DurationFlag{Name: flagWait, Value: time.Minute, Usage: "wait for this `DURATION`"},
 		},
 		Action: p.runMessageWait,
@@ -226,7 +226,7 @@ func (p *program) runMessageWait(c *cli.Context) error {
 func (p *program) messageList() *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list the messages that wait for an agent, oldest first", ArgsUsage: "AGENT",
-		Description: "Those that a save has consumed are not there any more.\n\n" +
+		Description: "Messages that a save has consumed are not listed.\n\n" +
 			"Examples:\n   hawser message list researcher-7\n   hawser message list researcher-7 -o json",
 		Flags: []cli.Flag{limitFlag()},
 		Action: listed(p, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Message, error] {

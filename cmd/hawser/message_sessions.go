@@ -17,9 +17,10 @@ const flagAnonymous = "anonymous"
 func (p *program) messageEndSessions() *cli.Command {
 	return &cli.Command{
 		Name: "end-sessions", Usage: "end the sessions in which an identity sends messages", ArgsUsage: "[IDENTITY]",
-		Description: `An identity may have 10,000 sessions in a namespace. This command, for administrators,
-makes room when a program has left them open. Senders that still run open new ones.
-Messages that were sent stay. A message whose answer was lost cannot be repeated.
+		Description: `An identity may have 10,000 sessions in a namespace. This command, for
+administrators, makes room when a program has left them open. Senders that still run open
+new ones. Messages that were sent stay. A send with an unknown outcome can no longer be
+retried.
 
 Examples:
    hawser message end-sessions ci-runner

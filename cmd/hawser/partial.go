@@ -41,7 +41,7 @@ func (f *partial) check() error {
 	case "":
 		return usageErrorf("the name of the file to write is empty")
 	case "-":
-		return usageErrorf("an archive cannot be written to stdout: it needs a file, because it is finished by renaming that (./- is a file called -)")
+		return usageErrorf("an archive cannot be written to stdout: name a file, because the last step renames it (./- is a file called -)")
 	}
 	info, err := os.Lstat(f.path)
 	switch {

@@ -20,12 +20,13 @@ import (
 
 func (p *program) recoverArchive() *cli.Command {
 	return &cli.Command{
-		Name: "archive", Usage: "write an archive of what a stopped node has, without the cluster", ArgsUsage: "FILE",
-		Description: `For a node whose data directory holds what the cluster has lost, or that is all that
-is left of one. The directory is not changed. The archive holds everything up to
-the last entry of the node's log, also what it had not heard to be acknowledged. If
-the log is damaged it holds what comes before, and the command ends with code 15.
-Beside FILE there must be room for a copy of the directory while this runs.
+		Name: "archive", Usage: "write an archive of a stopped node's data, without the cluster", ArgsUsage: "FILE",
+		Description: `Use this command if a node's data directory holds data that the cluster has
+lost, or is all that is left of the cluster. The directory is not changed. The archive
+holds everything up to the last entry of the node's log, including entries that the node
+did not know to be committed. If the log is damaged, the archive holds the entries before
+the damage, and the exit code is 15. The command needs temporary space next to FILE for a
+copy of the directory.
 
 "hawser snapshot diff" shows what an archive of the cluster lacks, and "hawser snapshot
 restore" brings agents back from FILE, or all of it into a new cluster.
@@ -37,7 +38,7 @@ Examples:
    hawser snapshot restore n1.hawser --agent researcher-7`,
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: flagDataDir, Usage: "`DIR`, the data directory of the stopped node"},
-			&cli.BoolFlag{Name: flagForce, Usage: "replace FILE if it is there"},
+			&cli.BoolFlag{Name: flagForce, Usage: "replace FILE if it exists"},
 		}, encryptionFlags("opens the directory, and encrypts the archive")...),
 		Action: func(c *cli.Context) (err error) {
 			if c.String(flagDataDir) == "" {

@@ -13,10 +13,10 @@ import (
 
 func (p *program) recoverToken() *cli.Command {
 	return &cli.Command{
-		Name: "token", Usage: "make a new administrator's token, where the last one is lost",
-		Description: `Run it on the machine of a node, as the user of that node, and restart the node. The
-token is good once the node is ready again; its log says so.
-It expires after a day: create another one with it.
+		Name: "token", Usage: "make a new administrator's token if the last one is lost",
+		Description: `Run this command on a node's machine, as the node's user, and restart the node.
+The token works once the node is ready again, which its log reports. The token expires
+after a day, so use it to create another token.
 
 Example:
    hawser recover token --data-dir /var/lib/hawser/n1 --save-token token`,

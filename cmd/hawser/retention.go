@@ -22,9 +22,9 @@ const (
 func (p *program) retentionShow() *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "show which versions are kept", ArgsUsage: "[PREFIX]",
-		Description: `Lists the policies of the namespace, and says which one counts for the agents
-below PREFIX: the one with the longest prefix, else that of the namespace, else
-the default.
+		Description: `Lists the policies of the namespace, and says which policy applies to the agents
+below PREFIX. The policy with the longest matching prefix wins, then the namespace's
+policy, then the default.
 
 Examples:
    hawser retention show
@@ -48,13 +48,13 @@ func (p *program) retentionSet() *cli.Command {
 	return &cli.Command{
 		Name: "set", Usage: "set which versions are kept", ArgsUsage: "[PREFIX]",
 		Description: `Sets the policy of the agents below PREFIX, or of the whole namespace. A version
-is kept when any rule keeps it; the head, pinned versions and those in cuts always
-are. What no rule keeps is removed soon after, for good: --dry-run tells first.
+is kept when any rule keeps it. The head, pinned versions and versions in cuts are always
+kept. All other versions are soon removed permanently, so try --dry-run first.
 
-With --expire-after, agents that nobody has saved for that time are deleted. Agents
-stay that somebody owns or waits for, that have messages, pinned versions, versions
-in cuts, or effects that are open or newer than the head, or that are in an open
-transaction.
+With --expire-after, agents that nobody has saved for that time are deleted. An agent does
+not expire while a process owns it or waits for it, or while it is in an open transaction.
+It also stays if it has messages, pinned versions, versions in cuts, or effects that are
+open or newer than the head.
 
 Examples:
    hawser retention set crew/ --keep-last 10 --keep-daily 7 --dry-run
@@ -67,11 +67,11 @@ Examples:
 			&cli.Uint64Flag{Name: "keep-last", Usage: "keep the newest `N` versions"},
 			&cli.StringFlag{Name: flagKeepWithin, Usage: "keep what is younger than this `DURATION`, such as 30d, 2w or 1d12h"},
 			&cli.Uint64Flag{Name: "keep-hourly", Usage: "keep the newest version of each of the last `N` hours that have one"},
-			&cli.Uint64Flag{Name: "keep-daily", Usage: "the same for `N` days"},
-			&cli.Uint64Flag{Name: "keep-weekly", Usage: "the same for `N` weeks"},
+			&cli.Uint64Flag{Name: "keep-daily", Usage: "keep the newest version of each of the last `N` days that have one"},
+			&cli.Uint64Flag{Name: "keep-weekly", Usage: "keep the newest version of each of the last `N` weeks that have one"},
 			&cli.StringFlag{Name: flagExpireAfter, Usage: "delete agents that nobody has changed for this `DURATION`; needs a rule or --keep-all too"},
 			&cli.BoolFlag{Name: "keep-all", Usage: "keep every version"},
-			&cli.BoolFlag{Name: "remove", Usage: "remove the policy, so that the next wider one counts"},
+			&cli.BoolFlag{Name: "remove", Usage: "remove the policy, so that the next wider policy applies"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "change nothing, say what would be removed"},
 		},
 		Action: p.runRetentionSet,

@@ -19,16 +19,17 @@ const flagIfMissing = "if-missing"
 func (p *program) secretGenerate() *cli.Command {
 	return &cli.Command{
 		Name: "generate", Usage: "make a cluster secret, which every node of a cluster shares, or a key for encryption",
-		Description: `Keep it out of logs and shell histories: write it to a file that its owner alone
-may read, and copy that file to every node. A key for --encryption-key-file is made
-in the same way; make one of its own, and keep a copy where the nodes are not.
+		Description: `Keep the secret out of logs and shell histories. Write it to a file that only
+its owner can read, and copy that file to every node. This command also makes keys for
+--encryption-key-file. Generate a separate key for that, and keep a copy outside the
+nodes.
 
 Examples:
    hawser secret generate -f secret
    hawser secret generate -f encryption.key`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: flagFile, Aliases: []string{"f"}, Usage: "write to a new `FILE` with mode 0600; - is stdout"},
-			&cli.BoolFlag{Name: flagIfMissing, Usage: "with --file: leave a file that is there as it is, and succeed"},
+			&cli.BoolFlag{Name: flagIfMissing, Usage: "with --file: keep an existing file, and succeed"},
 		},
 		Action: func(c *cli.Context) error {
 			path := c.String(flagFile)

@@ -31,9 +31,9 @@ func (p *program) server() *cli.Command {
 	return &cli.Command{
 		Name: "server", Usage: "run one node until it is told to stop",
 		Description: `SIGINT or SIGTERM stops the node gracefully: it hands over the leadership and
-answers what is in flight. A second signal ends it at once. SIGHUP has it read
-the files of --cluster-secret-file, --encryption-key-file, --tls-cert, --tls-key,
---tls-client-ca and --log-level again, and run --encryption-key-command.
+answers what is in flight. A second signal ends it at once. On SIGHUP the node reloads the
+files of --cluster-secret-file, --encryption-key-file, --tls-cert, --tls-key,
+--tls-client-ca and --log-level, and runs --encryption-key-command again.
 
 Examples:
    hawser server --data-dir hawser-data --name n1 --bootstrap-expect 1

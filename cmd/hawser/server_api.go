@@ -25,7 +25,7 @@ func serveAPI(node *cluster.Node, cfg cluster.Config, hosts []string) (end func(
 	isOpen := cfg.Insecure || isLoopback(cfg.HTTPAddr)
 	if !isOpen && cfg.TLSCert == "" {
 		const why = "the HTTP API is off, because --http-addr is not loopback and the node has no certificate; " +
-			"--tls-cert and --tls-key turn it on for https, --insecure in clear"
+			"--tls-cert and --tls-key turn it on for https, --insecure for plain HTTP"
 		cfg.Logger.Warn(why, "http_addr", cfg.HTTPAddr)
 		node.HandleHTTP(gateway.Off(why))
 		return func(context.Context) error { return nil }, nil
@@ -66,7 +66,7 @@ func advice() map[string]gateway.Advice {
 
 // onlySecure returns h for requests in TLS; it refuses others.
 func onlySecure(h http.Handler) http.Handler {
-	off := gateway.Off("this address answers in clear only with --insecure; call it by https")
+	off := gateway.Off("this address serves plain HTTP only with --insecure; use https")
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.TLS == nil {
 			off.ServeHTTP(w, r)

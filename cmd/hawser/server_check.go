@@ -45,7 +45,7 @@ func (p *program) checkServer(c *cli.Context, faults []error) error {
 	defer cancel()
 	faults = append(faults, cfg.Check(ctx)...)
 	if cfg.Backup.To == nil && (c.IsSet(flagBackupEvery) || c.IsSet(flagBackupKeep)) {
-		say(p.stderr, "hawser: no archives will be made: --%s, their place, is missing\n", flagBackupTo)
+		say(p.stderr, "hawser: no archives will be made: --%s is missing\n", flagBackupTo)
 	}
 	if len(faults) == 0 {
 		say(p.stdout, "no mistakes found: node %s can start with this configuration\n", cfg.Name)

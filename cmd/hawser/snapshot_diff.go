@@ -14,8 +14,9 @@ import (
 func (p *program) snapshotDiff() *cli.Command {
 	return &cli.Command{
 		Name: "diff", Usage: "compare two archives: agents added, removed, changed", ArgsUsage: "FILE1 FILE2",
-		Description: `Reads the tables of both only. An agent has changed when its newest version has
-another number or other bytes. With --exit-code it ends with 1 if they differ.
+		Description: `Reads only the tables of contents. An agent has changed when its newest version
+has another number or other bytes. With --exit-code the exit code is 1 if the archives
+differ.
 
 Examples:
    hawser snapshot diff monday.hawser tuesday.hawser

@@ -20,11 +20,11 @@ import (
 func (p *program) snapshotExtract() *cli.Command {
 	return &cli.Command{
 		Name: "extract", Usage: "write versions of an agent to files, without a server", ArgsUsage: "FILE AGENT",
-		Description: `Writes the newest version, one by its number, or all of them, each only after its
-SHA-256 was compared. In a folder a version's file is called AGENT@NUMBER; what
-is not a letter, a digit, - or _ in the agent's name stands there as % and two
-hex digits. Files that are there are not replaced without --force. Of a damaged
-archive it writes what can be rebuilt.
+		Description: `Writes the newest version, a version that you name, or all versions. Each
+version is checked against its SHA-256 first. In a folder, the files are named
+AGENT@NUMBER. In the agent's name, everything except letters, digits, - and _ is written
+as % and two hex digits. Existing files are replaced only with --force. From a damaged
+archive the command writes the versions that it can rebuild.
 
 Examples:
    hawser snapshot extract backup.hawser researcher-7 -f state.json
@@ -35,7 +35,7 @@ Examples:
 			&cli.BoolFlag{Name: flagAll, Usage: "all versions"},
 			&cli.StringFlag{Name: flagDir, Aliases: []string{"d"}, Usage: "write files into the folder `DIR`, which is made if it is missing"},
 			&cli.StringFlag{Name: flagFile, Aliases: []string{"f"}, Usage: "write one version to `FILE`; - is stdout"},
-			&cli.BoolFlag{Name: flagForce, Usage: "replace files that are there"},
+			&cli.BoolFlag{Name: flagForce, Usage: "replace existing files"},
 		}, archiveFlags()...),
 		Action: func(c *cli.Context) error {
 			if (c.String(flagDir) == "") == (c.String(flagFile) == "") {

@@ -18,12 +18,11 @@ import (
 func (p *program) snapshotInspect() *cli.Command {
 	return &cli.Command{
 		Name: "inspect", Usage: "show what an archive holds, without a server", ArgsUsage: "FILE [PREFIX]",
-		Description: `Reads the header, the totals and the table of contents, never the contents
-themselves; with a prefix only the parts of the table that it concerns. Without a
-prefix it lists the agents of all namespaces, or of --namespace if that is given.
-If the archive has no such agent, the exit code is 3. The ratio is content bytes by
-bytes in the file. What it prints is what the archive says of itself; "hawser snapshot
-verify" compares it with the bytes.
+		Description: `Reads the header, the totals and the table of contents, but no states. With
+PREFIX it reads only the matching part of the table. Without PREFIX it lists the agents of
+all namespaces, or of --namespace if you give that flag. If the archive has no such agent,
+the exit code is 3. The ratio is the size of the contents divided by the size of the file.
+The command trusts the archive's own figures; "hawser snapshot verify" checks them.
 
 Examples:
    hawser snapshot inspect backup.hawser

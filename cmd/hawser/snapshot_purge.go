@@ -24,12 +24,12 @@ import (
 func (p *program) snapshotPurge() *cli.Command {
 	return &cli.Command{
 		Name: "purge", Usage: "take agents out of an archive for good", ArgsUsage: "FILE AGENT [AGENT...]",
-		Description: `Writes the archive anew without these agents, their messages and their effects,
-verifies it, and replaces FILE. Content that they share with forks stays with the
-forks. A key encrypts the new archive, too.
+		Description: `Rewrites the archive without these agents, their messages and their effects,
+verifies it, and replaces FILE. Content that they share with forks stays with the forks.
+If you give a key, the new archive is encrypted with it.
 
-The cluster does this by itself with the archives that its nodes write, after "hawser
-agent delete --purge". This is for your own copies.
+Use this command for your own copies. The cluster purges its own archives automatically
+after "hawser agent delete --purge".
 
 Examples:
    hawser snapshot purge tuesday.hawser researcher-7

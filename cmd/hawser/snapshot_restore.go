@@ -22,30 +22,29 @@ import (
 func (p *program) snapshotRestore() *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "fill a new cluster from an archive, or bring back some agents", ArgsUsage: "FILE",
-		Description: `Without --agent and --prefix everything goes into a new, empty cluster: the whole
-archive is verified first, and the cluster begins a new generation. A restore that
-was interrupted is gone on with by the same command.
+		Description: `Without --agent and --prefix, the command restores everything into a new, empty
+cluster. It verifies the whole archive first, and the cluster begins a new generation. To
+resume an interrupted restore, repeat the command.
 
 The archive's tokens and rules of access are added to those of the cluster. If the old
 cluster enforced its rules, the new one does too, and you need a token from then on.
 
-The cluster has an id of its own. Programs that ran with the one that the archive was
-made of take it for another cluster and stay away from it. When it takes that one's
-place, add --continues archive (or the id that "hawser cluster status" shows), also
-later, with the same archive: they go over to it. For a copy to try something out, add
-nothing.
+The new cluster has its own id, so running clients of the old cluster do not use it. If
+the new cluster replaces the old cluster, add "--continues archive", and those clients
+switch over. --continues also takes the id that "hawser cluster status" shows. You can add
+the flag later, by repeating the command with the same archive. For a test copy, omit the
+flag.
 
-With --agent or --prefix, agents of a running cluster get the archive's newest
-version (or --version N) as a new version on top, with the label hawser.archive;
-agents that are not there are made. Messages, effects and cuts stay as the cluster
-has them. Nothing is rewritten, an agent that somebody
-saved to meanwhile is a conflict (exit code 4), and one whose newest version has
-the same bytes already is left alone. If a process owns one of the agents, nothing
-is restored: stop it, or add --force.
+With --agent or --prefix, the command restores agents into a running cluster. The
+archive's newest version (or --version N) becomes each agent's new head, with the label
+hawser.archive. Missing agents are created. The cluster's history, messages, effects and
+cuts do not change. An agent whose head already has the same bytes is skipped. A
+concurrent save causes a conflict (exit code 4). If a process owns one of the agents,
+nothing is restored: stop the process, or add --force.
 
-With --at, agents get the version that they had at that time: one with --agent, a crew
-with --prefix, else all of --namespace. Those that had none are left alone. The archive
-must be a later one.
+With --at, each agent gets the version that it had at that time. Choose the agents with
+--agent or --prefix; the default is all agents of --namespace. Agents that had no version
+then are skipped. The archive must be newer than that time.
 
 Examples:
    hawser snapshot restore backup.hawser --continues archive
@@ -60,9 +59,9 @@ Examples:
 			atFlag("restore what agents had at this"),
 			&cli.StringFlag{Name: flagAs, Usage: "with --agent: restore it under another `NAME`"},
 			&cli.StringFlag{Name: flagPrefix, Usage: "only agents of --namespace whose names start with the segments of `PREFIX`"},
-			&cli.StringFlag{Name: flagContinues, Usage: "let the clients of `CLUSTER` go over to this one: its id, or \"archive\" for the cluster that the archive was made of"},
+			&cli.StringFlag{Name: flagContinues, Usage: "let the clients of `CLUSTER` switch to this cluster: its id, or \"archive\" for the cluster that the archive was made of"},
 			&cli.BoolFlag{Name: flagWithoutAccess, Usage: "restore everything except tokens and rules of access"},
-			&cli.BoolFlag{Name: flagForce, Usage: "also agents that a process owns: its claim ends, and the next owner goes on from the restored version"},
+			&cli.BoolFlag{Name: flagForce, Usage: "also restore owned agents: the claim ends, and the next owner resumes from the restored version"},
 			&cli.BoolFlag{Name: flagDryRun, Usage: "change nothing, print what would happen"},
 		}, archiveFlags()...),
 		Action: p.runRestore,
@@ -175,14 +174,14 @@ func (p *program) restoreAll(c *cli.Context, a *snapshot.Archive, conn *client.C
 		return fmt.Errorf("%w; if an earlier run has switched access control on, the restore is complete, and a repeat needs an administrator's token", err)
 	}
 	if errors.Is(err, hawser.ErrInvalid) && !access.IsZero() && strings.Contains(err.Error(), "a newer Hawser") {
-		return hint(err, "nodes of older versions take no tokens and rules: upgrade them, or add --%s", flagWithoutAccess)
+		return hint(err, "nodes of older versions cannot restore tokens and rules: upgrade them, or add --%s", flagWithoutAccess)
 	}
 	if err != nil {
 		return err
 	}
 	if before != "" && !view.DryRun {
 		if err := conn.Continue(c.Context, before); err != nil {
-			return hint(err, "everything was restored, but clients of cluster %s do not come here yet; repeat the same command", before)
+			return hint(err, "everything was restored, but clients of cluster %s cannot switch to this cluster yet; repeat the same command", before)
 		}
 	}
 	if access.Enforced && view.DryRun {
@@ -193,7 +192,7 @@ func (p *program) restoreAll(c *cli.Context, a *snapshot.Archive, conn *client.C
 			return hint(err, "everything was restored, but access control is not on yet; repeat the same command")
 		}
 		say(p.stderr, "access control is on, as in the archive's cluster: further commands need a token.\n"+
-			"Tokens that were revoked after the archive was made are good again: check \"hawser token list\"\n")
+			"Tokens that were revoked after the archive was made are valid again: check \"hawser token list\"\n")
 	}
 	return p.printImported(c, view, a.Summary())
 }
@@ -209,7 +208,7 @@ func (p *program) printImported(c *cli.Context, view importedView, s snapshot.Su
 	}
 	_, err := fmt.Fprintf(p.stdout, "%s %s with %s\n", verb, agentCount(view.Agents, view.Deleted), contentText(s))
 	if view.Continues == "" && !view.DryRun {
-		say(p.stderr, "programs that ran with the archive's cluster stay away from this one; if it takes that one's place,\n"+
+		say(p.stderr, "clients of the archive's cluster do not use this cluster; if this cluster is the replacement,\n"+
 			"repeat the command with --%s %s\n", flagContinues, continuesArchive)
 	}
 	return err
@@ -234,7 +233,7 @@ func checkEmpty(ctx context.Context, conn exporter, stall time.Duration) error {
 	}
 	return &hawser.Error{
 		Code: hawser.CodeRefused, Op: "restore",
-		Msg: fmt.Sprintf("the cluster is in use, with %s, at revision %d; everything can be restored into a new one only, which no client has used",
+		Msg: fmt.Sprintf("the cluster is in use, with %s, at revision %d; a full restore needs a new cluster that no client has used",
 			plural(found.Agents, "agent"), found.Revision),
 	}
 }

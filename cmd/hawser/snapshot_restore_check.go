@@ -63,7 +63,7 @@ func checkOwner(c *cli.Context, conn *client.Client, to target) error {
 		return nil
 	}
 	return hint(&hawser.FencedError{Agent: to.id, Epoch: info.Epoch, Owner: info.Owner},
-		"stop the owner, or add --%s: its claim ends, and the next owner goes on from the restored version", flagForce)
+		"stop the owner, or add --%s: its claim ends, and the next owner resumes from the restored version", flagForce)
 }
 
 // checkRights refuses targets to which the caller may not save.

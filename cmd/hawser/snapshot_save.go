@@ -26,18 +26,18 @@ type exporter interface {
 func (p *program) snapshotSave() *cli.Command {
 	return &cli.Command{
 		Name: "save", Usage: "write an archive of a namespace, while the cluster works", ArgsUsage: "FILE",
-		Description: `Any node serves it. The archive holds every version of every agent as of one
-revision, and what agents go on with: messages that wait, effects, cuts and
-transactions. With --prefix it has no cuts and transactions. With --all-namespaces
-it also has the rules of access and the hashes of tokens, if an administrator saves it.
+		Description: `Any node can write the archive. The archive holds every version of every agent
+as of one revision, with waiting messages, effects, cuts and transactions. With --prefix
+it has no cuts and transactions. With --all-namespaces it also has the rules of access and
+the hashes of tokens, if an administrator saves it.
 
-When so many nodes are lost that no majority is left, --stale saves all that the
-newest of the others has, and "snapshot restore --continues archive" makes a new
-cluster of it.
+If the cluster has lost its majority, --stale saves the data of the most up-to-date
+remaining node. "snapshot restore --continues archive" then makes a new cluster from that
+archive.
 
-Until it is complete and on disk it is called FILE.partial- and some
-digits; whatever happens, nothing incomplete gets the name FILE. --timeout is how
-long the cluster may send nothing (here 1m unless it is given).
+The archive is named FILE.partial- plus some digits until it is complete and on disk, so
+FILE is never incomplete. --timeout limits how long the cluster may send nothing (default
+here: 1m).
 
 Examples:
    hawser snapshot save backup.hawser --all-namespaces
@@ -48,7 +48,7 @@ Examples:
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: flagPrefix, Usage: "only agents whose names start with the segments of `PREFIX`"},
 			&cli.BoolFlag{Name: flagAllNamespaces, Usage: "all namespaces, not only --namespace"},
-			&cli.BoolFlag{Name: flagForce, Usage: "replace FILE if it is there"},
+			&cli.BoolFlag{Name: flagForce, Usage: "replace FILE if it exists"},
 		}, encryptionFlags("encrypts the archive")...),
 		Action: func(c *cli.Context) error {
 			if err := (&partial{path: c.Args().First(), replace: c.Bool(flagForce)}).check(); err != nil {

@@ -209,7 +209,7 @@ func TestSnapshot_Usage(t *testing.T) {
 	} {
 		want(t, codeUsage, "hawser: ", append([]string{"snapshot"}, args...)...)
 	}
-	want(t, codeUsage, "finished by renaming", "snapshot", "save", "-", "--all-namespaces", "--force")
+	want(t, codeUsage, "the last step renames it", "snapshot", "save", "-", "--all-namespaces", "--force")
 	if _, err := os.Lstat("-"); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a file called -: %v", err)
 	}

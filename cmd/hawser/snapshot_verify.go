@@ -23,10 +23,10 @@ func (p *program) snapshotVerify() *cli.Command {
 	return &cli.Command{
 		Name: "verify", Usage: "rebuild every version in an archive and compare its SHA-256", ArgsUsage: "FILE",
 		Description: `Needs no server. Checks the hash over the whole file, the checksum of each
-frame, the table against the contents, every version of every agent, and that a
-cluster would take it all. Names the first damaged frame by its offset and agent,
-and every version that cannot be restored; the others can be (see "hawser snapshot
-extract"). Exit code 1 when anything is wrong.
+frame, the table against the contents, every version of every agent, and that a cluster
+would accept the whole archive. Names the first damaged frame by its offset and agent, and
+every version that cannot be restored. All other versions can be restored (see "hawser
+snapshot extract"). Exit code 1 when anything is wrong.
 
 Examples:
    hawser snapshot verify backup.hawser
@@ -56,7 +56,7 @@ Examples:
 }
 
 // wayOut says what can be done with an archive of which some is bad.
-const wayOut = "a restore of everything refuses this archive, but all that is not listed can be restored, agent by agent:\n" +
+const wayOut = "a full restore refuses this archive, but you can restore the unlisted versions agent by agent:\n" +
 	"\"hawser snapshot restore FILE --" + flagAgent + " NAME\" (--" + flagVersion + " N for an older version), or --" + flagPrefix + "; " +
 	"while the cluster is there, save again:\n" +
 	"it marks versions that were saved wrong as bad within minutes, and an archive made after that is restored whole"

@@ -34,7 +34,7 @@ func (p *program) addStale(commands []*cli.Command, above string) {
 		if !slices.Contains(staleCommands, name) {
 			continue
 		}
-		c.Flags = append(c.Flags, &cli.BoolFlag{Name: flagStale, Usage: "take what the newest node that answers has, without a leader; it may be old"})
+		c.Flags = append(c.Flags, &cli.BoolFlag{Name: flagStale, Usage: "read from the most up-to-date node that answers, without a leader; the data may be old"})
 		action := c.Action
 		c.Action = func(c *cli.Context) error {
 			if c.Bool(flagStale) {
@@ -154,7 +154,7 @@ func survivors(c *cli.Context, addresses []string) ([]survivor, error) {
 		}
 	}
 	if len(found) == 0 {
-		return nil, hint(errors.Join(errs...), "no node answers; \"hawser recover archive FILE --data-dir DIR\" reads the data directory of one that does not run")
+		return nil, hint(errors.Join(errs...), "no node answers; \"hawser recover archive FILE --data-dir DIR\" reads the data directory of a stopped node")
 	}
 	return found, nil
 }

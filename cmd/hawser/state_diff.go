@@ -17,7 +17,8 @@ func (p *program) stateDiff() *cli.Command {
 	return &cli.Command{
 		Name: "diff", Usage: "show what differs between two versions", ArgsUsage: "AGENT FROM TO",
 		Description: `For JSON it lists the paths (RFC 6901) that were added, removed or changed, for
-other bytes the ranges that differ. With --exit-code it ends with 1 if they do.
+other bytes the ranges that differ. With --exit-code the exit code is 1 if the versions
+differ.
 
 Examples:
    hawser state diff researcher-7 1 2

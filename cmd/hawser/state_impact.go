@@ -17,10 +17,11 @@ import (
 func (p *program) stateImpact() *cli.Command {
 	return &cli.Command{
 		Name: "impact", Usage: "list what was computed from a version", ArgsUsage: "AGENT@VERSION",
-		Description: `Saves may name versions that they were computed from (--derived-from). This lists
-every version that rests on the given one, directly or not: later versions of
-the same agent too, unless they were rolled back to one that does not, and those
-that consumed messages which it sent.
+		Description: `A save can name the versions that it was computed from (--derived-from). This
+command lists every version that depends on the given version, directly or indirectly.
+That includes versions that consumed messages which the given version sent. It also
+includes later versions of the same agent, unless the agent was rolled back to an
+independent version.
 
 Example:
    hawser state impact researcher-7@1`,

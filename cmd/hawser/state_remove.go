@@ -16,8 +16,9 @@ import (
 func (p *program) stateRemove() *cli.Command {
 	return &cli.Command{
 		Name: "remove", Usage: "remove versions for good", ArgsUsage: "AGENT VERSION [VERSION...]",
-		Description: `Removes all the versions or none, 512 at most. The newest version, pinned ones and
-those in cuts stay. Versions that are gone already are no error.
+		Description: `Removes up to 512 versions: either all of them or none. The head, pinned
+versions and versions in cuts cannot be removed. A version that is already gone causes no
+error.
 
 Examples:
    hawser state remove researcher-7 3

@@ -19,9 +19,9 @@ func (p *program) stateRollback() *cli.Command {
 	return &cli.Command{
 		Name: "rollback", Usage: "append a version equal to an older one", ArgsUsage: "AGENT [VERSION]",
 		Description: `Nothing is removed: the agent's head becomes a new version with the content of
-the old one. The rollback is conditional on the head that the command finds when
-it starts, or that --expect-version names. Instead of a version, --at names the time
-whose version the agent gets.
+the old one. The command rolls back only if the head has not changed since the command
+started, or is the version in --expect-version. Instead of VERSION, --at chooses the
+version that the agent had at a given time.
 
 Examples:
    hawser state rollback researcher-7 1
@@ -30,7 +30,7 @@ Examples:
 		Flags: []cli.Flag{
 			atFlag("take the version that the agent had at this"),
 			&cli.Uint64Flag{Name: flagExpect, Usage: "only if the head is version `N`", DefaultText: "the head found at the start"},
-			&cli.BoolFlag{Name: flagForce, Usage: "also if a process owns the agent: its claim ends, and the next owner goes on from there"},
+			&cli.BoolFlag{Name: flagForce, Usage: "even if a process owns the agent: its claim ends, and the next owner resumes from the new head"},
 			&cli.StringFlag{Name: flagRequestID, Usage: "repeat the rollback that printed this `ID`, unchanged"},
 		},
 		Action: func(c *cli.Context) error {
@@ -89,7 +89,7 @@ func (p *program) rollback(ctx context.Context, c *cli.Context, agent *client.Ag
 	v, err := agent.Rollback(ctx, number, options...)
 	switch {
 	case errors.Is(err, hawser.ErrFenced):
-		return hint(err, "--%s ends the claim: the next owner goes on from the old version", flagForce)
+		return hint(err, "--%s ends the claim: the next owner resumes from the old version", flagForce)
 	case errors.Is(err, hawser.ErrConflict):
 		return hint(err, "somebody saved in between; look at the head, then decide")
 	case err != nil:

@@ -29,12 +29,13 @@ const (
 func (p *program) stateSave() *cli.Command {
 	return &cli.Command{
 		Name: "save", Usage: "save a new version of an agent's state", ArgsUsage: "AGENT",
-		Description: `The state is read from stdin or a file. The save is conditional on the head that
-the command finds when it starts, before it reads, so that a concurrent writer is
-noticed (exit code 4). A state that was restored earlier than that is safe with
---expect-version and the number of its version. Stdin that ends without a byte is
-refused. When the answer is lost (exit code 6) it prints a request id; the same
-command with --request-id repeats the save, which is executed once.
+		Description: `The state is read from stdin or a file. The command notes the head before it
+reads its input, and saves only if the head is unchanged. So it notices a concurrent
+writer (exit code 4). If your state is based on an earlier restore, pass that version as
+--expect-version. Empty stdin is refused.
+
+If the outcome is unknown (exit code 6), the command prints a request id. Repeat the
+command with --request-id: the save is executed only once.
 
 Examples:
    echo '{"step":1}' | hawser state save researcher-7
@@ -51,7 +52,7 @@ Examples:
 			&cli.StringSliceFlag{Name: flagLabel, Usage: "record the label `KEY=VALUE`; may be given repeatedly"},
 			&cli.StringFlag{Name: "content-type", Usage: "record that the state is of this `TYPE`"},
 			&cli.Uint64Flag{Name: flagFence, Usage: "save under the claim with the fence `TOKEN`", DefaultText: "HAWSER_FENCE under hawser agent run"},
-			&cli.BoolFlag{Name: flagForce, Usage: "end the claim that there is on the agent, and save"},
+			&cli.BoolFlag{Name: flagForce, Usage: "end the agent's current claim, and save"},
 			&cli.StringFlag{Name: "schema", Usage: "record the `SCHEMA` by which the state was written"},
 			&cli.Uint64SliceFlag{Name: flagConsume, Usage: "consume message `N` of the agent's inbox with the save; may be given repeatedly"},
 			&cli.StringSliceFlag{Name: flagDerived, Usage: "record that the state was computed from `AGENT@VERSION`; may be given repeatedly"},
@@ -95,7 +96,7 @@ func (p *program) runStateSave(c *cli.Context) error {
 	})
 	switch {
 	case errors.Is(err, hawser.ErrConflict):
-		return hint(err, "somebody has saved since: begin again with that version, or --overwrite saves whatever the head is")
+		return hint(err, "another writer has saved: restore that version and try again, or save anyway with --overwrite")
 	case err != nil:
 		return err
 	}

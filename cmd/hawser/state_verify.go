@@ -16,8 +16,8 @@ import (
 func (p *program) stateVerify() *cli.Command {
 	return &cli.Command{
 		Name: "verify", Usage: "rebuild every version and compare it with its SHA-256", ArgsUsage: "[PREFIX]",
-		Description: `The node that answers does the work, on what it has stored, for all agents of the
-namespace or those below PREFIX. Exit code 1 when a version does not match.
+		Description: `The node that answers verifies its own copy of all agents in the namespace, or
+of the agents below PREFIX. Exit code 1 when a version does not match.
 
 Examples:
    hawser state verify

@@ -22,12 +22,12 @@ var tlsCauses = []tlsCause{
 	},
 	{
 		"error reading server preface",
-		"the node has closed a connection without TLS, as one that wants TLS or has too many clients does",
+		"the node has closed a connection without TLS, so it probably requires TLS or has too many clients",
 		"give --tls-ca (HAWSER_TLS_CA) the file of the authority that has signed the node's --tls-cert, or \"system\"",
 	},
 	{
 		"first record does not look like a TLS handshake",
-		"the node speaks no TLS, which --tls-ca (HAWSER_TLS_CA) asks for",
+		"the node does not use TLS, but --tls-ca (HAWSER_TLS_CA) requires it",
 		"leave it out, or start the nodes with --tls-cert and --tls-key",
 	},
 	{
@@ -37,13 +37,13 @@ var tlsCauses = []tlsCause{
 	},
 	{
 		"certificate signed by unknown authority",
-		"the certificate of the node is signed by none that --tls-ca (HAWSER_TLS_CA) names",
+		"the certificate of the node is not signed by an authority in --tls-ca (HAWSER_TLS_CA)",
 		"give the file of the authority that has signed it",
 	},
 	{
 		"x509: ", // the name or address is the one thing that is left to verify
 		"the certificate of the node is not valid for its address in --endpoints",
-		"use a name or address that the certificate has, or renew it with this one",
+		"use a name or address that the certificate has, or issue a certificate for this address",
 	},
 }
 

@@ -34,9 +34,9 @@ func TestTLSCause_IsNamedFirst(t *testing.T) {
 	_, port, _ := strings.Cut(secure.Listener.Addr().String(), ":")
 	for _, test := range []struct{ endpoint, ca, says, timeout string }{
 		{secure.Listener.Addr().String(), "", "hawser: the node has closed a connection without TLS", "2s"},
-		{secure.Listener.Addr().String(), "system", "hawser: the certificate of the node is signed by none", "1m"},
+		{secure.Listener.Addr().String(), "system", "hawser: the certificate of the node is not signed by an authority", "1m"},
 		{"localhost:" + port, trusted, "hawser: the certificate of the node is not valid for its address", "1m"},
-		{plain.Listener.Addr().String(), trusted, "hawser: the node speaks no TLS", "1m"},
+		{plain.Listener.Addr().String(), trusted, "hawser: the node does not use TLS", "1m"},
 	} {
 		got := command(t, nil, "state", "versions", "a", "--timeout", test.timeout, "--endpoints", test.endpoint, "--tls-ca", test.ca)
 		if got.code != codeUnavailable || !strings.HasPrefix(got.stderr, test.says) || strings.Contains(got.stderr, "check that nodes run") {

@@ -40,15 +40,15 @@ func viewToken(t client.AccessToken, secret string) tokenView {
 func (p *program) tokenCreate() *cli.Command {
 	return &cli.Command{
 		Name: "create", Usage: "create a token, by which a program proves who it is", ArgsUsage: "IDENTITY",
-		Description: `Prints the token, once: the cluster keeps only its hash. What the identity may do
-"hawser access grant" says. To replace a token, create another one, give it to the
-program, and revoke the first.
+		Description: `Prints the token only once, because the cluster keeps only its hash. Give the
+identity a role with "hawser access grant". To replace a token, create a new token, give
+it to the program, and revoke the old token.
 
 Examples:
    hawser token create ci-runner --expires 90d --save-token ci-runner.token
    hawser access grant ci-runner write crew`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: flagExpires, Usage: "end the token after this `DURATION`, such as 90d; without it the token stays"},
+			&cli.StringFlag{Name: flagExpires, Usage: "let the token expire after this `DURATION`, such as 90d; by default it never expires"},
 			saveTokenFlag(),
 		},
 		Action: func(c *cli.Context) error {
@@ -158,9 +158,8 @@ func (p *program) tokenShow() *cli.Command {
 
 func (p *program) tokenRevoke() *cli.Command {
 	return &cli.Command{
-		Name: "revoke", Usage: "end a token, or all of an identity", ArgsUsage: "ID|IDENTITY",
-		Description: `Two seconds later nothing is done for whoever shows it, at any node that reaches
-the leader.
+		Name: "revoke", Usage: "revoke a token, or all tokens of an identity", ArgsUsage: "ID|IDENTITY",
+		Description: `Within two seconds, every node that reaches the leader refuses the token.
 
 Examples:
    hawser token revoke 1f2e3d4c5b6a7980

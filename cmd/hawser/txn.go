@@ -23,7 +23,7 @@ func (p *program) txn() *cli.Command {
 func (p *program) txnList() *cli.Command {
 	return &cli.Command{
 		Name: "list", Usage: "list the transactions of a namespace that are not over",
-		Description: "A transaction is over when it is decided, all have acknowledged that, and its\ndeadline has passed.\n\n" +
+		Description: "A transaction is over when it is decided, all participants have acknowledged that, and its\ndeadline has passed.\n\n" +
 			"Examples:\n   hawser txn list\n   hawser txn list -o json",
 		Flags: []cli.Flag{limitFlag()},
 		Action: listed(p, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
@@ -72,7 +72,7 @@ func waitsFor(t hawser.TxnInfo) string {
 func (p *program) txnShow() *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "show a transaction, and who waits for whom", ArgsUsage: "TXN",
-		Description: "One that is not found was never begun, or is over.\n\nExamples:\n   hawser txn show order-4711\n   hawser txn show order-4711 -o json",
+		Description: "A transaction that is not found was never begun, or is over.\n\nExamples:\n   hawser txn show order-4711\n   hawser txn show order-4711 -o json",
 		Action: func(c *cli.Context) error {
 			return withClient(c, func(ctx context.Context, conn *client.Client) error {
 				t, err := conn.Txn(ctx, c.Args().First())
@@ -121,9 +121,9 @@ func (p *program) printTxn(c *cli.Context, t hawser.TxnInfo) error {
 func (p *program) txnAbort() *cli.Command {
 	return &cli.Command{
 		Name: "abort", Usage: "abort a transaction that is not decided", ArgsUsage: "TXN",
-		Description: "The reason is told to all who take part. One that is committed is refused.\n\n" +
+		Description: "All participants get the reason. A committed transaction cannot be aborted.\n\n" +
 			"Examples:\n   hawser txn abort order-4711 --reason \"the shop is closed\"",
-		Flags: []cli.Flag{&cli.StringFlag{Name: flagReason, Usage: "tell all why: `TEXT`; required"}},
+		Flags: []cli.Flag{&cli.StringFlag{Name: flagReason, Usage: "tell the participants why: `TEXT`; required"}},
 		Action: func(c *cli.Context) error {
 			if err := needReason(c); err != nil {
 				return err
@@ -148,10 +148,10 @@ func needReason(c *cli.Context) error {
 
 func (p *program) txnResolve() *cli.Command {
 	return &cli.Command{
-		Name: "resolve", Usage: "acknowledge a decision in the place of an agent that is gone", ArgsUsage: "TXN AGENT",
-		Description: `The decision stays what it is, and what AGENT had to do for it elsewhere is not done
-by this: look after that first. Refused while somebody owns the agent. A committed
-transaction stays listed until it is forgotten (hawser txn forget).
+		Name: "resolve", Usage: "acknowledge a decision on behalf of an agent that is gone", ArgsUsage: "TXN AGENT",
+		Description: `The decision does not change. The command does not do AGENT's part in other
+systems, so do that first. The command is refused while the agent has an owner. A
+committed transaction stays listed until it is forgotten (hawser txn forget).
 
 Examples:
    hawser txn resolve order-4711 warehouse \

@@ -19,10 +19,10 @@ import (
 func (p *program) watchEvents() *cli.Command {
 	return &cli.Command{
 		Name: "watch", Usage: "print what happens, as it happens", ArgsUsage: "[PREFIX]",
-		Description: `Prints one line an event until it is interrupted: what happens to the agents and
-locks of the namespace, or to those whose names start with the segments of PREFIX.
-With --output json every line is an object; its cursor is where --after goes on,
-at any node, up to an hour later.
+		Description: `Prints one line for each event until you interrupt it. It watches the agents and
+locks of the namespace, or only those below PREFIX. With --output json every line is an
+object with a cursor. Pass a cursor to --after to resume from there, at any node and up to
+an hour later.
 
 Examples:
    hawser watch
@@ -30,7 +30,7 @@ Examples:
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "name", Usage: "only of the agent or lock `NAME`"},
 			&cli.StringSliceFlag{Name: "kind", Usage: "only events of `KIND`; may be given repeatedly"},
-			&cli.StringFlag{Name: "after", Usage: "go on after `CURSOR`", DefaultText: "now"},
+			&cli.StringFlag{Name: "after", Usage: "resume after `CURSOR`", DefaultText: "now"},
 			&cli.IntFlag{Name: "count", Usage: "end after `N` events", DefaultText: "never"},
 		},
 		Action: func(c *cli.Context) error {
