@@ -5,6 +5,7 @@ package exchange
 
 import (
 	"bytes"
+	"iter"
 	"strings"
 
 	"google.golang.org/grpc/codes"
@@ -61,8 +62,9 @@ const (
 	tagRequest, tagTrace   = 3<<3 | 2, 5<<3 | 2
 )
 
-// readCalls appends the calls of an encoded hawserv1.ExchangeRequest to calls.
-func readCalls(calls []envelope, m []byte) (_ []envelope, canceled []uint64, err error) {
+// readCalls checks an encoded hawserv1.ExchangeRequest, and returns its calls one at a time. A list
+// of them could take 44 times the memory of the message.
+func readCalls(m []byte) (calls iter.Seq[envelope], canceled []uint64, err error) {
 	var rest []byte
 	callsOK := true
 	ok := fields(m, func(tag uint64, whole []byte, _ uint64, call []byte) {
@@ -70,15 +72,22 @@ func readCalls(calls []envelope, m []byte) (_ []envelope, canceled []uint64, err
 			rest = append(rest, whole...)
 			return
 		}
-		var e envelope
-		callsOK = callsOK && fields(call, e.take)
-		calls = append(calls, e)
+		callsOK = callsOK && fields(call, new(envelope).take)
 	})
 	var others hawserv1.ExchangeRequest
 	if !ok || !callsOK || proto.Unmarshal(rest, &others) != nil {
 		return nil, nil, errEnvelope
 	}
-	return calls, others.GetCanceled(), nil
+	return func(yield func(envelope) bool) {
+		wanted := true
+		fields(m, func(tag uint64, _ []byte, _ uint64, call []byte) {
+			if wanted && tag == tagCall {
+				var e envelope
+				fields(call, e.take)
+				wanted = yield(e)
+			}
+		})
+	}, others.GetCanceled(), nil
 }
 
 func (e *envelope) take(tag uint64, _ []byte, number uint64, value []byte) {

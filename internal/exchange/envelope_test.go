@@ -24,17 +24,21 @@ func FuzzReadCalls(f *testing.F) {
 	f.Add(append(slices.Clone(seed), 2<<3, 7, 9<<3, 1, 1<<3, 1)) // a number that is not packed, and unknown fields
 	f.Add(seed[:len(seed)-1])
 	f.Fuzz(func(t *testing.T, m []byte) {
-		calls, canceled, err := readCalls(nil, m)
+		calls, canceled, err := readCalls(m)
 		var want hawserv1.ExchangeRequest
 		if proto.Unmarshal(m, &want) != nil {
 			return
 		}
-		same := slices.EqualFunc(calls, want.GetCalls(), func(e envelope, c *hawserv1.ExchangeCall) bool {
+		if err != nil {
+			t.Fatalf("%v; want %v", err, &want)
+		}
+		read := slices.Collect(calls)
+		same := slices.EqualFunc(read, want.GetCalls(), func(e envelope, c *hawserv1.ExchangeCall) bool {
 			return e.number == c.GetNumber() && e.timeout == c.GetTimeout() && string(e.method) == c.GetMethod() &&
 				bytes.Equal(e.request, c.GetRequest()) && string(e.trace) == c.GetTrace()
 		})
-		if err != nil || !same || !slices.Equal(canceled, want.GetCanceled()) {
-			t.Errorf("read %v, %v, %v; want %v", calls, canceled, err, &want)
+		if !same || !slices.Equal(canceled, want.GetCanceled()) {
+			t.Errorf("read %v, %v; want %v", read, canceled, &want)
 		}
 	})
 }
@@ -42,9 +46,33 @@ func FuzzReadCalls(f *testing.F) {
 // Claim: a message or a call that is cut off is refused.
 func TestReadCalls_RefusesWhatIsCutOff(t *testing.T) {
 	for _, m := range [][]byte{{tagCall, 5, tagNumber}, {tagCall, 2, tagMethod, 1}, {2<<3 | 2, 1, 0x80}} {
-		if _, _, err := readCalls(nil, m); err == nil {
+		if _, _, err := readCalls(m); err == nil {
 			t.Errorf("%x was read", m)
 		}
+	}
+}
+
+// Claim: the memory for reading a message does not grow with the number of its calls.
+func TestReadCalls_TakesNoMemoryForEachCall(t *testing.T) {
+	const empty = 50_000
+	m := bytes.Repeat([]byte{tagCall, 0}, empty)
+	allocations := testing.AllocsPerRun(5, func() {
+		calls, _, err := readCalls(m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		read := 0
+		for range calls {
+			if read++; read == empty-1 {
+				break
+			}
+		}
+		if read != empty-1 {
+			t.Errorf("read %d calls", read)
+		}
+	})
+	if allocations > 10 {
+		t.Errorf("%v allocations", allocations)
 	}
 }
 

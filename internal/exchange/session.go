@@ -65,7 +65,6 @@ type task struct {
 
 // receive takes calls until the client ends the stream, or it breaks.
 func (x *session) receive() error {
-	var calls []envelope
 	for {
 		var m raw
 		err := x.stream.RecvMsg(&m)
@@ -75,8 +74,8 @@ func (x *session) receive() error {
 		if err != nil {
 			return err //nolint:wrapcheck // nobody is there to read it
 		}
-		var canceled []uint64
-		if calls, canceled, err = readCalls(calls[:0], m.encoded); err != nil {
+		calls, canceled, err := readCalls(m.encoded)
+		if err != nil {
 			return err
 		}
 		x.mu.Lock()
@@ -86,7 +85,7 @@ func (x *session) receive() error {
 			}
 		}
 		x.mu.Unlock()
-		for _, c := range calls {
+		for c := range calls {
 			select {
 			case x.places <- struct{}{}:
 			case <-x.stream.Context().Done():
@@ -96,7 +95,6 @@ func (x *session) receive() error {
 				x.answer(appendRefusal(nil, c.number, refusal))
 			}
 		}
-		clear(calls)
 	}
 }
 
