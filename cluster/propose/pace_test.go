@@ -5,6 +5,7 @@ package propose
 
 import (
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,6 +19,7 @@ const entryTime = 4 * time.Millisecond
 // paced runs test in virtual time, with a leader whose entries are applied after took.
 func paced(t *testing.T, took time.Duration, test func(t *testing.T, r *rig)) {
 	t.Helper()
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // for the race detector; see .ci/race
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, func(c *Config) { c.fullCommands = defaultFullCommands })
 		defer r.Close()

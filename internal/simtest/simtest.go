@@ -37,6 +37,10 @@ var loopback atomic.Pointer[simnet.Host]
 func Bubble(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	t.Setenv("SIMTEST", "bubble") // panics in a parallel test
+	if raceDetector {
+		// The detector crashes when two processors run timers of one bubble at once (Go 1.26).
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
 	machine := http.DefaultClient.Transport
 	http.DefaultClient.Transport = &http.Transport{DialContext: dial, DisableKeepAlives: true, DisableCompression: true}
 	virtual.Time = true
@@ -57,8 +61,8 @@ func Bubble(t *testing.T, f func(t *testing.T)) {
 	})
 }
 
-// Run is [Bubble], except under the race detector, which can crash in a bubble. There f runs in
-// parallel with other tests, in real time and on real sockets.
+// Run is [Bubble], except under the race detector. There f runs in parallel with other tests, in
+// real time, on all processors and on real sockets.
 func Run(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	if !raceDetector {
