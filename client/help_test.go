@@ -72,7 +72,7 @@ func wantNumber(t *testing.T, v hawser.Version, err error, number uint64) {
 	}
 }
 
-var bubble = simtest.Bubble
+var bubble = simtest.Run
 
 // goroutines returns how many goroutines the bubble of its caller has. The
 // runtime's own count is of the whole process, and has those that are about to

@@ -32,9 +32,9 @@ import (
 // loopback is the network of the bubble that runs, nil if none does.
 var loopback atomic.Pointer[simnet.Host]
 
-// Bubble runs f in a bubble of testing/synctest. It panics in a parallel test: the process pools
+// Run runs f in a bubble of testing/synctest. It panics in a parallel test: the process pools
 // compressors with channels, which only the bubble that made them may use.
-func Bubble(t *testing.T, f func(t *testing.T)) {
+func Run(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	t.Setenv("SIMTEST", "bubble") // panics in a parallel test
 	if raceDetector {
@@ -59,16 +59,4 @@ func Bubble(t *testing.T, f func(t *testing.T)) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist does not join its probes
 		f(t)
 	})
-}
-
-// Run is [Bubble], except under the race detector. There f runs in parallel with other tests, in
-// real time, on all processors and on real sockets.
-func Run(t *testing.T, f func(t *testing.T)) {
-	t.Helper()
-	if !raceDetector {
-		Bubble(t, f)
-		return
-	}
-	t.Parallel()
-	f(t)
 }
