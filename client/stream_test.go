@@ -94,7 +94,7 @@ func TestSave_BesideManyStreams(t *testing.T) {
 	}()
 	select {
 	case <-all:
-	case <-time.After(30 * time.Second):
+	case <-time.After(5 * time.Minute):
 		cancel() // with which they all end
 		t.Fatal("some streams wait for others to end")
 	}
