@@ -56,6 +56,8 @@ type progress struct {
 	verdict verdict
 	// open says that an attempt may have been executed.
 	open bool
+	// heard says that a node has answered an attempt.
+	heard bool
 	// stalled says that an attempt to upload a state ran out of time.
 	stalled bool
 	// A call ends as done, with the refusal final, or with neither. last is the most telling error
@@ -244,6 +246,7 @@ func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met
 func (cl *call) decide(ctx context.Context) callState {
 	v, router := cl.verdict, cl.conn.router
 	code, isSure := hawser.CodeOf(v.err), router.doubt.Load() == nil
+	cl.heard = cl.heard || v.answered
 	// An earlier answer, or a doubt that lasts, says more than that time ran out.
 	if cl.last == nil || ctx.Err() == nil && (isSure || !cl.doubted) && code != hawser.CodeDeadline && code != hawser.CodeCanceled {
 		cl.last = v.err
@@ -294,6 +297,8 @@ func (cl *call) result(ctx context.Context) error {
 	if strangers, _ := cl.conn.router.strangers(); len(strangers) > 0 {
 		code = hawser.CodeUnavailable // the other endpoints do not answer
 		msg += "; not asked, because they belong to another cluster: " + strings.Join(strangers, ", ")
+	} else if !cl.heard && code == hawser.CodeUnavailable {
+		msg = "no node answers; is the cluster running? The call was " + msg
 	}
 	return &hawser.Error{Code: code, Op: cl.op, Key: cl.key, Msg: msg, Err: cause}
 }

@@ -22,11 +22,11 @@ func (r *runner[S]) begin(ctx context.Context) error {
 		switch {
 		case err == nil, errors.Is(err, hawser.ErrNotFound):
 			r.isLater = func(v hawser.Version) bool { return v.Number > a.Head }
-		case ctx.Err() != nil || !transient.Is(err):
+		case ctx.Err() != nil || !transient.Is(err) || isReplaced(err):
 			return err
 		default:
-			if pause == firstPause {
-				r.cfg.Logger.Warn("agent: the store does not say whether the agent is done; it is asked again", "agent", r.cfg.Name, "error", err)
+			if pause == firstPause || pause == maxPause {
+				r.cfg.Logger.Warn("agent: waiting for the cluster", "agent", r.cfg.Name, "error", err)
 			}
 			sleep.For(ctx, pause) // then Show says so
 		}

@@ -83,12 +83,15 @@ func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 		p.Logger = slog.Default()
 	}
 	f := &fleet[S]{Pool: p, client: c, starting: make(chan struct{}, maxStarting), level: shed.Level()}
+	var replaced replacement
 	for ctx.Err() == nil {
 		err := f.serve(ctx)
 		switch {
 		case ctx.Err() != nil:
 		case err != nil && hopeless(err):
 			return err
+		case replaced.isFinal(err):
+			return fmt.Errorf("pool %q: %s: %w", p.Prefix, replacedText, err)
 		case err != nil:
 			f.Logger.Warn("pool: this process runs none of its agents", "prefix", f.Prefix, "error", err)
 			sleep.For(ctx, firstRetry)

@@ -194,8 +194,8 @@ func (c *Config[S]) withDefaults() error {
 //
 // Errors: *StepError with any other of a step; *SchemaError; *QuarantinedError; one that
 // matches hawser.ErrCorrupt when the agent has versions and none is good; that of a save
-// that no repeat can heal, such as hawser.ErrTooLarge. The agent is then free for another
-// instance.
+// that no repeat can heal, such as hawser.ErrTooLarge; hawser.ErrWrongCluster when a cluster on
+// this machine was replaced. The agent is then free for another instance.
 func Run[S any](ctx context.Context, c *client.Client, cfg Config[S], step Step[S]) error {
 	return run(ctx, &runner[S]{cfg: &cfg, client: c, step: step})
 }
@@ -222,6 +222,7 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 		defer claim.Report(&r.reporter)()
 	}
 	defer func() { r.tell(Event{Kind: Ended, Err: err}) }()
+	var replaced replacement
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		began := time.Now()
 		err := r.own(ctx)
@@ -232,6 +233,8 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 			return err
 		case ctx.Err() != nil:
 			return fmt.Errorf("agent %q: stopped, and what it did last is not saved: %w", cfg.Name, err)
+		case replaced.isFinal(err):
+			return fmt.Errorf("agent %q: %s: %w", cfg.Name, replacedText, err)
 		}
 		r.tell(Event{Kind: Lost, Err: err})
 		if claim != nil && over(claim, err) {

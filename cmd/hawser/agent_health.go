@@ -73,7 +73,7 @@ func listHealth(ctx context.Context, conn *client.Client, prefix string, results
 func (p *program) printHealth(list []hawser.InstanceHealth) error {
 	t := newTable("AGENT", "INSTANCE", "ROLE", "STATE", "TREND", "STEPS", "REPORTED", "WHY")
 	for _, h := range list {
-		t.add(h.Agent.Name, h.Instance, roleOf(h), h.State.String(), trendText(h.Trend), number(h.Report.Steps), ageText(h.Age)+" ago", whyText(h))
+		t.add(h.Agent.Name, h.Instance, roleOf(h), h.State.String(), trendText(h.Trend), number(h.Report.Steps), spanText(h.Age)+" ago", whyText(h))
 	}
 	return t.write(p.stdout)
 }
@@ -105,7 +105,7 @@ func (p *program) printResults(list []hawser.InstanceHealth) error {
 	t := newTable("INSTANCE", "AGO", "TOOK", "PROBLEM")
 	for _, h := range list {
 		for _, r := range h.Results {
-			t.add(h.Instance, ageText(r.Age), r.Took.String(), r.Problem)
+			t.add(h.Instance, spanText(r.Age), r.Took.Round(time.Microsecond).String(), r.Problem)
 		}
 	}
 	return t.write(p.stdout)

@@ -69,6 +69,9 @@ func TestProcesses_Health(t *testing.T) {
 		t.Errorf("%+v", h)
 	}
 	out := f.want(t, 0, "", "agent", "health").stdout
+	if strings.Contains(out, "ms ago") {
+		t.Errorf("ages are not in whole seconds:\n%s", out)
+	}
 	if !strings.Contains(out, "unhealthy") || !strings.Contains(out, "failures in a row: out of tokens; waits for the bank") {
 		t.Errorf("health: %s", out)
 	}

@@ -145,6 +145,10 @@ func adviceFor(err error) string {
 	if unknown, ok := errors.AsType[*hawser.UnknownMessageError](err); ok {
 		return "repeat with --request-id " + unknown.ID.String()
 	}
+	if fenced, ok := errors.AsType[*hawser.FencedError](err); ok {
+		return "only the agent's owner may write; to write without a claim, stop the agent's processes and run " +
+			hawser.Suggest("hawser agent unclaim", []string{fenced.Agent.Name}, "--namespace", fenced.Agent.Namespace).InText()
+	}
 	if u, ok := errors.AsType[usage](err); ok {
 		if u.command != "" {
 			return "run " + hawser.Suggest("hawser help", strings.Fields(u.command)).InText() + " for what it takes"

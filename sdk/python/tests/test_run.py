@@ -375,7 +375,7 @@ def test_finds_what_is_transient_below_the_errors_of_libraries(nobody: str) -> N
     busy.status_code = 400
     assert not is_transient(busy)
     assert not is_transient(FileNotFoundError())
-    with pytest.raises(Exception, match="Is a node there") as error:
+    with pytest.raises(Exception, match="no node answers; is the cluster running") as error:
         Hawser(nobody, timeout=0.1).run("x", lambda _: None, start=0)
     assert is_transient(error.value)
 
@@ -416,3 +416,21 @@ def test_a_long_error_fits_into_the_report_of_health(hawser: testing.Server, age
     runner = Runner(hawser, agent.name, lambda _: None, {}, 3, False, None, is_transient, "", {})
     runner._rest(ConnectionError("\N{ROWBOAT}" * 100))
     assert 0 < len(runner._report()["waits_for"].encode()) <= 256
+
+
+@pytest.mark.parametrize("is_lost_first", [False, True])
+def test_ends_when_its_cluster_is_replaced(hawser: testing.Server, agent: Agent, is_lost_first: bool) -> None:
+    """The process notices the new cluster at a save, or at the claim after it has lost the agent."""
+    time.sleep(1)  # a generation is the second in which its cluster was made
+    with testing.server() as new, Hawser(hawser.url) as db:
+
+        def step(turn: Turn[int]) -> None:
+            assert db._transport._endpoints is not new._transport._endpoints, "the agent runs in the new cluster"
+            turn.state += 1
+            if turn.state == 2:
+                db._transport._endpoints = new._transport._endpoints
+                if is_lost_first:
+                    until(lambda: turn.agent.hold.left <= 0)
+
+        with pytest.raises(HawserError, match="the cluster was replaced"):
+            db.run(agent.name, step, start=0)

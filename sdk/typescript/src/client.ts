@@ -54,6 +54,8 @@ export class Hawser {
   readonly sender = new Sender(this);
   /** @internal Whether saves of large states send only what differs. */
   sendsDeltas: boolean;
+  /** @internal Whether all nodes are on this machine. */
+  readonly isLocal: boolean;
   readonly #transport: Transport;
   #instance: string | undefined;
 
@@ -68,7 +70,8 @@ export class Hawser {
       options.timeout ?? 10_000,
       new Proof(options, said),
     );
-    this.sendsDeltas = !this.#transport.isLocal;
+    this.isLocal = this.#transport.isLocal;
+    this.sendsDeltas = !this.isLocal;
     this.keeper = new Keeper(this.#transport);
   }
 

@@ -160,7 +160,7 @@ export class Transport {
       return new HawserError({ code: "outcome_unknown", retry: "same-id", detail }, { cause: error.cause });
     }
     if (reached && error.code !== "outcome_unknown") return error;
-    const detail = `${error.detail}. Is a node there? $HAWSER_URL names others; tried ${this.#urls.join(", ")}`;
+    const detail = `${error.detail}: no node answers; is the cluster running? \`hawser dev\` starts a cluster, and $HAWSER_URL names its nodes; tried ${this.#urls.join(", ")}`;
     return new HawserError({ code: "unavailable", retry: "backoff", detail }, { cause: error.cause });
   }
 }

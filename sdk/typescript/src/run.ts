@@ -271,6 +271,8 @@ export class Runner<S> {
   #voter: Voter | undefined;
   /** The AbortError of the last failed step. */
   #aborted: unknown;
+  /** The generation of the cluster, once it is known. */
+  #generation: string | undefined;
 
   constructor(agent: Agent, step: Step<S>, options: RunOptions<S>) {
     for (const name of ["check", "prepare"] as const) {
@@ -301,7 +303,7 @@ export class Runner<S> {
 
   async #run(): Promise<S> {
     const { signal } = this.#options;
-    const before = (await this.#agent.newest())?.version ?? 0;
+    const before = await this.#begin();
     for (;;) {
       signal?.throwIfAborted();
       try {
@@ -315,8 +317,31 @@ export class Runner<S> {
     }
   }
 
+  /** Notes the cluster's generation, and returns the number of the agent's newest version. */
+  async #begin(): Promise<number> {
+    try {
+      const answer = await this.#agent.db.call("GET", `agents/${this.#agent.name}`);
+      this.#generation = answer.headers.get("Hawser-Seen")?.split(".")[0];
+      return (answer.json() as { version?: Version }).version?.version ?? 0;
+    } catch (error) {
+      if (hasCode(error, "not_found")) return 0;
+      throw error;
+    }
+  }
+
+  /** Refuses to start the agent from the beginning in a cluster that has replaced its cluster on this machine. */
+  #checkCluster({ db, hold, name }: Owned): void {
+    const generation = hold.seen?.split(".")[0];
+    if (generation && this.#generation && generation !== this.#generation && !hold.version && db.isLocal) {
+      const detail = `agent ${name}: the cluster was replaced (\`hawser dev\` keeps nothing without --data-dir); start the program again to work with the new cluster`;
+      throw new HawserError({ code: "wrong_cluster", retry: "never", detail });
+    }
+    this.#generation = generation;
+  }
+
   /** Does steps for as long as this process owns the agent. `before` was the newest version when it came. */
   async #work(own: Owned, before: number): Promise<S> {
+    this.#checkCluster(own);
     if (this.#options.signal) own.stop = AbortSignal.any([own.signal, this.#options.signal]);
     const newest = own.hold.version;
     this.#saved = newest ? await this.#restore(own, newest) : encode(this.#options.start);
@@ -483,7 +508,7 @@ export class Runner<S> {
       } catch (error) {
         if (hasCode(error, "conflict") && error.version?.txn) own.hold.lose(overtaken(error.head));
         this.#check(own);
-        if (hasCode(error, "fenced")) throw new Moved(error.detail);
+        if (hasCode(error, "fenced", "wrong_generation")) throw new Moved(error.detail);
         if (hasCode(error, "not_found")) {
           const others = saving.send.filter(([to, , labels]) => !(labels && answers in labels && to === error.agent));
           const isAnswer = others.length < saving.send.length;

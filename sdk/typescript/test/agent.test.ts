@@ -98,7 +98,7 @@ test("a state of 20 MB, bytes and odd names", async () => {
 
 test("somebody else's server, or none, is named", async () => {
   const nobody = new Hawser({ url: `http://127.0.0.1:${await freeBase(1)}`, timeout: 200 });
-  await assert.rejects(nobody.agent("a").save(1), (error: Error) => /ECONNREFUSED.*Is a node there\?/.test(error.message));
+  await assert.rejects(nobody.agent("a").save(1), (error: Error) => /ECONNREFUSED.*is the cluster running\?/.test(error.message));
   assert.throws(() => new Hawser({ url: "http://x/path" }), { code: "invalid" });
   assert.throws(() => new Hawser("http://x/path"), { code: "invalid" });
 });

@@ -183,7 +183,8 @@ class Transport:
         elif isinstance(error, OutcomeUnknown) or (type(error) is Unavailable and error.__cause__):
             nodes = ", ".join(endpoint.url for endpoint in self._endpoints)
             final = Unavailable(
-                f"{error.detail}. Is a node there? `python -m hawserdb.dev` starts one, $HAWSER_URL names others; tried {nodes}"
+                f"{error.detail}: no node answers; is the cluster running? "
+                f"`hawser dev` or `python -m hawserdb.dev` starts a cluster, and $HAWSER_URL names its nodes; tried {nodes}"
             )
         else:
             return error

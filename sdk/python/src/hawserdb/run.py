@@ -25,7 +25,7 @@ from .hold import Hold, held
 from .message import ANSWER_TO, ANSWERS, Message, Messages
 from .question import Questions
 from .transient import is_transient as is_transient
-from .version import FINISHED, Version
+from .version import FINISHED, AgentInfo, Version
 from .votes import TIMEOUT, Prepare, Voter
 
 if TYPE_CHECKING:
@@ -48,6 +48,11 @@ def require_functions(**functions: object) -> None:
     for name, function in functions.items():
         if function is not None and not callable(function):
             raise TypeError(f"{name}= takes one function, not {function!r}")
+
+
+def _generation(seen: str | None) -> int:
+    """Return the cluster's generation in a header Hawser-Seen, 0 for none."""
+    return int((seen or "0").partition(".")[0])
 
 
 class Turn(Generic[S]):
@@ -250,6 +255,7 @@ class Runner(Generic[S]):
         self._hold: Hold | None = None
         self._voter: Voter | None = None
         self._stopped = False
+        self._generation = 0  # of the cluster; 0 while it is not known
 
     def run(self) -> S:
         """Do steps, or wait while another process does them, until the agent is done."""
@@ -258,7 +264,8 @@ class Runner(Generic[S]):
 
     def _run(self) -> S:
         try:
-            self._since = self._agent.show().head
+            answer = self._agent._db.call("GET", "agents/" + self._agent.name)
+            self._since, self._generation = AgentInfo.of(answer.json()).head, _generation(answer.headers.get("Hawser-Seen"))
         except NotFound:
             self._since = 0
         while True:
@@ -290,6 +297,7 @@ class Runner(Generic[S]):
 
     def _work(self, own: Owned) -> S:
         """Do steps for as long as this process owns the agent."""
+        self._check_cluster(own)
         newest = Version.of(own.hold._grant["version"]) if own.head else None
         self._saved = self._restore(own, newest) if newest else self._begin
         if newest and self._is_finished(newest):
@@ -318,6 +326,17 @@ class Runner(Generic[S]):
             pulse.saved()
             if done:
                 return self._decode()
+
+    def _check_cluster(self, own: Owned) -> None:
+        """Refuse to start the agent from the beginning in a cluster that has replaced its cluster on this machine."""
+        generation = _generation(own.hold._seen)
+        if generation and self._generation not in (0, generation) and not own.head and own._db._transport.is_local:
+            raise HawserError(
+                f"agent {own.name!r}: the cluster was replaced (`hawser dev` keeps nothing without --data-dir); "
+                "start the program again to work with the new cluster",
+                code="wrong_cluster",
+            )
+        self._generation = generation
 
     def _do(self, turn: Turn[S]) -> bool:
         """Do a step, and report whether it was the last."""
@@ -427,6 +446,8 @@ class Runner(Generic[S]):
                     raise
             except HawserError as error:
                 self._check(own)
+                if error.code == "wrong_generation":  # the claim is of the cluster before
+                    raise _Moved(error.detail) from error
                 if isinstance(error, Conflict) and error.version and error.version.txn:
                     own.hold._lose(f"version {error.head}, for which an earlier owner voted, has to be loaded first")
                     self._check(own)
