@@ -206,6 +206,18 @@ screenshots: # take the pictures of docs/console.md anew (needs Node.js and Chro
 released: # record what the checked-out commit offers, in testdata/released
 	bash .ci/record '$(PYTHON_DIR)'
 
+deb: # build the .deb for this machine into dist/
+	$(PYTHON) packaging/release.py dist deb
+
+rpm: # build the .rpm for this machine into dist/
+	$(PYTHON) packaging/release.py dist rpm
+
+image: # build the container image of the program, for this machine
+	$(PYTHON) packaging/images.py hawser
+
+wheel: # build the Python package, and the program hawser in a package for this machine, into dist/
+	$(PYTHON) -m pip wheel --no-deps --wheel-dir dist ./sdk/python ./sdk/python/server
+
 wheels: # build the Python package, and the program hawser in packages for five systems, into dist/
 	$(PYTHON) -m pip wheel --no-deps --wheel-dir dist ./sdk/python
 	$(PYTHON) sdk/python/server/wheels.py dist

@@ -35,6 +35,20 @@ func TestHygiene_LicenceHeaders(t *testing.T) {
 	}
 }
 
+// Claim: every package for pip and npm has a copy of the licence. These tools pack no file from
+// outside the package's folder.
+func TestHygiene_PackagesHaveTheLicence(t *testing.T) {
+	manifests, err := filepath.Glob("sdk/*/package.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, manifest := range append(manifests, "sdk/python/pyproject.toml") {
+		if file := filepath.Join(filepath.Dir(manifest), "LICENSE"); read(t, file) != read(t, "LICENSE") {
+			t.Errorf("%s is no copy of LICENSE", file)
+		}
+	}
+}
+
 // Claim: every package says what it is, in one place.
 func TestHygiene_PackageDocs(t *testing.T) {
 	docs := map[string][]string{} // folder -> files with a package comment

@@ -72,7 +72,12 @@ func newDocument() object {
 			"description": "The HTTP API of every node. The name of an agent stands at the end of a path, with its slashes as they are.",
 		},
 		"servers": []object{{"url": "http://127.0.0.1:7480"}},
-		"paths":   paths, "components": object{"schemas": d.schemas},
+		// The empty requirement is for clusters without access control, and for client certificates.
+		"security": []object{{"token": []string{}}, {}},
+		"paths":    paths,
+		"components": object{"schemas": d.schemas, "securitySchemes": object{"token": object{
+			"type": "http", "scheme": "bearer", "description": "a token of `hawser token create`, for clusters with access control",
+		}}},
 	}
 }
 

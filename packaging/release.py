@@ -6,6 +6,7 @@
 For each system an archive with the program and a list of its parts (SBOM), for Linux also a .deb,
 an .rpm and a container image, and SHA256SUMS. SIGNING_KEY names a key of SSH that signs the sums.
 The same commit, Go and Python give the same bytes, but for images.
+``python release.py FOLDER deb`` (or ``rpm``) builds only that package, for this machine.
 """
 
 from __future__ import annotations
@@ -47,20 +48,35 @@ def release(folder: Path, systems: list[tuple[str, str]]) -> None:
 
 def build(target: Path, staged: Path, system: str, processor: str) -> list[Path]:
     """Build all for one system, and return the files: target with a suffix each."""
-    program = stage(staged, system, processor)
-    for path in staged.rglob("*"):  # nfpm takes modes and times from here
-        path.chmod(0o755 if path.is_dir() or path == program else 0o644)
-        os.utime(path, (committed(), committed()))
+    program = prepare(staged, system, processor)
     parts = target.with_name(f"{target.name}.cdx.json")
     run(GO, "run", CYCLONEDX, "bin", "-json", "-noserial", "-version", f"v{version()}", "-output", parts, program)
     if system == "windows":
         return [parts, write_zip(target.with_name(f"{target.name}.zip"), members(staged, target.name), committed())]
     made = [parts, write_tar(target.with_name(f"{target.name}.tar.gz"), members(staged, target.name), committed())]
     if system == "linux":
-        variables = {"HAWSER": str(staged), "ARCH": processor, "VERSION": version(), "SOURCE_DATE_EPOCH": str(committed())}
-        made += [package(target.with_name(f"{target.name}.{kind}"), kind, variables) for kind in ("deb", "rpm")]
+        made += [package(target.with_name(f"{target.name}.{kind}"), kind, staged, processor) for kind in ("deb", "rpm")]
         made.append(images.save(target.with_name(f"{target.name}.image.tar"), f"hawser:{version().replace('+', '-')}", processor))
     return made
+
+
+def build_one(folder: Path, kind: str) -> Path:
+    """Build only the .deb or the .rpm for the processor of this machine, and return it."""
+    folder.mkdir(parents=True, exist_ok=True)
+    processor = run(GO, "env", "GOHOSTARCH").strip()
+    with tempfile.TemporaryDirectory() as staged:
+        prepare(Path(staged), "linux", processor)
+        return package(folder / f"hawser_{version()}_linux_{processor}.{kind}", kind, Path(staged), processor)
+
+
+def prepare(staged: Path, system: str, processor: str) -> Path:
+    """Stage the program with the modes and times that nfpm copies, and return where the program is."""
+    program = stage(staged, system, processor)
+    at = committed()
+    for path in staged.rglob("*"):
+        path.chmod(0o755 if path.is_dir() or path == program else 0o644)
+        os.utime(path, (at, at))
+    return program
 
 
 def members(staged: Path, name: str) -> list[tuple[str, int, bytes]]:
@@ -97,12 +113,16 @@ def write_zip(file: Path, members: list[tuple[str, int, bytes]], committed: int)
     return file
 
 
-def package(file: Path, kind: str, variables: dict[str, str]) -> Path:
+def package(file: Path, kind: str, staged: Path, processor: str) -> Path:
     """Have nfpm write a package as nfpm.yaml describes it, and return it."""
+    variables = {"HAWSER": str(staged), "ARCH": processor, "VERSION": version(), "SOURCE_DATE_EPOCH": str(committed())}
     run(GO, "run", NFPM, "package", "--config", "packaging/nfpm.yaml", "--packager", kind, "--target", file, **variables)
     return file
 
 
 if __name__ == "__main__":
-    chosen = [(system, processor) for system, processor in SYSTEMS if f"{system}/{processor}" in sys.argv[2:]]
-    release(Path(sys.argv[1]).resolve(), chosen or list(SYSTEMS))
+    if sys.argv[2:] in (["deb"], ["rpm"]):
+        print(build_one(Path(sys.argv[1]).resolve(), sys.argv[2]))
+    else:
+        chosen = [(system, processor) for system, processor in SYSTEMS if f"{system}/{processor}" in sys.argv[2:]]
+        release(Path(sys.argv[1]).resolve(), chosen or list(SYSTEMS))
