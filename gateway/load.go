@@ -34,6 +34,8 @@ const (
 	step     = 64 << 10
 	// longPatience is for each step of a long answer: the kernel takes no more until it has sent a megabyte or two.
 	longPatience = time.Minute
+	// brisk is the time, beside patience, in which a body must be on course to arrive to keep room for its rest.
+	brisk = time.Minute
 )
 
 // load bounds what requests hold together. One identity gets seven eighths of what the others have left.
@@ -118,9 +120,18 @@ func (s *share) end() {
 	}
 }
 
-// readBody reads a body of at most limit bytes. A client gets memory for one piece, and when it has
-// sent that, for all that it has announced, or the answer that there is none. After an error the time for the rest stays
-// bounded: the server reads it before it answers.
+// roomFor returns the memory for a body of which sent bytes have taken so long. A client gets one piece,
+// and when it has sent that, all that it has announced. A slow one gets twice what it has sent, or a few
+// of them would keep other large states out for hours.
+func roomFor(sent int, announced int64, took time.Duration) int {
+	if sent >= piece && announced > 0 && (took-patience).Seconds() < brisk.Seconds()*float64(sent)/float64(announced) {
+		return int(announced) + 1 // one more, to meet the end
+	}
+	return max(2*sent, piece)
+}
+
+// readBody reads a body of at most limit bytes, or answers that there is no room for it. After an error
+// the time for the rest stays bounded: the server reads it before it answers.
 func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]byte, error) {
 	if r.ContentLength > int64(limit) {
 		return nil, tooLarge(r, limit)
@@ -131,16 +142,13 @@ func readBody(w http.ResponseWriter, r *http.Request, s *share, limit int) ([]by
 	}
 	control, tracked := http.NewResponseController(w), progressOf(r.Context())
 	var body []byte
-	for due := 0; ; {
-		if len(body) == cap(body) {
-			bigger := min(max(2*cap(body), piece), expected+1) // one more, to meet the end
-			if r.ContentLength >= 0 && body != nil {
-				bigger = expected + 1
-			}
-			if err := s.grow(bigger - cap(body)); err != nil {
+	for due, began := 0, time.Now(); ; {
+		if room := min(roomFor(len(body), r.ContentLength, time.Since(began)), expected+1); len(body) == cap(body) || room < cap(body) {
+			if err := s.grow(room - cap(body)); err != nil {
 				return nil, err
 			}
-			body = append(make([]byte, 0, bigger), body...)
+			s.shrink(max(cap(body)-room, 0))
+			body = append(make([]byte, 0, room), body...)
 		}
 		if len(body) >= due {
 			_ = control.SetReadDeadline(time.Now().Add(patience)) // fails where a test serves without a connection

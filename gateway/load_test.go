@@ -111,6 +111,48 @@ func TestReadBody_RefusesALargeOneAtOnce(t *testing.T) {
 	}
 }
 
+// Claim: a body that comes slowly gives back the room for its rest, and still arrives whole.
+func TestReadBody_SlowOneLeavesRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const room, size = 16 * piece, 12 * piece
+		l, state := newLoad(2, room), strings.Repeat("abc", size/3)
+		read := func(body io.Reader) error {
+			s, _ := l.begin("")
+			defer s.end()
+			r := httptest.NewRequest(http.MethodPut, "/v1/state/x", body)
+			r.ContentLength = size
+			got, err := readBody(httptest.NewRecorder(), r, s, size)
+			if err == nil && string(got) != state {
+				err = errors.New("other bytes arrived")
+			}
+			return err
+		}
+		body, sender := io.Pipe()
+		slow := make(chan error)
+		go func() { slow <- read(body) }()
+		sent := 0
+		send := func(after time.Duration, n int) {
+			time.Sleep(after)
+			_, _ = io.WriteString(sender, state[sent:sent+n]) // the reader tells of errors
+			sent += n
+			synctest.Wait()
+		}
+		send(0, piece)
+		send(patience-time.Second, step)
+		if err := read(strings.NewReader(state)); !errors.Is(err, hawser.ErrOverloaded) {
+			t.Errorf("beside one that has just begun: %v", err)
+		}
+		send(patience-time.Second, step)
+		if err := read(strings.NewReader(state)); err != nil {
+			t.Errorf("beside a slow one: %v", err)
+		}
+		send(0, size-sent)
+		if err := errors.Join(sender.Close(), <-slow); err != nil || !l.bytes.Take("", room) {
+			t.Errorf("the slow one: %v, or it keeps room", err)
+		}
+	})
+}
+
 // pipes is a listener for connections in memory.
 type pipes chan net.Conn
 
