@@ -10,6 +10,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -19,6 +20,10 @@ import (
 	"github.com/hawserdb/hawser/internal/record"
 	"github.com/hawserdb/hawser/internal/wire"
 )
+
+// longestReserved is how long a save keeps room for parts that it has only announced: twice what the largest
+// state takes at the slowest pace of a leader. A few slow senders would else keep others out for hours.
+const longestReserved = 2 * time.Minute
 
 // assemble takes a save in parts at the leader: it stages the parts while it
 // verifies them, and then saves.
@@ -32,7 +37,9 @@ func (b *Backend) assemble(ctx context.Context, in incoming) (*hawserv1.SaveResp
 		if !b.staging.Take("", int(c.Size)) {
 			return nil, &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Msg: "the cluster takes as many large states as it can; repeat it after a while"}
 		}
-		defer b.staging.Release("", int(c.Size))
+		release := sync.OnceFunc(func() { b.staging.Release("", int(c.Size)) })
+		defer release()
+		defer time.AfterFunc(longestReserved, release).Stop()
 	}
 	upload := uploadOf(in.command)
 	content, err := newCollector(in.command, in.first.GetSave().GetPayload().GetParts())

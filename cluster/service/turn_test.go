@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/record"
@@ -113,4 +114,37 @@ func TestSaveParts_RefusedAtOnceWithoutRoom(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+// slowly is a stream that takes longestReserved for each message but the first.
+type slowly struct{ *received }
+
+func (s slowly) Recv() (*hawserv1.SavePartsRequest, error) {
+	if s.read > 0 {
+		time.Sleep(longestReserved)
+	}
+	return s.received.Recv()
+}
+
+// Claim: a slow save does not keep others out for long, is saved all the same, and gives its room back once.
+func TestSaveParts_SlowOneLeavesRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := start(t)
+		state := noise(3*record.PartSize, 1)
+		staging := s.backend.Load().staging
+		staging.Take("", history.MaxStaged-len(state))
+		slow := make(chan error)
+		go func() { slow <- s.SaveParts(slowly{&received{ctx: t.Context(), messages: inParts("slow", state, 0)}}) }()
+		time.Sleep(longestReserved - time.Second)
+		if _, err := saveParts(t, s, inParts("a", state, 0)); !errors.Is(err, hawser.ErrOverloaded) {
+			t.Errorf("at first: %v", err)
+		}
+		time.Sleep(2 * time.Second)
+		if _, err := saveParts(t, s, inParts("a", state, 0)); err != nil {
+			t.Errorf("later: %v", err)
+		}
+		if err := <-slow; err != nil || staging.Take("", len(state)+1) {
+			t.Errorf("the slow one: %v, or there is too much room", err)
+		}
+	})
 }
