@@ -245,7 +245,8 @@ func (p *program) printNext(c *cli.Context, view recoverView) error {
 		_, err = fmt.Fprintf(p.stdout, "\nNothing was changed. To go on from %s, add --%s and a new directory:\n  %s\n",
 			escape(view.Best), flagInto, hawser.Suggest("hawser cluster recover", c.Args().Slice(), append(keyArguments(c), "--"+flagInto, "NEW-DIR")...))
 	} else {
-		_, err = fmt.Fprintf(p.stdout, "\nmade %s, node %s of the new cluster %s\nStart it with %s, then the other nodes with empty data directories and its peer address in --join.\n",
+		_, err = fmt.Fprintf(p.stdout, "\nmade %s, node %s of the new cluster %s\nStart it with the old node's settings (or --bootstrap-expect 1) and %s,\n"+
+			"then the other nodes with empty data directories and its peer address in --join.\n",
 			escape(view.New.Directory), view.New.Node, view.New.Cluster,
 			quoted(append([]string{"--name", membership.NodeName(view.New.Node), "--data-dir", view.New.Directory}, keyArguments(c)...)))
 	}

@@ -113,7 +113,9 @@ func TestOperator_DrillAfterRecovery(t *testing.T) {
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
 	}
-	f.want(t, codeOK, "", "cluster", "recover", dir, "--into", dir+".new", "--yes")
+	if made := f.want(t, codeOK, "", "cluster", "recover", dir, "--into", dir+".new", "--yes").stdout; !strings.Contains(made, "--bootstrap-expect 1") {
+		t.Errorf("the new node would not start as it says: %s", made)
+	}
 	for _, move := range [][2]string{{dir, dir + ".lost"}, {dir + ".new", dir}} {
 		if err := os.Rename(move[0], move[1]); err != nil {
 			t.Fatal(err)
