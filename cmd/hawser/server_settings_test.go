@@ -120,7 +120,7 @@ func TestSettings_CheckOfAGoodFile(t *testing.T) {
 		t.Errorf("the data directory: %v", err)
 	}
 	got = command(t, nil, "server", "--check", "--config", file, "--backup-every", "1h")
-	if got.code != codeOK || !strings.Contains(got.stderr, "--backup-to, their place, is missing") {
+	if got.code != codeOK || !strings.Contains(got.stderr, "--backup-to is missing") {
 		t.Errorf("archives without a place: %+v", got)
 	}
 }
