@@ -168,9 +168,9 @@ func TestTable_SaysWhatIsMissing(t *testing.T) {
 	}
 }
 
-// Claim: the manual has the page and the picture of its results, as "-again" writes them.
+// Claim: the folder results has the page and the picture of its results, as "-again" writes them.
 func TestAgain_WritesTheManual(t *testing.T) {
-	const manual = "../docs"
+	const manual = "results"
 	dir := t.TempDir()
 	results, err := os.ReadFile(filepath.Join(manual, "peers.json"))
 	if err != nil {
@@ -188,7 +188,7 @@ func TestAgain_WritesTheManual(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := os.ReadFile(filepath.Join(manual, name)); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("docs/%s is not of its results (%v): go run . -again -out ../docs", name, err)
+			t.Errorf("results/%s is not of its results (%v): go run . -again -out results", name, err)
 		}
 	}
 }
