@@ -59,6 +59,9 @@ func (v *Verdict) numbers(ops []history.Op) map[string][]history.Op {
 			v.add("an epoch is two clients': %s\n  and %s", describe(other), describe(op))
 		}
 		owners[at] = op
+		if op.Paused && op.Sure == 0 {
+			continue // it learned of its grant when that was over, and never counted on it
+		}
 		owned[op.Agent] = append(owned[op.Agent], op)
 	}
 	for _, list := range owned {

@@ -169,7 +169,7 @@ type Op struct {
 	// the one under which it waited when that was seen.
 	To    string `json:"to,omitempty"`
 	Lease string `json:"lease,omitempty"`
-	// Sure is when it was last certain that it owned it, 0 for never after Call.
+	// Sure is when it was last certain that it owned it, 0 for never.
 	Sure time.Duration `json:"sure,omitempty"`
 	// Paused: the client stood still for a while, and could not notice an end.
 	Paused bool `json:"paused,omitempty"`

@@ -31,6 +31,11 @@ const (
 // which is before it is given back.
 func own(ctx context.Context, r *history.Recorder, id int, agent string, h held) (end func()) {
 	op := r.Begin(history.Op{Client: id, Kind: history.Own, Agent: agent, Epoch: number(h)})
+	if h.Do(ctx, nothing) == nil {
+		op.Sure = op.Call
+	} else {
+		op.Paused = true // the process stood still between the grant and now
+	}
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)

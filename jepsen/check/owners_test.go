@@ -1,0 +1,24 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package check
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/jepsen/history"
+)
+
+// Claim: a process that wakes up with a grant that is over breaks nothing, unless it counts on the
+// grant. The simulator's seed 127024702 had this history.
+func TestOwners_GrantThatArrivesLate(t *testing.T) {
+	current := history.Op{Kind: history.Own, Client: 2, Epoch: 13, Call: time.Second, Sure: 3 * time.Second, Return: 3 * time.Second}
+	for certain, broken := range map[time.Duration]bool{0: false, 2 * time.Second: true} {
+		woken := history.Op{Kind: history.Own, Client: 1, Epoch: 9, Call: 2 * time.Second, Sure: certain, Return: 2*time.Second + 1, Paused: true}
+		var v Verdict
+		if v.owners([]history.Op{current, woken}); (len(v.Violations) > 0) != broken {
+			t.Errorf("certain until %v: %v", certain, v.Violations)
+		}
+	}
+}
