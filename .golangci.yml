@@ -39,7 +39,7 @@ linters:
     - usetesting
     - wastedassign
   settings:
-    # Who may import what, file by file. hygiene_test.go checks the same picture
+    # Who may import what, file by file. internal/repotest checks the same picture
     # on whole dependency trees.
     depguard:
       rules:

@@ -184,7 +184,7 @@ vet: # run go vet
 	@for module in $(MODULES); do (set -x; $(GO) -C $$module vet ./...); done
 
 deps-check: # hold the imports and the pins to the picture in ARCHITECTURE.md
-	$(GO) test -count=1 -v -run '^TestDependencies' .
+	$(GO) test -count=1 -v -run '^TestDependencies' ./internal/repotest
 
 # Files that are generated and committed.
 
@@ -203,7 +203,7 @@ screenshots: # take the pictures of docs/console.md anew (needs Node.js and Chro
 
 # Releases.
 
-released: # record what the checked-out commit offers, in testdata/released
+released: # record what the checked-out commit offers, in internal/released/testdata
 	bash .ci/record '$(PYTHON_DIR)'
 
 deb: # build the .deb for this machine into dist/

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package released compares what is built with what was released. Each released commit has a
-// folder of recordings in testdata/released. A list there holds one promise a line: a
+// folder of recordings in internal/released/testdata. A list there holds one promise a line: a
 // function, a flag, a field of a message. Later versions keep every line.
 //
 // "make released" records the checked-out commit. Nobody edits a recording.
@@ -28,7 +28,7 @@ func Dir(t testing.TB) string {
 	t.Helper()
 	for root := "."; len(root) < 100; root = filepath.Join(root, "..") {
 		if _, err := os.Stat(filepath.Join(root, "go.mod")); err == nil {
-			return filepath.Join(root, "testdata", "released")
+			return filepath.Join(root, "internal", "released", "testdata")
 		}
 	}
 	t.Fatal("the test does not run inside the module")

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package hawser_test
+package repotest
 
 import (
 	"slices"
@@ -14,6 +14,7 @@ import (
 // Claim: a program that was written against the released packages still compiles.
 // Method: a line for each exported name, as the compiler has written it down.
 func TestReleased_GoAPI(t *testing.T) {
+	t.Chdir(root)
 	released.Keep(t, "go.txt", listAPI(t))
 }
 

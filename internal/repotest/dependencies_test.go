@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package hawser_test
+package repotest
 
 import (
 	"bytes"
@@ -21,7 +21,10 @@ import (
 	"github.com/hawserdb/hawser/internal/long"
 )
 
-const module = "github.com/hawserdb/hawser"
+const (
+	module = "github.com/hawserdb/hawser"
+	root   = "../.." // the folder of the module
+)
 
 // arrows is the dependency picture: a package and those below it never
 // depend, directly or through others, on anything with a forbidden prefix.
@@ -95,6 +98,7 @@ var pins = map[string]string{
 // arrows of ARCHITECTURE.md. Method: the whole dependency tree of each, as
 // the go command sees it, test files left out.
 func TestDependencies_FollowTheArrows(t *testing.T) {
+	t.Chdir(root)
 	g := listPackages(t)
 	for _, a := range arrows {
 		packages := g.below(a.name)
@@ -114,6 +118,7 @@ func TestDependencies_FollowTheArrows(t *testing.T) {
 // Claim: a library that is wrapped is imported by its wrapper alone, so that
 // its types and traps stay in one place.
 func TestDependencies_LibrariesStayAtHome(t *testing.T) {
+	t.Chdir(root)
 	g := listPackages(t)
 	for _, p := range slices.Sorted(maps.Keys(g)) {
 		if !hasPrefix(p, module) {
@@ -136,6 +141,7 @@ func TestDependencies_LibrariesStayAtHome(t *testing.T) {
 // compiled packages of the program, in which a method of Pebble's B-tree stands for all such code.
 func TestDependencies_PebbleIsCompiledOnce(t *testing.T) {
 	long.Medium(t)
+	t.Chdir(root)
 	var compilers []string
 	for line := range strings.Lines(string(goCommand(t, "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./cmd/hawser"))) {
 		path, object, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -174,6 +180,7 @@ func TestDependencies_CheckerFindsPaths(t *testing.T) {
 // Claim: go.mod names the versions that were tested together, and a user can
 // `go install` the binary (replace and exclude forbid that).
 func TestDependencies_PinsHold(t *testing.T) {
+	t.Chdir(root)
 	var mod struct {
 		Require          []struct{ Path, Version string }
 		Replace, Exclude []any
@@ -201,6 +208,7 @@ func TestDependencies_PinsHold(t *testing.T) {
 
 // Claim: every module that we import ourselves has its reason on record.
 func TestDependencies_HaveAReason(t *testing.T) {
+	t.Chdir(root)
 	var mod struct {
 		Require []struct {
 			Path     string
@@ -222,6 +230,7 @@ func TestDependencies_HaveAReason(t *testing.T) {
 // source and no environment, because replicas must agree. Method: the syntax
 // of every file that is built into them.
 func TestDependencies_MachineIsDeterministic(t *testing.T) {
+	t.Chdir(root)
 	for _, pattern := range []string{"fsm/*.go", "fsm/*/*.go", "txn/*.go"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil {

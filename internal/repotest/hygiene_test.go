@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package hawser_test
+package repotest
 
 import (
 	"fmt"
@@ -21,6 +21,7 @@ import (
 // Claim: every source file that people write says whose it is and under which
 // licence.
 func TestHygiene_LicenceHeaders(t *testing.T) {
+	t.Chdir(root)
 	const owner, licence = "Copyright 2026 The Hawser Authors\n", "SPDX-License-Identifier: Apache-2.0\n"
 	for _, file := range tree(t, ".go", ".proto") {
 		text := read(t, file)
@@ -38,6 +39,7 @@ func TestHygiene_LicenceHeaders(t *testing.T) {
 // Claim: every package for pip and npm has a copy of the licence. These tools pack no file from
 // outside the package's folder.
 func TestHygiene_PackagesHaveTheLicence(t *testing.T) {
+	t.Chdir(root)
 	manifests, err := filepath.Glob("sdk/*/package.json")
 	if err != nil {
 		t.Fatal(err)
@@ -51,6 +53,7 @@ func TestHygiene_PackagesHaveTheLicence(t *testing.T) {
 
 // Claim: every package says what it is, in one place.
 func TestHygiene_PackageDocs(t *testing.T) {
+	t.Chdir(root)
 	docs := map[string][]string{} // folder -> files with a package comment
 	for _, file := range tree(t, ".go") {
 		text := read(t, file)
@@ -93,6 +96,7 @@ var (
 
 // Claim: links between our documents lead somewhere.
 func TestHygiene_MarkdownLinks(t *testing.T) {
+	t.Chdir(root)
 	for _, file := range tree(t, ".md") {
 		for _, match := range markdownLink.FindAllStringSubmatch(codeBlock.ReplaceAllString(read(t, file), ""), -1) {
 			if strings.Contains(match[1], "://") || strings.HasPrefix(match[1], "mailto:") {
@@ -107,6 +111,7 @@ func TestHygiene_MarkdownLinks(t *testing.T) {
 
 // Claim: the check above finds a missing file and a missing heading.
 func TestHygiene_LinkCheckerFindsFaults(t *testing.T) {
+	t.Chdir(root)
 	for link, good := range map[string]bool{
 		"docs/decisions/README.md": true, "Makefile": true, "CONTRIBUTING.md#commits": true,
 		"no-such-file.md": false, "CONTRIBUTING.md#no-such-heading": false, "#no-such-heading": false,
@@ -145,6 +150,7 @@ func checkLink(from, link string) error {
 // Claim: decisions are numbered, titled, and listed in the index. A number that is missing was given
 // to a record that is still being written.
 func TestHygiene_Decisions(t *testing.T) {
+	t.Chdir(root)
 	files, err := filepath.Glob("docs/decisions/[0-9]*.md")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no decision records: %v", err)
@@ -176,6 +182,7 @@ var (
 
 // Claim: what the documents tell people to type with make and go run exists.
 func TestHygiene_DocumentedCommands(t *testing.T) {
+	t.Chdir(root)
 	var targets []string
 	for _, match := range makeTarget.FindAllStringSubmatch(read(t, "Makefile")+read(t, "trials.mk"), -1) {
 		targets = append(targets, match[1])
@@ -204,6 +211,7 @@ func TestHygiene_DocumentedCommands(t *testing.T) {
 // Claim: the manual explains every exit code with which a node can
 // stop itself, in the same words as the node.
 func TestHygiene_ExitCodesAreDocumented(t *testing.T) {
+	t.Chdir(root)
 	guide := read(t, "docs/troubleshooting.md")
 	last := halt.Directory
 	for ; !strings.HasPrefix(last.String(), "reason "); last++ {
