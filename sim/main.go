@@ -47,8 +47,10 @@ type orders struct {
 	seed            uint64
 	seeds, parallel int
 	pace, order     int
-	duration        time.Duration
-	workloads       []string
+	// drift is negative if the seed draws it.
+	drift     int
+	duration  time.Duration
+	workloads []string
 	// Faults are drawn from kinds, unless isScripted.
 	kinds      []string
 	script     []world.Fault
@@ -63,6 +65,9 @@ type orders struct {
 func (o *orders) plan(i int) world.Plan {
 	p := world.Draw(o.seed+uint64(i), o.duration, o.workloads, o.kinds)
 	p.Pace, p.Order = o.pace, o.order
+	if o.drift >= 0 {
+		p.Drift = o.drift
+	}
 	if o.isScripted {
 		p.Faults = o.script
 	}
@@ -77,6 +82,7 @@ func parse(args []string) (*orders, error) {
 	flags.IntVar(&o.seeds, "seeds", 1, "how many seeds to run, one after the other; with -mutants, at most for each")
 	flags.DurationVar(&o.duration, "duration", time.Minute, "virtual time of work and faults for each seed")
 	flags.IntVar(&o.pace, "pace", world.DefaultPace, "clients pause so many times as long as in jepsen; 1 is the full load")
+	flags.IntVar(&o.drift, "drift", -1, fmt.Sprintf("monotonic clocks are up to so many percent slow; with -1 each seed draws 0 or %d", world.MostDrift))
 	flags.Func("workloads", "separated by commas (default: two for each seed): "+strings.Join(world.Workloads(), ", "), o.setWorkloads)
 	flags.Func("faults", "none, or faults such as cut-leader@12.5s+3s, or kinds to draw from, separated by commas (default: some for each seed): "+
 		strings.Join(world.Kinds(), ", "), o.setFaults)
@@ -92,6 +98,8 @@ func parse(args []string) (*orders, error) {
 		return nil, fmt.Errorf("unexpected arguments %q: sim takes only flags", flags.Args())
 	case o.seeds < 1 || o.parallel < 1 || o.pace < 1 || o.duration < time.Second:
 		return nil, errors.New("-seeds, -parallel and -pace must be at least 1, and -duration at least 1s")
+	case o.drift > 99:
+		return nil, errors.New("-drift must be below 100")
 	case o.profile && o.dir == "":
 		return nil, errors.New("-profile needs -out")
 	}
@@ -134,8 +142,8 @@ func again(p world.Plan) string {
 	for i, f := range p.Faults {
 		faults[i] = f.String()
 	}
-	return fmt.Sprintf("go run ./sim -seed %d -order %d -duration %s -pace %d -workloads %s -faults %s",
-		p.Seed, p.Order, p.Duration, p.Pace, strings.Join(p.Workloads, ","), cmp.Or(strings.Join(faults, ","), "none"))
+	return fmt.Sprintf("go run ./sim -seed %d -order %d -duration %s -pace %d -drift %d -workloads %s -faults %s",
+		p.Seed, p.Order, p.Duration, p.Pace, p.Drift, strings.Join(p.Workloads, ","), cmp.Or(strings.Join(faults, ","), "none"))
 }
 
 func command(ctx context.Context, args []string, out io.Writer) (err error) {

@@ -86,8 +86,8 @@ func (s *shrinker) fails(ctx context.Context, plan world.Plan, tries int) bool {
 	return false
 }
 
-// shrink leaves out all faults, then halves, quarters and so on down to single faults; then workloads; then the
-// time after the last fault.
+// shrink leaves out all faults, then halves, quarters and so on down to single faults; then workloads; then drift;
+// then the time after the last fault.
 func (s *shrinker) shrink(ctx context.Context, tries int) {
 	for n := len(s.smallest.plan.Faults); n > 0; n /= 2 {
 		for end := len(s.smallest.plan.Faults); end > 0; end -= n {
@@ -99,6 +99,10 @@ func (s *shrinker) shrink(ctx context.Context, tries int) {
 	for i := len(s.smallest.plan.Workloads) - 1; i >= 0 && len(s.smallest.plan.Workloads) > 1; i-- {
 		plan := s.smallest.plan
 		plan.Workloads = slices.Delete(slices.Clone(plan.Workloads), i, i+1)
+		s.fails(ctx, plan, tries)
+	}
+	if plan := s.smallest.plan; plan.Drift > 0 {
+		plan.Drift = 0
 		s.fails(ctx, plan, tries)
 	}
 	const after = 5 * time.Second

@@ -57,7 +57,7 @@ func TestWorlds(t *testing.T) {
 		return string(text)
 	}
 	t.Run("one seed, one history", func(t *testing.T) {
-		flags := fmt.Sprintf("-seed %d -duration 30s -faults %s", testseed.Of(t), tour)
+		flags := fmt.Sprintf("-seed %d -duration 30s -drift 9 -faults %s", testseed.Of(t), tour)
 		first := written(t, flags, "history.jsonl")
 		if written(t, flags, "history.jsonl") != first {
 			t.Errorf("two runs of %s have two histories", flags)
@@ -75,6 +75,19 @@ func TestWorlds(t *testing.T) {
 	})
 	t.Run("disks that are full until the end are no false alarm", func(t *testing.T) {
 		written(t, "-seed 4042 -duration 11s -workloads claims -faults full-disk-all@1s+15s", "log")
+	})
+	t.Run("a slow wall clock after an outage is no false alarm", func(t *testing.T) {
+		written(t, "-seed 12 -duration 22s -workloads leases -faults kill-all@1s+14s,clock-one@15s+4s", "log")
+	})
+	t.Run("leases are safe up to the drift that they allow, and not beyond", func(t *testing.T) {
+		const flags = "-seed 1 -seeds 8 -parallel 1 -shrink 0 -duration 20s -workloads leases -faults unplug-clients -drift "
+		if err := explore(t.Context(), ordered(t, flags+fmt.Sprint(world.MostDrift)), r.run, t.Output()); err != nil {
+			t.Error(err)
+		}
+		var out bytes.Buffer
+		if err := explore(t.Context(), ordered(t, flags+"50"), r.run, &out); !strings.Contains(out.String(), "its holder still counted on it") {
+			t.Errorf("%v\n%s", err, &out)
+		}
 	})
 	t.Run("old disks lose saves", func(t *testing.T) {
 		got, err := r.run(t.Context(), ordered(t, "-seed 1 -duration 12s -workloads register -faults put-back-all@1s+2s").plan(0))
@@ -118,7 +131,7 @@ func TestParse_RefusesMistakes(t *testing.T) {
 // Claim: a failure that takes two faults shrinks to these two, also if only every second run shows it, and
 // is not mistaken for another failure. Method: a world that fails by that rule.
 func TestExplain_ShrinksToTheFewestFaults(t *testing.T) {
-	plan := ordered(t, "-seed 3 -duration 2m -workloads bank,locks").plan(0)
+	plan := ordered(t, "-seed 3 -drift 9 -duration 2m -workloads bank,locks").plan(0)
 	needed := []world.Fault{plan.Faults[2], plan.Faults[9]}
 	for _, every := range []int{1, 2} {
 		calls := 0

@@ -45,6 +45,9 @@ type Fault struct {
 
 // Net is a network.
 type Net struct {
+	// Now is the clock of the links; New sets it to time.Now. Set it before the first use if hosts have slower clocks.
+	Now func() time.Time
+
 	mu        sync.Mutex // guards all below, and all hosts and sockets
 	rng       *rand.Rand
 	faults    []*Fault
@@ -57,6 +60,7 @@ type Net struct {
 // New returns a network whose delays and losses follow from seed and from the order of calls.
 func New(seed uint64) *Net {
 	return &Net{
+		Now:       time.Now,
 		rng:       rand.New(rand.NewPCG(seed, 0)),
 		listeners: map[netip.AddrPort]*listener{}, ports: map[netip.AddrPort]*packetConn{}, pipes: map[*pipe]struct{}{},
 	}

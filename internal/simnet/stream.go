@@ -59,7 +59,7 @@ func (e *end) failure(p *pipe) error {
 		return net.ErrClosed
 	case p.isReset:
 		return syscall.ECONNRESET
-	case !e.deadline.IsZero() && !time.Now().Before(e.deadline):
+	case !e.deadline.IsZero() && !p.net.Now().Before(e.deadline):
 		return os.ErrDeadlineExceeded
 	}
 	return nil
@@ -79,7 +79,7 @@ func (e *end) set(p *pipe, at time.Time) {
 	case at.IsZero():
 		e.alarm.Stop()
 	default:
-		e.alarm.Reset(time.Until(at))
+		e.alarm.Reset(at.Sub(p.net.Now()))
 	}
 }
 
@@ -90,7 +90,7 @@ func (p *pipe) wakeLocked() {
 		readable = p.pieces[0].arrives
 	}
 	if p.size < window {
-		writable = time.Now()
+		writable = p.net.Now()
 	}
 	p.reader.set(p, readable)
 	p.writer.set(p, writable)
@@ -107,7 +107,7 @@ func (p *pipe) waitLocked(e *end) {
 }
 
 func (p *pipe) hasArrivedLocked() bool {
-	return len(p.pieces) > 0 && !time.Now().Before(p.pieces[0].arrives) && !p.net.isCutLocked(p.from, p.to)
+	return len(p.pieces) > 0 && !p.net.Now().Before(p.pieces[0].arrives) && !p.net.isCutLocked(p.from, p.to)
 }
 
 func (p *pipe) read(b []byte) (n int, err error) {
@@ -165,7 +165,7 @@ func (p *pipe) write(b []byte) (n int, err error) {
 // sendLocked sends a piece. A piece that arrives before an earlier one waits behind it.
 func (p *pipe) sendLocked(data []byte) {
 	delay, lost := p.net.travelLocked(p.from, p.to)
-	p.pieces = append(p.pieces, piece{time.Now().Add(delay + time.Duration(lost)*retransmit), data})
+	p.pieces = append(p.pieces, piece{p.net.Now().Add(delay + time.Duration(lost)*retransmit), data})
 	p.size += len(data)
 	p.wakeLocked()
 }
@@ -222,19 +222,27 @@ func (c *conn) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(c.local) }
 // RemoteAddr implements net.Conn.
 func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.remote) }
 
+// onLinks moves a deadline from the caller's clock to the clock of the links.
+func (c *conn) onLinks(t time.Time) time.Time {
+	if t.IsZero() {
+		return t
+	}
+	return c.in.net.Now().Add(time.Until(t))
+}
+
 // SetDeadline implements net.Conn.
 func (c *conn) SetDeadline(t time.Time) error {
-	return c.change(func() { c.in.reader.deadline, c.out.writer.deadline = t, t })
+	return c.change(func() { c.in.reader.deadline, c.out.writer.deadline = c.onLinks(t), c.onLinks(t) })
 }
 
 // SetReadDeadline implements net.Conn.
 func (c *conn) SetReadDeadline(t time.Time) error {
-	return c.change(func() { c.in.reader.deadline = t })
+	return c.change(func() { c.in.reader.deadline = c.onLinks(t) })
 }
 
 // SetWriteDeadline implements net.Conn.
 func (c *conn) SetWriteDeadline(t time.Time) error {
-	return c.change(func() { c.out.writer.deadline = t })
+	return c.change(func() { c.out.writer.deadline = c.onLinks(t) })
 }
 
 type listener struct {

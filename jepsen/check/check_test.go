@@ -197,16 +197,19 @@ func TestTimes(t *testing.T) {
 			Call: time.Duration(call) * time.Second, Return: time.Duration(call+1) * time.Second, Machine: began.Add(time.Duration(machine) * time.Second).UnixNano(),
 		}
 	}
+	wrong := history.Op{Kind: history.WrongClock, Call: 20 * time.Second, Return: 21 * time.Second}
 	for name, tt := range map[string]struct {
 		ops  []history.Op
 		want string
 	}{
-		"as it should be":    {[]history.Op{at(0, 1, 0), at(30, 2, 30), at(30, 3, 30), at(60, 4, 55)}, ""},
-		"in another order":   {[]history.Op{at(1, 2, 2), at(0, 1, 1)}, ""},
-		"back":               {[]history.Op{at(0, 1, 2), at(1, 2, 1)}, "goes back"},
-		"an hour ahead":      {[]history.Op{at(0, 1, 3600)}, "ahead"},
-		"an hour behind":     {[]history.Op{at(0, 1, -3600)}, "behind"},
-		"unknown is no time": {[]history.Op{at(0, 1, 1), unknown(at(9, 0, 0))}, ""},
+		"as it should be":          {[]history.Op{at(0, 1, 0), at(30, 2, 30), at(30, 3, 30), at(60, 4, 55)}, ""},
+		"in another order":         {[]history.Op{at(1, 2, 2), at(0, 1, 1)}, ""},
+		"back":                     {[]history.Op{at(0, 1, 2), at(1, 2, 1)}, "goes back"},
+		"an hour ahead":            {[]history.Op{at(0, 1, 3600)}, "ahead"},
+		"an hour behind":           {[]history.Op{at(0, 1, -3600)}, "behind"},
+		"a lag from a wrong clock": {[]history.Op{at(0, 1, 0), wrong, at(22, 2, 2), at(40, 3, 21)}, ""},
+		"a lag from a later time":  {[]history.Op{wrong, at(30, 1, 30), at(60, 2, 40)}, "behind"},
+		"unknown is no time":       {[]history.Op{at(0, 1, 1), unknown(at(9, 0, 0))}, ""},
 	} {
 		v := Times(tt.ops, began)
 		if text := strings.Join(v.Violations, "\n"); v.Checked == 0 || v.Good() != (tt.want == "") || !strings.Contains(text, tt.want) {
@@ -622,6 +625,8 @@ func TestLeases(t *testing.T) {
 	}
 	granted, killed := hold(history.Granted, -1, 1), unknown(own(1, 1))
 	granted.Value = "l"
+	certain := own(1, 1)
+	certain.Sure = 6 * time.Second
 	ended := func(why string) history.Op {
 		return history.Op{Kind: history.Ended, Client: -1, Epoch: 1, Revision: 20, Value: "l", Reason: why}
 	}
@@ -641,6 +646,8 @@ func TestLeases(t *testing.T) {
 	}{
 		"in time":                        {with(at(5, 5, ended("expired"))), ""},
 		"too early":                      {with(at(4, 4, ended("expired"))), "too early"},
+		"while its holder is certain":    {with(at(0, 6, certain), at(5, 5, ended("expired"))), "still counted"},
+		"after its holder was certain":   {with(at(0, 6, certain), at(7, 7, ended("expired"))), ""},
 		"released early":                 {with(at(4, 4, ended("released"))), ""},
 		"seen early by another watcher":  {with(at(5, 5, ended("expired")), at(4, 4, func() history.Op { o := ended("expired"); o.Client = -2; return o }())), "too early"},
 		"seen late by another watcher":   {with(at(5, 5, ended("expired")), at(9, 9, func() history.Op { o := ended("expired"); o.Client = -2; return o }())), ""},

@@ -25,7 +25,7 @@ const (
 
 // Leases checks that what is held under a lease does not expire before a TTL has
 // passed since a renewal was sent that was confirmed, nor since a leader began,
-// who counts anew; and that it ends soon after that when its holder has died, if a
+// who counts anew, nor while its holder is certain of it; and that it ends soon after that when its holder has died, if a
 // majority serves. Times are of a clock that nobody sets. What watchers saw they
 // saw late, so an end is at least as early as that.
 func Leases(ops []history.Op) Verdict {
@@ -37,6 +37,9 @@ func Leases(ops []history.Op) Verdict {
 		}
 		v.Checked++
 		l.early(&v, end)
+		if own := l.owned[grant{end.Agent, end.Epoch}]; own.Sure > end.Call {
+			v.add("its holder still counted on it: %s\n  after %s", describe(own), describe(end))
+		}
 	}
 	for lease, last := range l.renewed { // one that expires although it is renewed does not get as old
 		if last.Call-l.opened[lease] > last.TTL {
@@ -66,6 +69,7 @@ type leases struct {
 	// ends are in the order of the log, each as it was seen first.
 	ends    []history.Op
 	granted map[grant]history.Op
+	owned   map[grant]history.Op
 	terms   []term
 	// answers are when the cluster answered what needs a majority.
 	answers []time.Duration
@@ -84,7 +88,7 @@ type term struct {
 }
 
 func learn(ops []history.Op) *leases {
-	l := &leases{renewed: map[string]history.Op{}, opened: map[string]time.Duration{}, granted: map[grant]history.Op{}}
+	l := &leases{renewed: map[string]history.Op{}, opened: map[string]time.Duration{}, granted: map[grant]history.Op{}, owned: map[grant]history.Op{}}
 	ended := map[grant]history.Op{}
 	terms := map[uint64][]history.Op{}
 	for _, op := range ops {
@@ -104,6 +108,8 @@ func learn(ops []history.Op) *leases {
 			if first, ok := l.opened[op.Value]; !ok || op.Call < first {
 				l.opened[op.Value] = op.Call
 			}
+		case history.Own:
+			l.owned[at] = op
 		case history.Granted:
 			l.granted[at] = op
 		case history.Ended:

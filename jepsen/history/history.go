@@ -136,6 +136,8 @@ const (
 	// Semaphore says that Number clients may hold the lock Agent at a time. One of
 	// which nobody says so is held by one.
 	Semaphore Kind = "semaphore"
+	// WrongClock says that the wall clock of Node was wrong from Call to Return.
+	WrongClock Kind = "wrong clock"
 )
 
 // Op is one operation of a client.

@@ -50,6 +50,12 @@ func Simulated() []Mutant {
 			Faults: []string{"unplug-clients", "pause-client"},
 		},
 		{
+			Name: "lease-without-margin", Defect: "a client trusts its lease for the whole TTL, although its clock may be slower than the leader's",
+			By:   []string{"leases", "fencing", "locks"},
+			File: "client/lease.go", Change: []string{"sent+l.ttl-l.ttl/10)", "sent+l.ttl)"},
+			Workloads: []string{"leases", "pools"}, Faults: []string{"unplug-clients"},
+		},
+		{
 			Name: "cursor-forgotten", Defect: "a client resumes a watch where it began",
 			By:   []string{"watches"},
 			File: "client/watch.go", Change: []string{"if req.Cursor = m.GetCursor(); !yield", "if !yield"},

@@ -5,25 +5,30 @@
 //
 // The copy runs all goroutines on one thread, never preempts them, and takes every random choice from
 // a seed: the order of goroutines, of select cases, of timers and of maps. It lets the time of a
-// testing/synctest bubble pass while a goroutine waits for a mutex, and it can pause a group of goroutines.
-// A system call that blocks stops the whole program.
+// testing/synctest bubble pass while a goroutine waits for a mutex, and it can pause a group of goroutines
+// and slow down its clock. A system call that blocks stops the whole program.
 //
 // Only the runtime is compiled again. The linker takes it in place of the usual one, and refuses it
 // if the changes reach anything that other packages were compiled with.
 package goruntime
 
-import "runtime"
+import (
+	"runtime"
+	"time"
+	"unsafe"
+)
 
 // hooks are functions of the changed runtime.
 var hooks struct {
 	seed   func(uint64)
-	join   func(isPaused *bool)
+	join   func(group unsafe.Pointer)
 	resume func()
+	now    func() int64
 }
 
 //nolint:unused // the changed runtime calls it at its start
-func offer(seed func(uint64), join func(*bool), resume func()) {
-	hooks.seed, hooks.join, hooks.resume = seed, join, resume
+func offer(seed func(uint64), join func(unsafe.Pointer), resume func(), now func() int64) {
+	hooks.seed, hooks.join, hooks.resume, hooks.now = seed, join, resume, now
 }
 
 // IsLinked reports whether this program has the changed runtime. Everything but [Link] needs it.
@@ -31,6 +36,9 @@ func IsLinked() bool { return hooks.seed != nil }
 
 // Seed begins the runtime's random choices anew.
 func Seed(seed uint64) { hooks.seed(seed) }
+
+// Now returns the bubble's time, whichever group calls it.
+func Now() time.Time { return time.Unix(0, hooks.now()) }
 
 // Collect collects garbage, whose course depends on real time, and then calls [Seed]. Call it while no
 // other goroutine can run, and switch other collections off.
@@ -41,16 +49,21 @@ func Collect(seed uint64) {
 
 // Group is the goroutines of one simulated process. It needs no lock, because no goroutine is preempted.
 type Group struct {
-	pauses             int
-	hasEnded, isPaused bool
+	// The runtime reads the first three fields by their offsets.
+	speed, born int64
+	isPaused    bool
+
+	hasEnded bool
+	pauses   int
 }
 
 // groups keeps every group alive: the garbage collector does not see the runtime's pointers to them.
 var groups []*Group
 
-// NewGroup returns a group without goroutines.
-func NewGroup() *Group {
-	groups = append(groups, new(Group))
+// NewGroup returns a group without goroutines. Its clock begins at [Now] and runs at speed, in percent of the
+// bubble's, from 1 to 100. The clock drives time.Now and all timers that goroutines of the group set.
+func NewGroup(speed int) *Group {
+	groups = append(groups, &Group{speed: int64(speed), born: hooks.now()})
 	return groups[len(groups)-1]
 }
 
@@ -58,7 +71,7 @@ func NewGroup() *Group {
 // also those of time.AfterFunc.
 func (g *Group) Go(f func()) {
 	go func() {
-		hooks.join(&g.isPaused)
+		hooks.join(unsafe.Pointer(g))
 		f()
 	}()
 }

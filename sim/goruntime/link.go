@@ -36,12 +36,18 @@ var changes = []struct{ file, from, to string }{
 	{"proc.go", "if randomizeScheduler && next && randn(2) == 0 {", "if next && randn(4) == 0 {"},
 	// Groups.
 	{"proc.go", "newg.gopc = callerpc", "newg.gopc, newg.racectx = callerpc, callergp.racectx"},
-	{"time.go", "t.modify(when, period, f, arg, 0)", "t.modify(when, period, f, arg, getg().racectx)"},
-	{"time.go", "\t\tgp.bubble = bubble\n", "\t\tgp.bubble, gp.racectx = bubble, seq\n"},
+	{"time.go", "t.modify(when, period, f, arg, 0)", "t.group = getg().racectx; t.modify(when, period, f, arg, t.group)"},
+	{"time.go", "\ttimer\n}", "\ttimer; group uintptr\n}"},
+	{"time.go", "\t\tgp.bubble = bubble\n", "\t\tgp.bubble, gp.racectx = bubble, simGroupOf(t, seq)\n"},
 	{"proc.go", "func ready(gp *g, traceskip int, next bool) {", "func ready(gp *g, traceskip int, next bool) { " +
 		"if simIsPaused(gp) && gp.waitreason.isIdleInSynctest() { sched.disable.runnable.pushBack(gp); return }"},
 	{"proc.go", "newg := newproc1(fn, gp, pc, false, waitReasonZero)", "" +
 		"if simIsPaused(gp) { sched.disable.runnable.pushBack(newproc1(fn, gp, pc, true, waitReasonSleep)); return }; newg := newproc1(fn, gp, pc, false, waitReasonZero)"},
+	// The clocks of groups.
+	{"time.go", "sec = bubble.now / (1000 * 1000 * 1000)", "now := simShown(); sec = now / 1e9"},
+	{"time.go", "nsec = int32(bubble.now % (1000 * 1000 * 1000))", "nsec = int32(now % 1e9)"},
+	{"time.go", "seq uintptr) bool {\n\tif when <= 0 {", "seq uintptr) bool { " +
+		"if t.isFake { when, period = simNow()+simLasts(when-simNow()), simLasts(period) }\n\tif when <= 0 {"},
 	// Small pages would take a tenth of the time.
 	{"mem.go", "sysMapOS(v, n, vmaName)", "sysMapOS(v, n, vmaName); sysHugePage(v, n)"},
 }

@@ -6,9 +6,11 @@ package world
 import (
 	"sync"
 	"time"
+
+	"github.com/hawserdb/hawser/sim/goruntime"
 )
 
-// clock is the wall clock of one machine. Timers and the monotonic clock are the same for all machines.
+// clock is the wall clock of one machine. It does not depend on the monotonic clock, which the group of a process has.
 type clock struct {
 	mu sync.Mutex
 	// At the virtual time since, the clock was ahead by offset. It gains drift seconds each second.
@@ -18,14 +20,14 @@ type clock struct {
 }
 
 func (c *clock) aheadLocked() time.Duration {
-	return c.offset + time.Duration(c.drift*float64(time.Since(c.since)))
+	return c.offset + time.Duration(c.drift*float64(goruntime.Now().Sub(c.since)))
 }
 
 // Now returns what the clock shows.
 func (c *clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Now().Add(c.aheadLocked())
+	return goruntime.Now().Add(c.aheadLocked())
 }
 
 // set makes the clock jump to an offset and drift from there. It returns what sets the clock back to how it ran.
@@ -33,6 +35,6 @@ func (c *clock) set(offset time.Duration, drift float64) (undo func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wasAhead, drifted := c.aheadLocked(), c.drift
-	c.since, c.offset, c.drift = time.Now(), offset, drift
+	c.since, c.offset, c.drift = goruntime.Now(), offset, drift
 	return func() { c.set(wasAhead, drifted) }
 }

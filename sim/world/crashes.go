@@ -135,9 +135,7 @@ func (h *hit) syncError(ctx context.Context) {
 	})
 	select {
 	case ended := <-failed:
-		select {
-		case <-ended:
-		case <-time.After(5 * time.Second):
+		if !n.endsWithin(ended, 5*time.Second) {
 			h.show(n.String()+" goes on although a sync failed", errors.New("it still runs after 5s"))
 		}
 	case <-ctx.Done():

@@ -31,7 +31,7 @@ func (w *world) superviseCrews(ctx context.Context) {
 	var members sync.WaitGroup
 	for life := 0; ctx.Err() == nil; life++ {
 		living, cancel := context.WithCancel(ctx)
-		c := &crew{group: goruntime.NewGroup(), host: w.net.Host(clientIP(lives + life)), cancel: cancel}
+		c := &crew{group: goruntime.NewGroup(100 - w.Drift), host: w.net.Host(clientIP(lives + life)), cancel: cancel}
 		w.crew.Store(c)
 		site := w.trial.Site
 		site.Connect = func(ctx context.Context, _ int, address string) (net.Conn, error) {

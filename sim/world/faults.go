@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser/internal/simnet"
 	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -182,12 +183,17 @@ func (h *hit) lostAnswers(ctx context.Context) {
 
 func (h *hit) jump(ctx context.Context) {
 	by := pick(h.rng, 5*time.Second, 3*time.Hour, 20*365*24*time.Hour)
-	defer h.victims[0].clock.set(pick(h.rng, by, -by), 0)()
-	<-ctx.Done()
+	h.wrongClock(ctx, pick(h.rng, by, -by), 0)
 }
 
 // drift lets a clock run at any speed between standing still and twice as fast.
 func (h *hit) drift(ctx context.Context) {
-	defer h.victims[0].clock.set(0, 2*h.rng.Float64()-1)()
+	h.wrongClock(ctx, 0, 2*h.rng.Float64()-1)
+}
+
+// wrongClock sets the victim's wall clock until ctx ends, and tells the checkers.
+func (h *hit) wrongClock(ctx context.Context, offset time.Duration, drift float64) {
+	defer h.recorder.End(h.recorder.Begin(history.Op{Client: workload.Harness, Kind: history.WrongClock, Node: h.victims[0].String()}))
+	defer h.victims[0].clock.set(offset, drift)()
 	<-ctx.Done()
 }

@@ -32,6 +32,8 @@ type node struct {
 	ip    netip.Addr
 	cfg   cluster.Config
 	clock clock
+	// speed is that of the monotonic clock, in percent.
+	speed int
 	// failing is held by the fault that makes a sync fail.
 	failing sync.Mutex
 
@@ -80,6 +82,8 @@ func newNode(w *world, i int, tuning cluster.Tuning, rng *rand.Rand) *node {
 	n.clock.set(between(rng, -50*time.Millisecond, 50*time.Millisecond), (rng.Float64()-0.5)*1e-4)
 	at := func(ip netip.Addr, port uint16) string { return netip.AddrPortFrom(ip, port).String() }
 	name := fmt.Sprint("n", i+1)
+	n.speed = 100 - pick(rng, 0, w.Drift, int(rng.Float64()*float64(w.Drift)))
+	w.log.Info("monotonic clock", "node", name, "percent", n.speed)
 	n.cfg = cluster.Config{
 		Name: name, DataDir: "/hawser/" + name, SecretFile: secretFile, BootstrapExpect: size, Tuning: tuning,
 		ClientAddr: at(n.ip, 7420), PeerAddr: at(n.ip, 7421), GossipAddr: at(n.ip, 7422), HTTPAddr: at(n.ip, 7480),
@@ -131,7 +135,7 @@ func (n *node) boot() (*process, cluster.Config) {
 	for n.held > 0 {
 		n.changed.Wait()
 	}
-	p := &process{Host: n.world.net.Host(n.ip), world: n.world, group: goruntime.NewGroup(), killed: make(chan struct{}), excuses: slices.Clone(n.excuses)}
+	p := &process{Host: n.world.net.Host(n.ip), world: n.world, group: goruntime.NewGroup(n.speed), killed: make(chan struct{}), excuses: slices.Clone(n.excuses)}
 	n.process = p
 	cfg := n.cfg
 	cfg.Tuning.Network, cfg.Tuning.Ports, cfg.Tuning.FS, cfg.Logger = p, p, n.disk.FS(), n.world.logger(p).With("at", n)
@@ -255,6 +259,24 @@ func (n *node) ended() <-chan struct{} {
 	none := make(chan struct{})
 	close(none)
 	return none
+}
+
+// endsWithin reports whether ended is closed in time. Time does not count while the node is paused or its disk hangs.
+func (n *node) endsWithin(ended <-chan struct{}, left time.Duration) bool {
+	const step = 100 * time.Millisecond
+	for left > 0 {
+		select {
+		case <-ended:
+			return true
+		case <-time.After(step):
+		}
+		n.mu.Lock()
+		if !slices.Contains(n.excuses, halt.Hung) {
+			left -= step
+		}
+		n.mu.Unlock()
+	}
+	return false
 }
 
 // drive returns the disk that the machine has.

@@ -22,13 +22,19 @@ type Plan struct {
 	// Duration is how long clients work, in virtual time.
 	Duration time.Duration
 	// Pace is how many times as long as in jepsen clients pause between operations.
-	Pace      int
+	Pace int
+	// Drift is by how many percent the monotonic clock of the crew is slow, and that of a node at most. No clock
+	// is faster than the history's, so checkers need no allowance for a lease that expires early.
+	Drift     int
 	Workloads []string
 	Faults    []Fault
 }
 
 // DefaultPace makes clients take about as much processor time as idle nodes do.
 const DefaultPace = 8
+
+// MostDrift is the Drift of every second seed. Leases are safe while clocks differ by less than 10 %.
+const MostDrift = 9
 
 // Fault begins At a time after the clients have, and lasts For a time. Its choices follow from the
 // seed and At, so they stay the same when other faults are left out.
@@ -92,20 +98,14 @@ func Draw(seed uint64, duration time.Duration, workloads, kindNames []string) Pl
 			at = max(at, second.At+second.For)
 		}
 	}
+	p.Drift = pick(rng, 0, MostDrift)
 	return p
 }
 
 // mayOverlap keeps two faults apart if the guarantees do not cover them together. Two wrong clocks
-// are a majority. With one that is behind, the cluster's clock does not make up for a long outage at once.
-// A paused node cannot end in time after a failed sync.
+// are a majority.
 func mayOverlap(a, b Fault) bool {
-	if both := a.Kind + b.Kind; strings.Contains(both, "sync-error") && strings.Contains(both, "pause") {
-		return false
-	}
-	if kinds[b.Kind].isClock {
-		a, b = b, a
-	}
-	return !kinds[a.Kind].isClock || !kinds[b.Kind].isClock && b.For <= 3*time.Second
+	return !kinds[a.Kind].isClock || !kinds[b.Kind].isClock
 }
 
 // some returns n of the names, sorted.

@@ -28,12 +28,17 @@ import (
 	"github.com/hawserdb/hawser/jepsen/judge"
 	"github.com/hawserdb/hawser/jepsen/trial"
 	"github.com/hawserdb/hawser/jepsen/workload"
+	"github.com/hawserdb/hawser/sim/goruntime"
 )
 
 const (
 	size = 3
 	// fewestClients of a workload give the bank all its roles. Queues need more, which then pause longer.
 	fewestClients = 3
+
+	// lastPieces is the time in which requests arrive that faults have delayed. A save that arrived
+	// later would change the nodes while the trial compares them.
+	lastPieces = 2 * time.Second
 
 	secretFile = "secret"
 	judgeAddr  = "127.77.0.100:80"
@@ -66,6 +71,7 @@ func run(ctx context.Context, plan Plan) (Result, error) {
 		return Result{}, err
 	}
 	w := &world{Plan: plan, net: simnet.New(plan.Seed), recorder: recorder}
+	w.net.Now = goruntime.Now
 	w.log = w.logger(os.Stderr)
 	if err := w.start(ctx); err != nil {
 		return Result{}, err
@@ -90,11 +96,11 @@ func run(ctx context.Context, plan Plan) (Result, error) {
 func strictClock() func() time.Duration {
 	var mu sync.Mutex
 	var last time.Duration
-	began := time.Now()
+	began := goruntime.Now()
 	return func() time.Duration {
 		mu.Lock()
 		defer mu.Unlock()
-		last = max(last+1, time.Since(began))
+		last = max(last+1, goruntime.Now().Sub(began))
 		return last
 	}
 }
@@ -173,6 +179,7 @@ func (w *world) inject(ctx context.Context) error {
 	}
 	<-ctx.Done()
 	faults.Wait()
+	time.Sleep(lastPieces)
 	return nil
 }
 
@@ -220,10 +227,9 @@ func (w *world) Metric(ctx context.Context, i int, name string) (string, error) 
 
 // logger returns a logger whose times are those of the history.
 func (w *world) logger(out io.Writer) *slog.Logger {
-	began := w.recorder.Began()
 	return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey && a.Value.Kind() == slog.KindTime {
-			a.Value = slog.StringValue(fmt.Sprintf("%.4f", a.Value.Time().Sub(began).Seconds()))
+			a.Value = slog.StringValue(fmt.Sprintf("%.4f", w.recorder.Now().Seconds()))
 		}
 		return a
 	}}))
