@@ -8,51 +8,22 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
-
-type accessRule struct {
-	Identity  string `json:"identity"`
-	Role      string `json:"role" enum:"read,write,operate,admin"`
-	Namespace string `json:"namespace" doc:"empty for the whole cluster"`
-	Prefix    string `json:"prefix" doc:"the first segments of the agents' names; empty for all of the namespace"`
-}
-
-func viewAccessRule(r client.AccessRule) accessRule {
-	return accessRule{r.Identity, r.Role, r.Namespace, r.Prefix}
-}
-
-type accessToken struct {
-	ID        string     `json:"id"`
-	Identity  string     `json:"identity"`
-	CreatedAt time.Time  `json:"created_at"`
-	ExpiresAt *time.Time `json:"expires_at,omitempty" doc:"missing for never"`
-}
-
-func viewAccessToken(t client.AccessToken) accessToken {
-	view := accessToken{ID: t.ID, Identity: t.Identity, CreatedAt: t.CreatedAt.UTC()}
-	if !t.ExpiresAt.IsZero() {
-		at := t.ExpiresAt.UTC()
-		view.ExpiresAt = &at
-	}
-	return view
-}
 
 type accessRequest struct {
 	Identity string `query:"identity" doc:"only of this one"`
 }
 
 type accessAnswer struct {
-	Enforced bool          `json:"enforced" doc:"callers need a rule for what they do"`
-	Tokens   []accessToken `json:"tokens"`
-	Rules    []accessRule  `json:"rules"`
+	Enforced bool               `json:"enforced" doc:"callers need a rule for what they do"`
+	Tokens   []view.AccessToken `json:"tokens"`
+	Rules    []view.AccessRule  `json:"rules"`
 }
 
 func (s *Server) showAccess(ctx context.Context, in *accessRequest) (*accessAnswer, error) {
 	found, err := s.client.Access().Show(ctx, in.Identity)
-	if err != nil {
-		return nil, err
-	}
-	return &accessAnswer{found.Enforced, convert(found.Tokens, viewAccessToken), convert(found.Rules, viewAccessRule)}, nil
+	return &accessAnswer{found.Enforced, view.All(found.Tokens, view.OfAccessToken), view.All(found.Rules, view.OfAccessRule)}, err
 }
 
 type grantRequest struct {
@@ -94,7 +65,7 @@ type createTokenRequest struct {
 }
 
 type createTokenAnswer struct {
-	accessToken
+	view.AccessToken
 
 	Token string `json:"token" doc:"for the header Authorization: Bearer; keep it, nobody can show it again"`
 }
@@ -105,7 +76,7 @@ func (s *Server) createToken(ctx context.Context, in *createTokenRequest) (*crea
 		create = s.client.Access().CreateAdminToken
 	}
 	secret, token, err := create(ctx, in.Token.Identity, time.Duration(in.Token.TTL)*time.Millisecond)
-	return &createTokenAnswer{viewAccessToken(token), secret}, err
+	return &createTokenAnswer{view.OfAccessToken(token), secret}, err
 }
 
 type revokeTokensRequest struct {
@@ -130,30 +101,13 @@ type explainRequest struct {
 	Name     string `query:"name" doc:"of the agent"`
 }
 
-type explainAnswer struct {
-	Identity     string      `json:"identity"`
-	Allowed      bool        `json:"allowed"`
-	Needed       string      `json:"needed" enum:"none,read,write,operate,admin"`
-	WholeCluster bool        `json:"whole_cluster" doc:"the role is needed for the whole cluster"`
-	Rule         *accessRule `json:"rule,omitempty" doc:"the rule that allows it"`
-	Enforced     bool        `json:"enforced" doc:"false: everybody may do everything"`
-}
-
-func (s *Server) explain(ctx context.Context, in *explainRequest) (*explainAnswer, error) {
+func (s *Server) explain(ctx context.Context, in *explainRequest) (*view.Explanation, error) {
 	c, err := s.client.As(in.Namespace, "")
 	if err != nil {
 		return nil, err
 	}
 	x, err := c.Access().Explain(ctx, in.Identity, in.Action, in.Name)
-	if err != nil {
-		return nil, err
-	}
-	out := &explainAnswer{Identity: x.Identity, Allowed: x.Allowed, Needed: x.Needed, WholeCluster: x.WholeCluster, Enforced: x.Enforced}
-	if x.Rule != nil {
-		rule := viewAccessRule(*x.Rule)
-		out.Rule = &rule
-	}
-	return out, nil
+	return new(view.OfExplanation(x)), err
 }
 
 type enforceRequest struct {
@@ -166,28 +120,13 @@ func (s *Server) enforce(ctx context.Context, in *enforceRequest) (*nothing, err
 	return nil, s.client.Access().Enforce(ctx, in.Access.Enforced)
 }
 
-type stranger struct {
-	Address  string    `json:"address"`
-	Instance string    `json:"instance"`
-	Identity string    `json:"identity" doc:"empty for a caller that has not proved who it is"`
-	Action   string    `json:"action" doc:"the newest call that would be refused"`
-	Needed   string    `json:"needed" doc:"the role that it takes"`
-	At       time.Time `json:"at"`
-	Node     string    `json:"node"`
-}
-
 type strangersAnswer struct {
-	Strangers []stranger `json:"strangers"`
+	Strangers []view.Stranger `json:"strangers"`
 	// Silent are nodes that did not answer: who called only them is missing.
 	Silent []string `json:"silent"`
 }
 
 func (s *Server) strangers(ctx context.Context, _ *struct{}) (*strangersAnswer, error) {
 	found, silent, err := s.client.Access().Strangers(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &strangersAnswer{convert(found, func(x client.Stranger) stranger {
-		return stranger{x.Address, x.Instance, x.Identity, x.Action, x.Needed, x.At.UTC(), x.Node}
-	}), append([]string{}, silent...)}, nil
+	return &strangersAnswer{view.All(found, view.OfStranger), append([]string{}, silent...)}, err
 }

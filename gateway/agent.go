@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 // space names a namespace.
@@ -98,7 +99,7 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 				return nil, err
 			}
 			if strings.Contains(strings.ToLower(a.ID.Name), strings.ToLower(in.Contains)) {
-				found = append(found, listedAgent{agent: viewAgent(a)})
+				found = append(found, listedAgent{agent: view.OfAgent(a)})
 			}
 		}
 		if len(out.Agents)+len(found) > in.size() { // the next page begins with these
@@ -139,8 +140,8 @@ type versionsRequest struct {
 }
 
 type versionsAnswer struct {
-	Versions []version `json:"versions"`
-	Next     string    `json:"next" doc:"the page to ask for next, empty after the last"`
+	Versions []view.Version `json:"versions"`
+	Next     string         `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 func (s *Server) versions(ctx context.Context, in *versionsRequest) (*versionsAnswer, error) {
@@ -148,10 +149,10 @@ func (s *Server) versions(ctx context.Context, in *versionsRequest) (*versionsAn
 	if err != nil {
 		return nil, err
 	}
-	out := &versionsAnswer{Versions: []version{}, Next: in.Page}
+	out := &versionsAnswer{Versions: []view.Version{}, Next: in.Page}
 	options := append(in.listOptions(in.paged, &out.Next), in.Labels.options()...)
 	options = append(options, client.Before(in.Before))
-	out.Versions, err = collect(a.Versions(ctx, options...), viewVersion)
+	out.Versions, err = collect(a.Versions(ctx, options...), view.OfVersion)
 	return out, err
 }
 
@@ -174,7 +175,7 @@ func (s *Server) show(ctx context.Context, in *showRequest) (*showAnswer, error)
 	if err != nil {
 		return nil, err
 	}
-	return &showAnswer{viewAgent(found), seen{s.client.Generation(), found.Head}}, nil
+	return &showAnswer{view.OfAgent(found), seen{s.client.Generation(), found.Head}}, nil
 }
 
 type removeRequest struct {
@@ -211,7 +212,7 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 	return &removeAnswer{seenBy(a)}, nil
 }
 
-func (s *Server) undelete(ctx context.Context, in *named) (*version, error) {
+func (s *Server) undelete(ctx context.Context, in *named) (*view.Version, error) {
 	a, err := in.handle(s, "")
 	if err != nil {
 		return nil, err
@@ -220,8 +221,7 @@ func (s *Server) undelete(ctx context.Context, in *named) (*version, error) {
 	if err != nil {
 		return nil, err
 	}
-	view := viewVersion(v)
-	return &view, nil
+	return new(view.OfVersion(v)), nil
 }
 
 func invalid(what, why string) error {

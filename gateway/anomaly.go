@@ -7,10 +7,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"time"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/view"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -61,17 +61,9 @@ type anomaliesRequest struct {
 	Page        string `query:"page" doc:"the next of the page before"`
 }
 
-// anomaly is something odd about an agent.
-type anomaly struct {
-	Agent    string    `json:"agent"`
-	Detector string    `json:"detector" doc:"cadence, growth, loop, errors or metrics"`
-	Since    time.Time `json:"since"`
-	What     string    `json:"what"`
-}
-
 type anomaliesAnswer struct {
-	Anomalies []anomaly `json:"anomalies" doc:"of up to 100 agents, by their names; a page may be empty although another one follows"`
-	Next      string    `json:"next" doc:"the page to ask for next, empty after the last"`
+	Anomalies []view.Anomaly `json:"anomalies" doc:"of up to 100 agents, by their names; a page may be empty although another one follows"`
+	Next      string         `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 // anomalies asks the node for one page: package client would go on through all agents.
@@ -85,12 +77,9 @@ func (s *Server) anomalies(ctx context.Context, in *anomaliesRequest) (*anomalie
 	if err != nil {
 		return nil, err
 	}
-	out := &anomaliesAnswer{Anomalies: []anomaly{}, Next: resp.GetNextPageToken()}
+	out := &anomaliesAnswer{Anomalies: []view.Anomaly{}, Next: resp.GetNextPageToken()}
 	for _, m := range resp.GetAgents() {
-		found := wire.FindingsFromProto(m)
-		for _, f := range found.Findings {
-			out.Anomalies = append(out.Anomalies, anomaly{found.Agent.Name, f.Detector, f.Since.UTC(), f.What})
-		}
+		out.Anomalies = append(out.Anomalies, view.OfAnomalies(wire.FindingsFromProto(m))...)
 	}
 	return out, nil
 }

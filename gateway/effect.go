@@ -12,48 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
-
-// effect is an effect as JSON.
-type effect struct {
-	ID          string     `json:"id"`
-	State       string     `json:"state" enum:"open,done,failed,retry"`
-	Policy      string     `json:"policy" enum:"ask,retry,skip"`
-	Key         string     `json:"key" doc:"by which the other side recognises a second call"`
-	Description string     `json:"description"`
-	Attempts    uint32     `json:"attempts"`
-	Instance    string     `json:"instance" doc:"who began it last"`
-	BegunAt     time.Time  `json:"begun_at"`
-	FinishedAt  *time.Time `json:"finished_at,omitempty"`
-	Version     uint64     `json:"version" doc:"the version with which its end was recorded, 0 for none"`
-	Reason      string     `json:"reason" doc:"why it failed, or how somebody found out"`
-	Resolved    bool       `json:"resolved" doc:"whether somebody found out later how it ended"`
-	Inherited   bool       `json:"inherited" doc:"whether a fork has it of its source"`
-	ResultGone  bool       `json:"result_gone,omitempty" doc:"whether it is done and the journal does not have its result"`
-	result
-}
-
-// result is what an effect returned.
-type result struct {
-	Text  *string `json:"result,omitempty" doc:"what was recorded, if that is text"`
-	Bytes []byte  `json:"result_base64,omitempty" doc:"what was recorded, if that is no text"`
-}
-
-func viewEffect(e hawser.Effect) effect {
-	view := effect{
-		ID: e.ID, State: e.State.String(), Policy: e.Policy.String(), Key: e.Key, Description: e.Description, Attempts: e.Attempts,
-		Instance: e.Instance, BegunAt: e.BegunAt.UTC(), Version: e.Version, Reason: e.Reason, Resolved: e.Resolved, Inherited: e.Inherited,
-		ResultGone: e.ResultGone,
-	}
-	if !e.FinishedAt.IsZero() {
-		at := e.FinishedAt.UTC()
-		view.FinishedAt = &at
-	}
-	if e.State == hawser.EffectDone && !e.ResultGone {
-		view.Text, view.Bytes = textOr(e.Result)
-	}
-	return view
-}
 
 // onUnknown is what happens with an effect of which nobody knows whether it has run.
 type onUnknown hawser.EffectPolicy
@@ -71,8 +31,8 @@ func (p *onUnknown) UnmarshalText(text []byte) error {
 
 type effectName struct {
 	named
-	ID    string `query:"id" required:"true" doc:"names the effect within the agent"`
-	Fence fence  `header:"Hawser-Fence" doc:"the fence of the claim under which it runs"`
+	ID    string     `query:"id" required:"true" doc:"names the effect within the agent"`
+	Fence view.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which it runs"`
 }
 
 type beginRequest struct {
@@ -87,7 +47,7 @@ type beginRequest struct {
 
 type beginAnswer struct {
 	Run bool `json:"run" doc:"whether the caller runs it now; else the rest says what is known"`
-	effect
+	view.Effect
 }
 
 func (s *Server) beginEffect(ctx context.Context, in *beginRequest) (*beginAnswer, error) {
@@ -100,7 +60,7 @@ func (s *Server) beginEffect(ctx context.Context, in *beginRequest) (*beginAnswe
 		options = append(options, client.EffectInput(in.Input))
 	}
 	e, run, err := a.BeginEffect(ctx, in.ID, hawser.EffectPolicy(cmp.Or(in.Policy, onUnknown(hawser.OnUnknownAsk))), options...)
-	return &beginAnswer{run, viewEffect(e)}, err
+	return &beginAnswer{run, view.OfEffectWithResult(e)}, err
 }
 
 type finishRequest struct {
@@ -110,7 +70,7 @@ type finishRequest struct {
 	Result []byte         `body:"bytes" doc:"what to record, up to 1,000,000 bytes"`
 }
 
-func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*effect, error) {
+func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*view.Effect, error) {
 	a, err := in.handle(s, "")
 	if err != nil {
 		return nil, err
@@ -123,8 +83,7 @@ func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*effect, 
 	} else {
 		e, err = a.FinishEffect(ctx, in.ID, in.Result, options...)
 	}
-	view := viewEffect(e)
-	return &view, err
+	return new(view.OfEffectWithResult(e)), err
 }
 
 type effectsRequest struct {
@@ -149,8 +108,8 @@ func (in *effectsRequest) of(items iter.Seq2[hawser.Effect, error]) iter.Seq2[ha
 }
 
 type effectsAnswer struct {
-	Effects []effect `json:"effects" doc:"by their ids, without results"`
-	Next    string   `json:"next" doc:"the page to ask for next, empty after the last"`
+	Effects []view.Effect `json:"effects" doc:"by their ids, without results"`
+	Next    string        `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 func (s *Server) effects(ctx context.Context, in *effectsRequest) (*effectsAnswer, error) {
@@ -160,14 +119,10 @@ func (s *Server) effects(ctx context.Context, in *effectsRequest) (*effectsAnswe
 	}
 	if in.ID != "" {
 		e, err := a.ShowEffect(ctx, in.ID)
-		return &effectsAnswer{Effects: []effect{viewEffect(e)}}, err
+		return &effectsAnswer{Effects: []view.Effect{view.OfEffectWithResult(e)}}, err
 	}
 	next := in.Page
-	found, err := collect(in.of(a.Effects(ctx, in.listOptions(in.paged, &next)...)), func(e hawser.Effect) effect {
-		view := viewEffect(e)
-		view.Text, view.Bytes = nil, nil // a list has none
-		return view
-	})
+	found, err := collect(in.of(a.Effects(ctx, in.listOptions(in.paged, &next)...)), view.OfEffect)
 	return &effectsAnswer{found, next}, err
 }
 
@@ -178,12 +133,12 @@ type resolveRequest struct {
 		State  string `json:"state" enum:"done,failed,retry" doc:"retry: it did not happen, and the next one that begins it runs it"`
 		Reason string `json:"reason" doc:"how it was found out"`
 		Force  bool   `json:"force,omitempty" doc:"also while the one that began it still owns the agent"`
-		result
+		view.Result
 	} `body:"json"`
 }
 
 // resolveEffect records what somebody has found out about an effect that was unknown.
-func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*effect, error) {
+func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*view.Effect, error) {
 	a, err := in.handle(s, "")
 	if err != nil {
 		return nil, err
@@ -191,7 +146,7 @@ func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*effect
 	r := client.Resolution{Reason: in.Resolution.Reason, Force: in.Resolution.Force}
 	switch in.Resolution.State {
 	case "done":
-		r.State, r.Result = hawser.EffectDone, bytesOf(in.Resolution.Text, in.Resolution.Bytes)
+		r.State, r.Result = hawser.EffectDone, in.Resolution.Data()
 	case "failed":
 		r.State = hawser.EffectFailed
 	case "retry":
@@ -200,6 +155,5 @@ func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*effect
 		return nil, invalid("state", "must be done, failed or retry")
 	}
 	e, err := a.ResolveEffect(ctx, in.Resolution.ID, r)
-	view := viewEffect(e)
-	return &view, err
+	return new(view.OfEffectWithResult(e)), err
 }

@@ -14,36 +14,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
-
-// event is an event as JSON.
-type event struct {
-	Revision  uint64    `json:"revision"`
-	Time      time.Time `json:"time" doc:"the cluster's clock"`
-	Kind      string    `json:"kind"`
-	Namespace string    `json:"namespace"`
-	Name      string    `json:"name" doc:"of the agent, lock or cut"`
-	Number    uint64    `json:"number,omitempty" doc:"the version or message, or the first of several"`
-	Last      uint64    `json:"last,omitempty" doc:"the last of several"`
-	Size      int64     `json:"size,omitempty"`
-	Fence     fence     `json:"fence,omitzero"`
-	Instance  string    `json:"instance,omitempty"`
-	Reason    string    `json:"reason,omitempty"`
-	Txn       string    `json:"txn,omitempty"`
-	Effect    string    `json:"effect,omitempty"`
-	Health    string    `json:"health,omitempty" doc:"what the owner of an agent has become"`
-}
-
-func viewEvent(e hawser.Event) event {
-	view := event{
-		uint64(e.Revision), e.Time.UTC(), e.Kind.String(), e.Name.Namespace, e.Name.Name, e.Number, e.Last, e.Size, fence(e.Token),
-		e.Instance, e.Reason, e.Txn, e.Effect, "",
-	}
-	if e.Kind == hawser.EventHealthChanged {
-		view.Health, view.Number = hawser.HealthState(e.Number).String(), 0
-	}
-	return view
-}
 
 // kinds are kinds of events, separated by commas.
 type kinds []hawser.EventKind
@@ -130,7 +102,7 @@ func (s *stream) write(w http.ResponseWriter, _ *http.Request) {
 			if i == len(batch.Events)-1 {
 				fmt.Fprintf(&text, "id: %s\n", batch.Cursor)
 			}
-			fmt.Fprintf(&text, "event: %s\ndata: %s\n", e.Kind, encode(viewEvent(e)))
+			fmt.Fprintf(&text, "event: %s\ndata: %s\n", e.Kind, encode(view.OfEvent(e)))
 		}
 		switch {
 		case err != nil && hawser.CodeOf(err) == hawser.CodeCanceled: // one of both ends is closing

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 const (
@@ -54,9 +55,9 @@ type groupsRequest struct {
 }
 
 type groupsAnswer struct {
-	Groups  []group `json:"groups" doc:"those of up to 20000 agents; a group that comes again in the next page has more agents there"`
-	Largest []agent `json:"largest" doc:"the 50 of these agents that store most"`
-	Next    string  `json:"next" doc:"the page to ask for next, empty after the last"`
+	Groups  []group      `json:"groups" doc:"those of up to 20000 agents; a group that comes again in the next page has more agents there"`
+	Largest []view.Agent `json:"largest" doc:"the 50 of these agents that store most"`
+	Next    string       `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 // groups sums up agents by the segment that follows the prefix.
@@ -88,7 +89,7 @@ func (s *Server) groups(ctx context.Context, in *groupsRequest) (*groupsAnswer, 
 			break
 		}
 	}
-	out.Largest = convert(largest, viewAgent)
+	out.Largest = view.All(largest, view.OfAgent)
 	return out, nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/view"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -41,37 +42,6 @@ func (r report) proto() (*hawserv1.HealthReport, error) {
 	return wire.HealthReportToProto(out), err
 }
 
-// health is how an instance of an agent does, as the leader judges it.
-type health struct {
-	Agent    string             `json:"agent"`
-	Instance string             `json:"instance"`
-	Role     string             `json:"role" enum:"owner,waiting"`
-	State    hawser.HealthState `json:"state"`
-	Reasons  []string           `json:"reasons" doc:"why it is not healthy"`
-	AgeMS    int64              `json:"age_ms" doc:"since the newest report"`
-	IdleMS   int64              `json:"idle_ms" doc:"since the newest step"`
-	Steps    uint64             `json:"steps"`
-	Waiting  bool               `json:"waiting"`
-	WaitsFor string             `json:"waits_for,omitempty"`
-	Problem  string             `json:"problem,omitempty"`
-	Metrics  map[string]float64 `json:"metrics,omitempty"`
-}
-
-func viewHealth(h hawser.InstanceHealth) health {
-	view := health{
-		Agent: h.Agent.Name, Instance: h.Instance, Role: "waiting", State: h.State, Reasons: append([]string{}, h.Reasons...),
-		AgeMS: h.Age.Milliseconds(), IdleMS: h.Idle.Milliseconds(), Steps: h.Report.Steps, Waiting: h.Report.Waiting,
-		WaitsFor: h.Report.WaitsFor, Problem: h.Report.Problem, Metrics: map[string]float64{},
-	}
-	if h.Token != 0 {
-		view.Role = "owner"
-	}
-	for _, m := range h.Report.Metrics {
-		view.Metrics[m.Name] = m.Value
-	}
-	return view
-}
-
 type healthRequest struct {
 	space
 	Prefix string       `query:"prefix" doc:"the first segments of the names"`
@@ -94,7 +64,7 @@ func (s *healthStates) UnmarshalText(text []byte) error {
 }
 
 type healthAnswer struct {
-	Instances []health       `json:"instances" doc:"up to 10000"`
+	Instances []view.Health  `json:"instances" doc:"up to 10000"`
 	Owners    map[string]int `json:"owners" doc:"how many agents have an owner in each state, whichever states were asked for"`
 }
 
@@ -110,7 +80,7 @@ func (s *Server) health(ctx context.Context, in *healthRequest) (*healthAnswer, 
 	if err != nil {
 		return nil, err
 	}
-	out := &healthAnswer{Instances: []health{}, Owners: map[string]int{}}
+	out := &healthAnswer{Instances: []view.Health{}, Owners: map[string]int{}}
 	for h, err := range c.Health(ctx, prefix) {
 		if err != nil {
 			return nil, err
@@ -119,7 +89,7 @@ func (s *Server) health(ctx context.Context, in *healthRequest) (*healthAnswer, 
 			out.Owners[h.State.String()]++
 		}
 		if (in.States == nil || slices.Contains(in.States, h.State)) && len(out.Instances) < mostInstances {
-			out.Instances = append(out.Instances, viewHealth(h))
+			out.Instances = append(out.Instances, view.OfHealth(h))
 		}
 	}
 	return out, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 type rollbackRequest struct {
@@ -46,10 +47,10 @@ type forkRequest struct {
 	Key      *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts of one fork"`
 	Seen     *seen           `header:"Hawser-Seen" doc:"that of the newest answer about the new agent, if there was one before"`
 	Attempt  uint64          `header:"Hawser-Attempt" doc:"2 and more for a repetition"`
-	Fence    fence           `header:"Hawser-Fence" doc:"that of a claim of the new agent"`
+	Fence    view.Fence      `header:"Hawser-Fence" doc:"that of a claim of the new agent"`
 	Instance string          `header:"Hawser-Instance" doc:"the process that does it"`
 	Fork     struct {
-		From ref `json:"from" required:"true" doc:"the agent, and the version or 0 for the newest"`
+		From view.Ref `json:"from" required:"true" doc:"the agent, and the version or 0 for the newest"`
 	} `body:"json"`
 }
 
@@ -79,7 +80,7 @@ func (s *Server) fork(ctx context.Context, in *forkRequest) (*madeAnswer, error)
 	if err != nil {
 		return nil, err
 	}
-	return &madeAnswer{viewVersion(v), etag(v.Number), seen{s.client.Generation(), v.Number}}, nil
+	return &madeAnswer{view.OfVersion(v), etag(v.Number), seen{s.client.Generation(), v.Number}}, nil
 }
 
 type pinRequest struct {
@@ -90,7 +91,7 @@ type pinRequest struct {
 	} `body:"json"`
 }
 
-func (s *Server) pin(ctx context.Context, in *pinRequest) (*version, error) {
+func (s *Server) pin(ctx context.Context, in *pinRequest) (*view.Version, error) {
 	a, err := in.handle(s, "")
 	if err != nil {
 		return nil, err
@@ -100,8 +101,7 @@ func (s *Server) pin(ctx context.Context, in *pinRequest) (*version, error) {
 		change = a.Pin
 	}
 	v, err := change(ctx, in.Pin.Version)
-	view := viewVersion(v)
-	return &view, err
+	return new(view.OfVersion(v)), err
 }
 
 type removeVersionsRequest struct {
@@ -127,47 +127,11 @@ type diffRequest struct {
 	To   uint64 `query:"to" required:"true" doc:"a version; 0 is the newest"`
 }
 
-// difference is what differs between two versions.
-type difference struct {
-	From      version      `json:"from"`
-	To        version      `json:"to"`
-	Kind      string       `json:"kind" enum:"json,bytes" doc:"whether changes or ranges tell it"`
-	Changes   []pathChange `json:"changes"`
-	Ranges    []byteChange `json:"ranges"`
-	Truncated bool         `json:"truncated" doc:"whether more may differ"`
-	NotJSON   string       `json:"not_json,omitempty" doc:"why states that begin like JSON are compared as bytes"`
-}
-
-type pathChange struct {
-	Change string `json:"change" enum:"added,removed,changed"`
-	Path   string `json:"path" doc:"a JSON Pointer (RFC 6901)"`
-	Old    string `json:"old,omitempty" doc:"as JSON, shortened"`
-	New    string `json:"new,omitempty" doc:"as JSON, shortened"`
-}
-
-type byteChange struct {
-	OldStart int64 `json:"old_start"`
-	OldEnd   int64 `json:"old_end"`
-	NewStart int64 `json:"new_start"`
-	NewEnd   int64 `json:"new_end"`
-}
-
-func (s *Server) diff(ctx context.Context, in *diffRequest) (*difference, error) {
+func (s *Server) diff(ctx context.Context, in *diffRequest) (*view.Difference, error) {
 	a, err := in.handle(s, "")
 	if err != nil {
 		return nil, err
 	}
 	d, err := a.Diff(ctx, in.From, in.To, in.Consistency.options()...)
-	if err != nil {
-		return nil, err
-	}
-	out := &difference{
-		From: viewVersion(d.From), To: viewVersion(d.To), Kind: "bytes", Truncated: d.Truncated, NotJSON: d.NotJSON,
-		Changes: convert(d.Changes, func(c client.Change) pathChange { return pathChange{c.Kind.String(), c.Path, c.Old, c.New} }),
-		Ranges:  convert(d.Ranges, func(r client.Range) byteChange { return byteChange(r) }),
-	}
-	if d.JSON {
-		out.Kind = "json"
-	}
-	return out, nil
+	return new(view.OfDifference(d)), err
 }

@@ -6,54 +6,14 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/view"
 	"github.com/hawserdb/hawser/internal/wire"
 )
-
-// holding is a claim or a lock with those who hold it and wait for it.
-type holding struct {
-	Namespace string   `json:"namespace"`
-	Name      string   `json:"name" doc:"of the agent or the lock"`
-	Capacity  uint32   `json:"capacity"`
-	Holders   []holder `json:"holders"`
-	Waiters   []waiter `json:"waiters" doc:"the first 100"`
-	Waiting   int      `json:"waiting" doc:"how many wait"`
-	Epoch     uint64   `json:"epoch"`
-	Fenced    bool     `json:"fenced" doc:"claims: writes without a fence are refused"`
-}
-
-type holder struct {
-	Lease    nonce     `json:"lease"`
-	Instance string    `json:"instance"`
-	Fence    fence     `json:"fence"`
-	TTL      int64     `json:"ttl_ms"`
-	Since    time.Time `json:"since"`
-	Ending   bool      `json:"ending" doc:"taken away, and not given back yet"`
-	Reason   string    `json:"reason"`
-	Health   string    `json:"health" doc:"how the owner of an agent does"`
-}
-
-type waiter struct {
-	Lease    nonce     `json:"lease"`
-	Instance string    `json:"instance"`
-	Priority int32     `json:"priority"`
-	Since    time.Time `json:"since"`
-}
-
-func viewHolding(h hawser.Holding) holding {
-	return holding{
-		Namespace: h.Resource.Name.Namespace, Name: h.Resource.Name.Name, Capacity: h.Capacity, Waiting: h.Waiting, Epoch: h.Epoch, Fenced: h.Fenced,
-		Holders: convert(h.Holders, func(h hawser.Holder) holder {
-			return holder{nonce(h.Lease), h.Instance, fence(h.Token), h.TTL.Milliseconds(), h.Since.UTC(), h.Ending, h.Reason, h.Health.String()}
-		}),
-		Waiters: convert(h.Waiters, func(w hawser.Waiter) waiter { return waiter{nonce(w.Lease), w.Instance, w.Priority, w.Since.UTC()} }),
-	}
-}
 
 type holdingsRequest struct {
 	space
@@ -62,8 +22,8 @@ type holdingsRequest struct {
 }
 
 type holdingsAnswer struct {
-	Holdings []holding `json:"holdings"`
-	Next     string    `json:"next" doc:"the page to ask for next, empty after the last"`
+	Holdings []view.Holding `json:"holdings"`
+	Next     string         `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 // holdings lists what is held or waited for.
@@ -79,7 +39,7 @@ func (s *Server) holdings(ctx context.Context, kind hawserv1.ResourceKind, in *h
 		return nil, err
 	}
 	return &holdingsAnswer{
-		convert(resp.GetHoldings(), func(h *hawserv1.Holding) holding { return viewHolding(wire.HoldingFromProto(h)) }), resp.GetNextPageToken(),
+		view.All(resp.GetHoldings(), func(h *hawserv1.Holding) view.Holding { return view.OfHolding(wire.HoldingFromProto(h)) }), resp.GetNextPageToken(),
 	}, nil
 }
 
@@ -92,7 +52,7 @@ func (s *Server) lockList(ctx context.Context, in *holdingsRequest) (*holdingsAn
 }
 
 // holding shows one claim or lock, whether somebody holds it or not.
-func (s *Server) holding(ctx context.Context, kind hawserv1.ResourceKind, in *named) (*holding, error) {
+func (s *Server) holding(ctx context.Context, kind hawserv1.ResourceKind, in *named) (*view.Holding, error) {
 	of, err := in.resource(kind)
 	if err != nil {
 		return nil, err
@@ -101,15 +61,14 @@ func (s *Server) holding(ctx context.Context, kind hawserv1.ResourceKind, in *na
 	if err != nil {
 		return nil, err
 	}
-	view := viewHolding(wire.HoldingFromProto(resp.GetHolding()))
-	return &view, nil
+	return new(view.OfHolding(wire.HoldingFromProto(resp.GetHolding()))), nil
 }
 
-func (s *Server) showClaim(ctx context.Context, in *named) (*holding, error) {
+func (s *Server) showClaim(ctx context.Context, in *named) (*view.Holding, error) {
 	return s.holding(ctx, claims, in)
 }
 
-func (s *Server) showLock(ctx context.Context, in *named) (*holding, error) {
+func (s *Server) showLock(ctx context.Context, in *named) (*view.Holding, error) {
 	return s.holding(ctx, locks, in)
 }
 

@@ -7,39 +7,16 @@ import (
 	"context"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
-// limitValues are limits as JSON.
-type limitValues struct {
-	Bytes    uint64 `json:"bytes" doc:"what the versions of the namespace may store"`
-	Agents   uint64 `json:"agents" doc:"how many agents it may have"`
-	Versions uint64 `json:"versions" doc:"how many versions they may have together"`
-	Requests uint64 `json:"requests" doc:"calls that a node takes in a second"`
-	Traffic  uint64 `json:"traffic" doc:"bytes that a node moves in a second"`
-	Streams  uint64 `json:"streams" doc:"streams that a node keeps open"`
-}
-
-type limited struct {
-	Namespace string      `json:"namespace,omitempty"`
-	Identity  string      `json:"identity,omitempty"`
-	Limits    limitValues `json:"limits" doc:"0 is no limit"`
-	Used      limitValues `json:"used" doc:"what the namespace has stored, where that is limited"`
-	Counting  bool        `json:"counting" doc:"whether that is still being counted, and not limited yet"`
-}
-
 type limitsAnswer struct {
-	Limited []limited `json:"limited"`
+	Limited []view.Limited `json:"limited"`
 }
 
 func (s *Server) limits(ctx context.Context, _ *struct{}) (*limitsAnswer, error) {
 	found, err := s.client.Cluster().Limits(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &limitsAnswer{convert(found, func(l client.Limited) limited {
-		return limited{l.Namespace, l.Identity, limitValues(l.Limits), limitValues(l.Used), l.Counting}
-	})}, nil
+	return &limitsAnswer{view.All(found, view.OfLimited)}, err
 }
 
 type limitsRequest struct {
@@ -49,7 +26,7 @@ type limitsRequest struct {
 
 type setLimitsRequest struct {
 	limitsRequest
-	Limits limitValues `body:"json"`
+	Limits view.LimitValues `body:"json"`
 }
 
 func (s *Server) setLimits(ctx context.Context, in *setLimitsRequest) (*nothing, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	runner "github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 type reason struct {
@@ -66,73 +67,27 @@ func (s *Server) supervise(
 	return nil, change(ctx, c, in.Name, c.Instance(), in.Why.Reason)
 }
 
-// rules are those of retention as JSON.
-type rules struct {
-	KeepLast    uint64 `json:"keep_last" doc:"the newest versions"`
-	KeepWithin  string `json:"keep_within" doc:"what is younger, such as 720h"`
-	KeepHourly  uint64 `json:"keep_hourly" doc:"the newest version of so many hours"`
-	KeepDaily   uint64 `json:"keep_daily"`
-	KeepWeekly  uint64 `json:"keep_weekly"`
-	ExpireAfter string `json:"expire_after,omitempty" doc:"delete agents that nobody has changed for so long, such as 720h"`
-}
-
-func viewRules(r hawser.Retention) rules {
-	view := rules{KeepLast: r.KeepLast, KeepWithin: r.KeepWithin.String(), KeepHourly: r.KeepHourly, KeepDaily: r.KeepDaily, KeepWeekly: r.KeepWeekly}
-	if r.ExpireAfter > 0 {
-		view.ExpireAfter = r.ExpireAfter.String()
-	}
-	return view
-}
-
-type policy struct {
-	Namespace string `json:"namespace"`
-	Prefix    string `json:"prefix"`
-	Rules     rules  `json:"rules"`
-}
-
-func viewPolicy(p hawser.Policy) policy { return policy{p.Namespace, p.Prefix, viewRules(p.Retention)} }
-
 type retentionRequest struct {
 	space
 	Prefix string `query:"prefix" doc:"the first segments of the names; default: the whole namespace"`
 }
 
-type retentionAnswer struct {
-	Rules    rules    `json:"rules" doc:"those that hold for the prefix"`
-	Source   *policy  `json:"source,omitempty" doc:"the policy that says so; missing for the default"`
-	Policies []policy `json:"policies" doc:"all of the namespace"`
-}
-
-func (s *Server) retention(ctx context.Context, in *retentionRequest) (*retentionAnswer, error) {
+func (s *Server) retention(ctx context.Context, in *retentionRequest) (*view.Retention, error) {
 	c, err := s.client.As(in.Namespace, "")
 	if err != nil {
 		return nil, err
 	}
 	r, err := c.Retention(ctx, in.Prefix)
-	if err != nil {
-		return nil, err
-	}
-	out := &retentionAnswer{Rules: viewRules(r.Rules), Policies: convert(r.Policies, viewPolicy)}
-	if r.Source != nil {
-		source := viewPolicy(*r.Source)
-		out.Source = &source
-	}
-	return out, nil
+	return new(view.OfRetention(r)), err
 }
 
 type setRetentionRequest struct {
 	retentionRequest
-	DryRun bool  `query:"dry_run" doc:"true only says what would go"`
-	Rules  rules `body:"json"`
+	DryRun bool       `query:"dry_run" doc:"true only says what would go"`
+	Rules  view.Rules `body:"json"`
 }
 
-type pruning struct {
-	Agents   uint64 `json:"agents" doc:"how many lose versions"`
-	Versions uint64 `json:"versions"`
-	Bytes    int64  `json:"bytes"`
-}
-
-func (s *Server) setRetention(ctx context.Context, in *setRetentionRequest) (*pruning, error) {
+func (s *Server) setRetention(ctx context.Context, in *setRetentionRequest) (*view.Pruning, error) {
 	within, err := time.ParseDuration(cmp.Or(in.Rules.KeepWithin, "0s"))
 	if err != nil {
 		return nil, invalid("keep_within", "is no duration such as 720h")
@@ -154,7 +109,7 @@ type removeRetentionRequest struct {
 	DryRun bool `query:"dry_run" doc:"true only says what would go"`
 }
 
-func (s *Server) removeRetention(ctx context.Context, in *removeRetentionRequest) (*pruning, error) {
+func (s *Server) removeRetention(ctx context.Context, in *removeRetentionRequest) (*view.Pruning, error) {
 	return s.changeRetention(ctx, in.retentionRequest, in.DryRun, func(c *client.Client, options ...client.RetentionOption) (client.Pruning, error) {
 		return c.RemoveRetention(ctx, in.Prefix, options...)
 	})
@@ -162,7 +117,7 @@ func (s *Server) removeRetention(ctx context.Context, in *removeRetentionRequest
 
 func (s *Server) changeRetention(
 	_ context.Context, in retentionRequest, dryRun bool, change func(*client.Client, ...client.RetentionOption) (client.Pruning, error),
-) (*pruning, error) {
+) (*view.Pruning, error) {
 	c, err := s.client.As(in.Namespace, "")
 	if err != nil {
 		return nil, err
@@ -172,5 +127,5 @@ func (s *Server) changeRetention(
 		options = append(options, client.DryRun())
 	}
 	p, err := change(c, options...)
-	return &pruning{p.Agents, p.Versions, p.Bytes}, err
+	return new(view.OfPruning(p, dryRun)), err
 }

@@ -7,61 +7,13 @@ import (
 	"cmp"
 	"context"
 	"time"
-	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 	"github.com/hawserdb/hawser/internal/wire"
 )
-
-// message is a message as JSON.
-type message struct {
-	Number   uint64            `json:"number" doc:"its place in the inbox; a save consumes it by this"`
-	ID       string            `json:"id,omitempty"`
-	From     *ref              `json:"from,omitempty" doc:"the version that was saved with it"`
-	Instance string            `json:"instance" doc:"the process that sent it"`
-	Labels   map[string]string `json:"labels"`
-	SentAt   time.Time         `json:"sent_at"`
-	Revision uint64            `json:"revision"`
-	payload
-}
-
-// payload is what a message says.
-type payload struct {
-	Text  *string `json:"payload,omitempty" doc:"what it says, if that is text"`
-	Bytes []byte  `json:"payload_base64,omitempty" doc:"what it says, if that is no text"`
-}
-
-func viewMessage(m hawser.Message) message {
-	view := message{Number: m.Number, ID: m.ID.String(), Instance: m.Instance, Labels: m.Labels, SentAt: m.SentAt.UTC(), Revision: uint64(m.Revision)}
-	view.Text, view.Bytes = textOr(m.Payload)
-	if view.Labels == nil {
-		view.Labels = map[string]string{}
-	}
-	if !m.From.IsZero() {
-		from := viewRef(m.From)
-		view.From = &from
-	}
-	return view
-}
-
-// textOr returns b as text if it is, else as it is, for JSON.
-func textOr(b []byte) (*string, []byte) {
-	if !utf8.Valid(b) {
-		return nil, b
-	}
-	text := string(b)
-	return &text, nil
-}
-
-// bytesOf is the reverse of textOr.
-func bytesOf(text *string, b []byte) []byte {
-	if text != nil {
-		return []byte(*text)
-	}
-	return b
-}
 
 type sendRequest struct {
 	named
@@ -151,7 +103,7 @@ type receiveRequest struct {
 }
 
 type receiveAnswer struct {
-	Messages []message `json:"messages" doc:"the oldest that no save has consumed; ask again after the last of them"`
+	Messages []view.Message `json:"messages" doc:"the oldest that no save has consumed; ask again after the last of them"`
 }
 
 // receive returns what an inbox has, and waits if that is nothing.
@@ -166,7 +118,7 @@ func (s *Server) receive(ctx context.Context, in *receiveRequest) (*receiveAnswe
 	for {
 		found, err := s.inbox(ctx, waiting, req)
 		if err == nil {
-			return &receiveAnswer{convert(found, func(m *hawserv1.Message) message { return viewMessage(wire.MessageFromProto(m)) })}, nil
+			return &receiveAnswer{view.All(found, func(m *hawserv1.Message) view.Message { return view.OfMessage(wire.MessageFromProto(m)) })}, nil
 		}
 		if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever || breathe(waiting, firstPause) != nil {
 			return nil, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 type momentsRequest struct {
@@ -19,29 +20,9 @@ type momentsRequest struct {
 	Limit     uint64 `query:"limit" doc:"the most moments, up to 1000; default: 100"`
 }
 
-// moment is a moment of the cluster's history as JSON.
-type moment struct {
-	Sequence  uint64     `json:"sequence"`
-	Time      time.Time  `json:"time" doc:"the cluster's clock"`
-	Revision  uint64     `json:"revision" doc:"the state after it"`
-	Kind      string     `json:"kind" doc:"such as LEADER_ELECTED; more may come"`
-	Text      string     `json:"text" doc:"what happened, with the evidence, for people"`
-	Node      string     `json:"node,omitempty"`
-	Namespace string     `json:"namespace,omitempty"`
-	Agent     string     `json:"agent,omitempty"`
-	Instance  string     `json:"instance,omitempty" doc:"who owns the agent, has lost it, or was refused"`
-	Other     string     `json:"other,omitempty" doc:"who came before or after that, or owns the agent instead; the leader before this one"`
-	Name      string     `json:"name,omitempty" doc:"a condition, or the version of a node's program"`
-	Number    uint64     `json:"number,omitempty" doc:"a term, a feature level or a version"`
-	Since     *time.Time `json:"since,omitempty" doc:"when it began, if it has a length"`
-	Reason    string     `json:"reason,omitempty"`
-	Count     uint64     `json:"count" doc:"how many times it happened"`
-	Until     *time.Time `json:"until,omitempty" doc:"until when it was counted"`
-}
-
 type momentsAnswer struct {
-	Moments []moment `json:"moments" doc:"the oldest first"`
-	More    bool     `json:"more" doc:"whether there are others: ask for those after the last sequence"`
+	Moments []view.Moment `json:"moments" doc:"the oldest first"`
+	More    bool          `json:"more" doc:"whether there are others: ask for those after the last sequence"`
 }
 
 // moments lists what happened by itself.
@@ -57,7 +38,7 @@ func (s *Server) moments(ctx context.Context, in *momentsRequest) (*momentsAnswe
 		}
 	}
 	limit := paged{Limit: in.Limit}.size()
-	out := &momentsAnswer{Moments: []moment{}}
+	out := &momentsAnswer{Moments: []view.Moment{}}
 	for m, err := range s.client.Cluster().History(ctx, q) {
 		if err != nil {
 			return nil, err
@@ -66,25 +47,9 @@ func (s *Server) moments(ctx context.Context, in *momentsRequest) (*momentsAnswe
 			out.More = true
 			break
 		}
-		out.Moments = append(out.Moments, viewMoment(m))
+		out.Moments = append(out.Moments, view.OfMoment(m))
 	}
 	return out, nil
-}
-
-func viewMoment(m client.Moment) moment {
-	return moment{
-		Sequence: m.Sequence, Time: m.Time.UTC(), Revision: uint64(m.Revision), Kind: m.Kind.String(), Text: m.Text, Node: m.Node,
-		Namespace: m.Agent.Namespace, Agent: m.Agent.Name, Instance: m.Instance, Other: m.Other, Name: m.Name, Number: m.Number,
-		Since: momentOrNone(m.Since), Reason: m.Reason, Count: m.Count, Until: momentOrNone(m.Until),
-	}
-}
-
-func momentOrNone(t time.Time) *time.Time {
-	if t.IsZero() {
-		return nil
-	}
-	t = t.UTC()
-	return &t
 }
 
 // timeOrAge reads a time, or an age before now; "" is the zero time.

@@ -50,10 +50,13 @@ var everywhere = []hawser.Code{
 	hawser.CodeInternal, hawser.CodeUnimplemented, hawser.CodeUnavailable, hawser.CodeDeadline,
 }
 
-type document struct{ schemas object }
+type document struct {
+	schemas object
+	types   map[string]reflect.Type
+}
 
 func newDocument() object {
-	d := document{object{}}
+	d := document{object{}, map[string]reflect.Type{}}
 	for _, t := range []reflect.Type{reflect.TypeFor[problem](), reflect.TypeFor[savePart](), reflect.TypeFor[restoredPart]()} {
 		d.schema(t)
 	}
@@ -208,11 +211,14 @@ func (d document) schema(t reflect.Type) object {
 		if t.Name() == "" {
 			return d.fields(t)
 		}
-		if _, known := d.schemas[t.Name()]; !known {
-			d.schemas[t.Name()] = nil // for one that holds itself
-			d.schemas[t.Name()] = d.fields(t)
+		name := strings.ToLower(t.Name()[:1]) + t.Name()[1:]
+		if other, known := d.types[name]; !known {
+			d.types[name] = t
+			d.schemas[name] = d.fields(t)
+		} else if other != t {
+			panic(fmt.Sprintf("%s and %s would have one schema", other, t))
 		}
-		return object{"$ref": "#/components/schemas/" + t.Name()}
+		return object{"$ref": "#/components/schemas/" + name}
 	}
 	panic("no schema for " + t.String())
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/strictjson"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 // Several states in one body are parts: each is a line of JSON, whose size says how many bytes
@@ -27,11 +28,11 @@ type savePart struct {
 	Size        int               `json:"size" required:"true" doc:"how many bytes of the state follow the line"`
 	Match       *uint64           `json:"if_match,omitempty" doc:"the number of the newest version, 0 for none; missing for any"`
 	Seen        *seen             `json:"seen,omitzero" doc:"as Hawser-Seen; with an Idempotency-Key either this or if_match is needed"`
-	Fence       fence             `json:"fence,omitzero"`
+	Fence       view.Fence        `json:"fence,omitzero"`
 	Labels      map[string]string `json:"labels,omitempty"`
 	ContentType string            `json:"content_type,omitempty"`
 	Schema      string            `json:"schema,omitempty"`
-	DerivedFrom []ref             `json:"derived_from,omitempty" doc:"the versions that the state was computed from"`
+	DerivedFrom []view.Ref        `json:"derived_from,omitempty" doc:"the versions that the state was computed from"`
 	Consume     []uint64          `json:"consume,omitempty" doc:"numbers of messages that leave the agent's inbox"`
 	Send        []sendPart        `json:"send,omitempty" doc:"messages that go out with the save"`
 	Effects     []effectPart      `json:"effects,omitempty" doc:"effects of which the end is recorded"`
@@ -40,13 +41,13 @@ type savePart struct {
 type sendPart struct {
 	Agent  string            `json:"agent" required:"true" exact:"true"`
 	Labels map[string]string `json:"labels,omitempty"`
-	payload
+	view.Payload
 }
 
 type effectPart struct {
 	ID     string `json:"id"`
 	Failed string `json:"failed,omitempty" doc:"why it is certain that it did not happen"`
-	result
+	view.Result
 }
 
 type saveAllRequest struct {
@@ -87,14 +88,14 @@ func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswe
 		}
 		if agents = append(agents, a); len(agents) == 1 && len(rest) == 0 {
 			v, err := a.Save(ctx, state, options...)
-			return &saveAllAnswer{[]savedPart{{viewVersion(v), seenBy(a)}}}, err
+			return &saveAllAnswer{[]savedPart{{view.OfVersion(v), seenBy(a)}}}, err
 		}
 		saves = append(saves, client.SaveOf(a, state, options...))
 	}
 	versions, err := c.SaveAll(ctx, saves...)
 	out := &saveAllAnswer{Versions: make([]savedPart, len(versions))}
 	for i, v := range versions {
-		out.Versions[i] = savedPart{viewVersion(v), seenBy(agents[i])}
+		out.Versions[i] = savedPart{view.OfVersion(v), seenBy(agents[i])}
 	}
 	return out, err
 }
@@ -132,13 +133,13 @@ func (p *savePart) options(s *Server, in *saveAllRequest, a *client.Agent) ([]cl
 		options = append(options, client.DerivedFrom(hawser.VersionRef{Agent: id, Number: from.Version}))
 	}
 	for _, m := range p.Send {
-		options = append(options, client.Emit(m.Agent, bytesOf(m.Text, m.Bytes), client.Labels(m.Labels)))
+		options = append(options, client.Emit(m.Agent, m.Data(), client.Labels(m.Labels)))
 	}
 	for _, e := range p.Effects {
 		if e.Failed != "" {
 			options = append(options, client.EffectFailed(e.ID, e.Failed))
 		} else {
-			options = append(options, client.EffectDone(e.ID, bytesOf(e.Text, e.Bytes)))
+			options = append(options, client.EffectDone(e.ID, e.Data()))
 		}
 	}
 	return options, nil
@@ -149,8 +150,8 @@ type statesRequest struct {
 	reading
 	carrying
 	Which struct {
-		Get    []ref `json:"get" doc:"up to 1000 agents, each with a version or 0 for the newest. Versions of one agent take least work together, the oldest first"`
-		Deltas bool  `json:"deltas,omitempty" doc:"sends only the difference to the state before, where that is an earlier version of the same agent. Compare the sha256 of what it gives"`
+		Get    []view.Ref `json:"get" doc:"up to 1000 agents, each with a version or 0 for the newest. Versions of one agent take least work together, the oldest first"`
+		Deltas bool       `json:"deltas,omitempty" doc:"sends only the difference to the state before, where that is an earlier version of the same agent. Compare the sha256 of what it gives"`
 	} `body:"options"`
 }
 
@@ -250,9 +251,9 @@ func (p *parts) fetch(ctx context.Context, i int) (restoredPart, []byte, error) 
 	}
 	if err != nil {
 		why := describe(err)
-		return restoredPart{version: viewVersion(hawser.Version{Agent: hawser.AgentID{Namespace: in.Namespace, Name: of.Agent}, Number: of.Version}), Problem: &why}, nil, err
+		return restoredPart{version: view.OfVersion(hawser.Version{Agent: hawser.AgentID{Namespace: in.Namespace, Name: of.Agent}, Number: of.Version}), Problem: &why}, nil, err
 	}
-	part, body := restoredPart{version: viewVersion(out.found), Seen: out.Seen, Delta: len(out.delta)}, out.state
+	part, body := restoredPart{version: view.OfVersion(out.found), Seen: out.Seen, Delta: len(out.delta)}, out.state
 	if part.Delta > 0 {
 		body = out.delta
 	}

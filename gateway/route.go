@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/httproom"
 	shares "github.com/hawserdb/hawser/internal/share"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 // route is one line of the table of routes.
@@ -150,3 +151,9 @@ func send(w http.ResponseWriter, r *http.Request, status int, body []byte) {
 	w.WriteHeader(status)
 	_ = writeBody(w, r, body) // whoever does not read it has gone
 }
+
+// These aliases are for embedding: a field named Version would hide the field Version of a view.
+type (
+	version = view.Version
+	agent   = view.Agent
+)

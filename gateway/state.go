@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/delta"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 type saveRequest struct {
@@ -38,7 +39,7 @@ type madeAnswer struct {
 }
 
 func made(a *client.Agent, v hawser.Version) *madeAnswer {
-	return &madeAnswer{viewVersion(v), etag(v.Number), seenBy(a)}
+	return &madeAnswer{view.OfVersion(v), etag(v.Number), seenBy(a)}
 }
 
 func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error) {

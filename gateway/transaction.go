@@ -8,41 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
-
-// transaction is a transaction of agents with owners elsewhere, as JSON.
-type transaction struct {
-	Namespace    string        `json:"namespace"`
-	Txn          string        `json:"txn" doc:"its id"`
-	State        string        `json:"state" enum:"PENDING,PREPARED,COMMITTED,ABORTED"`
-	Done         bool          `json:"done" doc:"whether every participant knows the decision"`
-	BegunAt      time.Time     `json:"begun_at"`
-	DeadlineAt   time.Time     `json:"deadline_at" doc:"when it is aborted if it is undecided"`
-	Reason       string        `json:"reason,omitempty" doc:"why it was aborted"`
-	Revision     uint64        `json:"revision,omitempty" doc:"at which it was decided"`
-	Participants []participant `json:"participants"`
-}
-
-type participant struct {
-	Agent        string `json:"agent"`
-	Vote         string `json:"vote"`
-	Reason       string `json:"reason,omitempty"`
-	Version      uint64 `json:"version,omitempty" doc:"that it became"`
-	Acknowledged bool   `json:"acknowledged"`
-	WaitingFor   string `json:"waiting_for,omitempty" doc:"the transaction that its agent decides first"`
-}
-
-func viewTxn(t hawser.TxnInfo) transaction {
-	return transaction{
-		Namespace: t.ID.Namespace, Txn: t.ID.ID, State: t.State.String(), Done: t.Done, BegunAt: t.BegunAt.UTC(), DeadlineAt: t.DeadlineAt.UTC(),
-		Reason: t.Reason, Revision: uint64(t.Revision),
-		Participants: convert(t.Participants, func(p hawser.TxnParticipant) participant {
-			return participant{p.Agent.Name, p.Vote.String(), p.Reason, p.Version, p.Acknowledged, p.Waiting.ID}
-		}),
-	}
-}
 
 type transactRequest struct {
 	space
@@ -56,11 +24,11 @@ type transactRequest struct {
 
 type participates struct {
 	Agent string `json:"agent" required:"true" exact:"true"`
-	payload
+	view.Payload
 }
 
 // transact begins a transaction and answers when it is decided.
-func (s *Server) transact(ctx context.Context, in *transactRequest) (*transaction, error) {
+func (s *Server) transact(ctx context.Context, in *transactRequest) (*view.Transaction, error) {
 	c, err := s.client.As(in.Namespace, "")
 	if err != nil {
 		return nil, err
@@ -72,12 +40,11 @@ func (s *Server) transact(ctx context.Context, in *transactRequest) (*transactio
 	defer end()
 	t, err := c.Transact(ctx, client.Txn{
 		ID: in.Txn.ID, Deadline: in.Txn.Deadline,
-		Participants: convert(in.Txn.Participants, func(p participates) client.TxnTask {
-			return client.TxnTask{Agent: p.Agent, Payload: bytesOf(p.Text, p.Bytes)}
+		Participants: view.All(in.Txn.Participants, func(p participates) client.TxnTask {
+			return client.TxnTask{Agent: p.Agent, Payload: p.Data()}
 		}),
 	})
-	view := viewTxn(t)
-	return &view, err
+	return new(view.OfTransaction(t)), err
 }
 
 type txnRequest struct {
@@ -85,14 +52,13 @@ type txnRequest struct {
 	ID string `path:"id"`
 }
 
-func (s *Server) showTxn(ctx context.Context, in *txnRequest) (*transaction, error) {
+func (s *Server) showTxn(ctx context.Context, in *txnRequest) (*view.Transaction, error) {
 	c, err := s.client.As(in.Namespace, "")
 	if err != nil {
 		return nil, err
 	}
 	t, err := c.Txn(ctx, in.ID)
-	view := viewTxn(t)
-	return &view, err
+	return new(view.OfTransaction(t)), err
 }
 
 type abortRequest struct {
@@ -100,14 +66,13 @@ type abortRequest struct {
 	Reason string `query:"reason" doc:"why, for people"`
 }
 
-func (s *Server) abortTxn(ctx context.Context, in *abortRequest) (*transaction, error) {
+func (s *Server) abortTxn(ctx context.Context, in *abortRequest) (*view.Transaction, error) {
 	c, err := s.client.As(in.Namespace, "")
 	if err != nil {
 		return nil, err
 	}
 	t, err := c.AbortTxn(ctx, in.ID, in.Reason)
-	view := viewTxn(t)
-	return &view, err
+	return new(view.OfTransaction(t)), err
 }
 
 type resolveTxnRequest struct {
@@ -119,7 +84,7 @@ type resolveTxnRequest struct {
 }
 
 // resolveTxn acknowledges a decision in the place of a participant that nobody owns.
-func (s *Server) resolveTxn(ctx context.Context, in *resolveTxnRequest) (*transaction, error) {
+func (s *Server) resolveTxn(ctx context.Context, in *resolveTxnRequest) (*view.Transaction, error) {
 	c, err := s.client.As(in.Namespace, "")
 	if err != nil {
 		return nil, err
@@ -128,13 +93,12 @@ func (s *Server) resolveTxn(ctx context.Context, in *resolveTxnRequest) (*transa
 		return nil, invalid("reason", "is missing: say how the agent's part of the transaction was handled")
 	}
 	t, err := c.ResolveTxn(ctx, in.ID, in.Resolution.Agent, in.Resolution.Reason)
-	view := viewTxn(t)
-	return &view, err
+	return new(view.OfTransaction(t)), err
 }
 
 type txnsAnswer struct {
-	Transactions []transaction `json:"transactions"`
-	Next         string        `json:"next" doc:"the page to ask for next, empty after the last"`
+	Transactions []view.Transaction `json:"transactions"`
+	Next         string             `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 func (s *Server) txns(ctx context.Context, in *listRequest) (*txnsAnswer, error) {
@@ -143,6 +107,6 @@ func (s *Server) txns(ctx context.Context, in *listRequest) (*txnsAnswer, error)
 		return nil, err
 	}
 	next := in.Page
-	found, err := collect(c.Txns(ctx, in.listOptions(in.paged, &next)...), viewTxn)
+	found, err := collect(c.Txns(ctx, in.listOptions(in.paged, &next)...), view.OfTransaction)
 	return &txnsAnswer{found, next}, err
 }

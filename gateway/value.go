@@ -188,23 +188,6 @@ func (c consistency) options() []client.ReadOption {
 // MarshalText implements encoding.TextMarshaler.
 func (n nonce) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, n[:]), nil }
 
-// fence is the token of a claim or a lock. It is text in JSON: it exceeds what JavaScript
-// counts without loss.
-type fence uint64
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (f *fence) UnmarshalText(text []byte) error {
-	n, err := strconv.ParseUint(string(text), 10, 64)
-	if err != nil {
-		return fmt.Errorf("%.40q is not a fence, which is a number", text)
-	}
-	*f = fence(n)
-	return nil
-}
-
-// MarshalText implements encoding.TextMarshaler.
-func (f fence) MarshalText() ([]byte, error) { return strconv.AppendUint(nil, uint64(f), 10), nil }
-
 // millis is a time in milliseconds.
 type millis time.Duration
 

@@ -7,8 +7,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 // lookTime is how long a request looks for what waits before it answers with what it has.
@@ -21,22 +21,10 @@ type waitingRequest struct {
 	Prefix string `query:"prefix" doc:"the first segments of the agents' names"`
 }
 
-// waiting is something that waits for a person, as JSON.
-type waiting struct {
-	Kind     string    `json:"kind" enum:"question,message,effect,transaction,quarantine"`
-	Agent    string    `json:"agent"`
-	ID       string    `json:"id,omitempty" doc:"the effect or transaction"`
-	Number   uint64    `json:"number,omitempty" doc:"the message, or the version that asks"`
-	Since    time.Time `json:"since"`
-	Text     string    `json:"text,omitempty" doc:"what it is, as far as a line can say that"`
-	Key      string    `json:"key,omitempty" doc:"by which the other side of an effect recognises the call"`
-	Instance string    `json:"instance,omitempty" doc:"who began the effect, or waits for the answer"`
-}
-
 type waitingAnswer struct {
-	Waiting  []waiting `json:"waiting" doc:"by the names of the agents"`
-	Next     string    `json:"next" doc:"the page to ask for next, empty after the last; a page before the last may be short or empty"`
-	LookedTo string    `json:"looked_to,omitempty" doc:"the last agent that was looked at, if another page follows"`
+	Waiting  []view.Waiting `json:"waiting" doc:"by the names of the agents"`
+	Next     string         `json:"next" doc:"the page to ask for next, empty after the last; a page before the last may be short or empty"`
+	LookedTo string         `json:"looked_to,omitempty" doc:"the last agent that was looked at, if another page follows"`
 }
 
 // waits lists what waits for a person.
@@ -50,15 +38,9 @@ func (s *Server) waits(ctx context.Context, in *waitingRequest) (*waitingAnswer,
 		answer.LookedTo = to
 		return time.Since(begun) < lookTime
 	})
-	answer.Waiting, err = collect(c.Waiting(ctx, in.Prefix, append(in.listOptions(in.paged, &answer.Next), looked)...), viewWaiting)
+	answer.Waiting, err = collect(c.Waiting(ctx, in.Prefix, append(in.listOptions(in.paged, &answer.Next), looked)...), view.OfWaiting)
 	if answer.Next == "" {
 		answer.LookedTo = ""
 	}
 	return answer, err
-}
-
-func viewWaiting(w hawser.Waiting) waiting {
-	return waiting{
-		Kind: w.Kind.String(), Agent: w.Agent.Name, ID: w.ID, Number: w.Number, Since: w.Since.UTC(), Text: w.Text, Key: w.Key, Instance: w.Instance,
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 const flagEverywhere = "everywhere"
@@ -82,18 +83,6 @@ Examples:
 	}
 }
 
-// accessRuleView is a rule as JSON. Keys are stable: add, never rename.
-type accessRuleView struct {
-	Identity  string `json:"identity"`
-	Role      string `json:"role"`
-	Namespace string `json:"namespace"`
-	Prefix    string `json:"prefix"`
-}
-
-func viewAccessRule(r client.AccessRule) accessRuleView {
-	return accessRuleView{r.Identity, r.Role, r.Namespace, r.Prefix}
-}
-
 // rulesFor returns the rules that are about an agent.
 func rulesFor(rules []client.AccessRule, namespace, agent string) ([]client.AccessRule, error) {
 	id, err := hawser.NewAgentID(namespace, agent)
@@ -135,14 +124,10 @@ Examples:
 					}
 				}
 				if wantsJSON(c) {
-					views := []accessRuleView{}
-					for _, rule := range state.Rules {
-						views = append(views, viewAccessRule(rule))
-					}
 					return p.writeJSON(struct {
-						Enforced bool             `json:"enforced"`
-						Rules    []accessRuleView `json:"rules"`
-					}{state.Enforced, views})
+						Enforced bool              `json:"enforced"`
+						Rules    []view.AccessRule `json:"rules"`
+					}{state.Enforced, view.All(state.Rules, view.OfAccessRule)})
 				}
 				t := newTable("IDENTITY", "ROLE", "AGENTS")
 				for _, rule := range state.Rules {
@@ -219,18 +204,7 @@ func grantFor(x client.AccessExplanation, namespace, agent string) string {
 
 func (p *program) printExplanation(c *cli.Context, x client.AccessExplanation) error {
 	if wantsJSON(c) {
-		view := struct {
-			Identity string          `json:"identity"`
-			Allowed  bool            `json:"allowed"`
-			Needed   string          `json:"needed"`
-			Rule     *accessRuleView `json:"rule"`
-			Enforced bool            `json:"enforced"`
-		}{Identity: x.Identity, Allowed: x.Allowed, Needed: x.Needed, Enforced: x.Enforced}
-		if x.Rule != nil {
-			rule := viewAccessRule(*x.Rule)
-			view.Rule = &rule
-		}
-		return p.writeJSON(view)
+		return p.writeJSON(viewExplanation(x))
 	}
 	who := cmp.Or(x.Identity, "somebody without an identity")
 	var answer string

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 const (
@@ -139,17 +140,6 @@ func useToken(c *cli.Context, token string) error {
 	return conn.Access().Enforce(ctx, true)
 }
 
-// strangerView is a caller as JSON. Keys are stable: add, never rename.
-type strangerView struct {
-	Address  string    `json:"address"`
-	Instance string    `json:"instance"`
-	Identity string    `json:"identity"`
-	Action   string    `json:"action"`
-	Needed   string    `json:"needed"`
-	At       time.Time `json:"at"`
-	Node     string    `json:"node"`
-}
-
 func (p *program) strangers(c *cli.Context, conn *client.Client, call caller) error {
 	var found []client.Stranger
 	var silent []string
@@ -163,11 +153,7 @@ func (p *program) strangers(c *cli.Context, conn *client.Client, call caller) er
 		say(p.stderr, "these nodes did not answer, and clients that called only them are missing here: %s\n", escape(strings.Join(silent, ", ")))
 	}
 	if wantsJSON(c) {
-		views := []strangerView{}
-		for _, x := range found {
-			views = append(views, strangerView{x.Address, x.Instance, x.Identity, x.Action, x.Needed, x.At.UTC(), x.Node})
-		}
-		return p.writeJSON(views)
+		return p.writeJSON(view.All(found, view.OfStranger))
 	}
 	if len(found) == 0 {
 		say(p.stderr, "nobody who called in the last hour would be locked out\n")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 func (p *program) agentClaims() *cli.Command {
@@ -34,7 +35,7 @@ func (p *program) agentClaims() *cli.Command {
 					holdings = append(holdings, h)
 				}
 				if wantsJSON(c) {
-					return p.writeJSON(viewHoldings(holdings))
+					return p.writeJSON(view.All(holdings, viewHolding))
 				}
 				return p.printHoldings(holdings)
 			})
@@ -61,56 +62,6 @@ func (p *program) printHoldings(holdings []hawser.Holding) error {
 		}
 	}
 	return t.write(p.stdout)
-}
-
-type holdingView struct {
-	Namespace string       `json:"namespace"`
-	Name      string       `json:"name"`
-	Capacity  uint32       `json:"capacity"`
-	Epoch     uint64       `json:"epoch"`
-	Fenced    bool         `json:"fenced"`
-	Waiting   int          `json:"waiting"`
-	Holders   []holderView `json:"holders"`
-	Waiters   []waiterView `json:"waiters"`
-}
-
-type holderView struct {
-	Instance string `json:"instance"`
-	Fence    uint64 `json:"fence"`
-	// FenceString is for readers whose numbers are floating-point: fences exceed 2^53.
-	FenceString string `json:"fence_string"`
-	Since       string `json:"since"`
-	TTL         string `json:"ttl"`
-	Ending      bool   `json:"ending"`
-	Reason      string `json:"reason,omitempty"`
-	// Health is that of the owner of an agent, as a leader told the log last.
-	Health hawser.HealthState `json:"health"`
-}
-
-type waiterView struct {
-	Instance string `json:"instance"`
-	Priority int32  `json:"priority"`
-	Since    string `json:"since"`
-}
-
-func viewHoldings(holdings []hawser.Holding) []holdingView {
-	views := make([]holdingView, len(holdings))
-	for i, h := range holdings {
-		v := holdingView{
-			Namespace: h.Resource.Name.Namespace, Name: h.Resource.Name.Name, Capacity: h.Capacity, Epoch: h.Epoch, Fenced: h.Fenced,
-			Waiting: h.Waiting, Holders: []holderView{}, Waiters: []waiterView{},
-		}
-		for _, holder := range h.Holders {
-			v.Holders = append(v.Holders, holderView{
-				holder.Instance, holder.Token, number(holder.Token), timestamp(holder.Since), holder.TTL.String(), holder.Ending, holder.Reason, holder.Health,
-			})
-		}
-		for _, w := range h.Waiters {
-			v.Waiters = append(v.Waiters, waiterView{w.Instance, w.Priority, timestamp(w.Since)})
-		}
-		views[i] = v
-	}
-	return views
 }
 
 const flagReason = "reason"

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 const flagResults = "results"
@@ -44,7 +45,7 @@ Examples:
 				case err != nil:
 					return err
 				case wantsJSON(c):
-					return p.writeJSON(viewAll(list, viewHealth))
+					return p.writeJSON(view.All(list, viewHealth))
 				case len(list) == 0:
 					say(p.stderr, "hawser: no running process reports its health\n")
 					return nil
@@ -111,72 +112,6 @@ func (p *program) printResults(list []hawser.InstanceHealth) error {
 	return t.write(p.stdout)
 }
 
-// healthView is the JSON form of an instance's health.
-type healthView struct {
-	Agent     string                `json:"agent"`
-	Instance  string                `json:"instance"`
-	Role      string                `json:"role"`
-	State     hawser.HealthState    `json:"state"`
-	Reasons   []string              `json:"reasons"`
-	Trend     hawser.HealthTrend    `json:"trend"`
-	AgeMS     int64                 `json:"age_ms"`
-	IdleMS    int64                 `json:"idle_ms"`
-	Steps     uint64                `json:"steps"`
-	Waiting   bool                  `json:"waiting"`
-	WaitsFor  string                `json:"waits_for,omitempty"`
-	Problem   string                `json:"problem,omitempty"`
-	TookMS    int64                 `json:"took_ms"`
-	Metrics   map[string]float64    `json:"metrics,omitempty"`
-	Anomalies *instanceAnomalies    `json:"anomalies,omitempty"`
-	Results   []instanceHealthEvent `json:"results,omitempty"`
-}
-
-// instanceAnomalies are what an instance finds odd about its own metrics.
-type instanceAnomalies struct {
-	Observed uint64 `json:"observed"`
-	Odd      uint64 `json:"odd"`
-	Last     string `json:"last,omitempty"`
-}
-
-type instanceHealthEvent struct {
-	AgeMS   int64  `json:"age_ms"`
-	TookMS  int64  `json:"took_ms"`
-	Problem string `json:"problem,omitempty"`
-}
-
-func viewHealth(h hawser.InstanceHealth) healthView {
-	v := healthView{
-		Agent: h.Agent.String(), Instance: h.Instance, Role: roleOf(h), State: h.State, Reasons: append([]string{}, h.Reasons...), Trend: h.Trend,
-		AgeMS: h.Age.Milliseconds(), IdleMS: h.Idle.Milliseconds(), Steps: h.Report.Steps, Waiting: h.Report.Waiting, WaitsFor: h.Report.WaitsFor, Problem: h.Report.Problem,
-		TookMS: h.Report.Took.Milliseconds(), Anomalies: viewOdd(h.Report),
-	}
-	for _, m := range h.Report.Metrics {
-		if v.Metrics == nil {
-			v.Metrics = map[string]float64{}
-		}
-		v.Metrics[m.Name] = m.Value
-	}
-	for _, r := range h.Results {
-		v.Results = append(v.Results, instanceHealthEvent{r.Age.Milliseconds(), r.Took.Milliseconds(), r.Problem})
-	}
-	return v
-}
-
-func viewOdd(r hawser.HealthReport) *instanceAnomalies {
-	if r.Observed == 0 {
-		return nil
-	}
-	return &instanceAnomalies{r.Observed, r.Odd, r.LastOdd}
-}
-
-func viewAll[T, V any](list []T, view func(T) V) []V {
-	views := make([]V, 0, len(list))
-	for _, x := range list {
-		views = append(views, view(x))
-	}
-	return views
-}
-
 func (p *program) agentAnomalies() *cli.Command {
 	return &cli.Command{
 		Name: "anomalies", Usage: "show what is odd about agents", ArgsUsage: "[PREFIX]",
@@ -199,28 +134,12 @@ Examples:
 				}
 				t := newTable("AGENT", "DETECTOR", "INSTANCE", "SINCE", "WHAT")
 				for _, a := range list {
-					t.add(a.Agent, a.Detector, a.Instance, a.sinceText(), a.What)
+					t.add(a.Agent, a.Detector, a.Instance, clock(a.Since), a.What)
 				}
 				return t.write(p.stdout)
 			})
 		},
 	}
-}
-
-// anomalyView is one thing that is odd about an agent.
-type anomalyView struct {
-	Agent    string     `json:"agent"`
-	Detector string     `json:"detector"`
-	Instance string     `json:"instance,omitempty"`
-	Since    *time.Time `json:"since,omitempty"`
-	What     string     `json:"what"`
-}
-
-func (a *anomalyView) sinceText() string {
-	if a.Since == nil {
-		return ""
-	}
-	return clock(*a.Since)
 }
 
 // listAnomalies returns what the store has found, then what instances have.
@@ -230,9 +149,8 @@ func listAnomalies(ctx context.Context, conn *client.Client, prefix string) ([]a
 		if err != nil {
 			return nil, err
 		}
-		for _, found := range f.Findings {
-			since := found.Since.UTC()
-			list = append(list, anomalyView{Agent: f.Agent.Name, Detector: found.Detector, Since: &since, What: found.What})
+		for _, found := range view.OfAnomalies(f) {
+			list = append(list, anomalyView{Anomaly: found, Since: found.Since})
 		}
 	}
 	for h, err := range conn.Health(ctx, prefix) {
@@ -244,7 +162,7 @@ func listAnomalies(ctx context.Context, conn *client.Client, prefix string) ([]a
 			if r.LastOdd != "" {
 				what += ", the last one: " + r.LastOdd
 			}
-			list = append(list, anomalyView{Agent: h.Agent.Name, Detector: hawser.DetectorMetrics, Instance: h.Instance, What: what})
+			list = append(list, anomalyView{Anomaly: view.Anomaly{Agent: h.Agent.Name, Detector: hawser.DetectorMetrics, What: what}, Instance: h.Instance})
 		}
 	}
 	return list, nil

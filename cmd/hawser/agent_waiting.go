@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 func (p *program) agentWaiting() *cli.Command {
@@ -39,7 +40,7 @@ Examples:
 		Flags: []cli.Flag{limitFlag()},
 		Action: listed(p, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Waiting, error] {
 			return conn.Waiting(ctx, c.Args().First(), beyond(limit), p.tellLooked())
-		}, viewWaiting, columns[hawser.Waiting]{
+		}, view.OfWaiting, columns[hawser.Waiting]{
 			[]string{"KIND", "AGENT", "WHAT", "SINCE", "INSTANCE", "TEXT"},
 			func(w hawser.Waiting) []string {
 				return []string{w.Kind.String(), w.Agent.Name, cmp.Or(w.ID, optional(w.Number)), clock(w.Since), w.Instance, w.Text}
@@ -58,24 +59,4 @@ func (p *program) tellLooked() client.ListOption {
 		}
 		return true
 	})
-}
-
-// waitingView is something that waits as JSON. Keys are stable: add, never rename.
-type waitingView struct {
-	Kind      string `json:"kind"`
-	Namespace string `json:"namespace"`
-	Agent     string `json:"agent"`
-	ID        string `json:"id,omitempty"`
-	Number    uint64 `json:"number,omitempty"`
-	Since     string `json:"since"`
-	Text      string `json:"text,omitempty"`
-	Key       string `json:"key,omitempty"`
-	Instance  string `json:"instance,omitempty"`
-}
-
-func viewWaiting(w hawser.Waiting) waitingView {
-	return waitingView{
-		Kind: w.Kind.String(), Namespace: w.Agent.Namespace, Agent: w.Agent.Name, ID: w.ID, Number: w.Number, Since: timestamp(w.Since),
-		Text: w.Text, Key: w.Key, Instance: w.Instance,
-	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 const flagSince = "since"
@@ -83,7 +84,7 @@ func (p *program) printAudit(ctx context.Context, c *cli.Context, conn *client.C
 			return err
 		}
 		if asJSON {
-			err = p.writeLine(viewAudit(e))
+			err = p.writeLine(view.OfAuditEntry(e, hawser.Code.String))
 		} else if err = rows.add(p.stdout, auditRow(e)...); err == nil && q.Follow {
 			err = rows.flush(p.stdout)
 		}
@@ -138,46 +139,6 @@ func auditSubject(e client.AuditEntry) string {
 		return name
 	}
 	return name + "@" + strings.Join(versions, ",")
-}
-
-// auditView is an entry as JSON. Keys are stable: add, never rename.
-type auditView struct {
-	Sequence  uint64           `json:"sequence"`
-	Time      string           `json:"time"`
-	Revision  uint64           `json:"revision"`
-	Identity  string           `json:"identity,omitempty"`
-	Proof     string           `json:"proof,omitempty"`
-	Address   string           `json:"address,omitempty"`
-	Instance  string           `json:"instance,omitempty"`
-	Node      string           `json:"node,omitempty"`
-	Action    string           `json:"action"`
-	Namespace string           `json:"namespace,omitempty"`
-	Name      string           `json:"name,omitempty"`
-	Versions  []auditRangeView `json:"versions,omitempty"`
-	Number    uint64           `json:"number,omitempty"`
-	Detail    string           `json:"detail,omitempty"`
-	Refused   string           `json:"refused,omitempty"`
-	Count     uint64           `json:"count"`
-}
-
-type auditRangeView struct {
-	First uint64 `json:"first"`
-	Last  uint64 `json:"last"`
-}
-
-func viewAudit(e client.AuditEntry) auditView {
-	v := auditView{
-		Sequence: e.Sequence, Time: timestamp(e.Time), Revision: uint64(e.Revision), Identity: e.Identity, Proof: e.Proof, Address: e.Address,
-		Instance: e.Instance, Node: e.Node, Action: e.Action, Namespace: e.Agent.Namespace, Name: e.Agent.Name,
-		Number: e.Number, Detail: e.Detail, Count: e.Count,
-	}
-	if e.Code != hawser.CodeOK {
-		v.Refused = e.Code.String()
-	}
-	for _, r := range e.Versions {
-		v.Versions = append(v.Versions, auditRangeView(r))
-	}
-	return v
 }
 
 func (p *program) clusterAudit() *cli.Command {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 // Claim: one command says who removed a version, from where and as which instance, whichever node
@@ -33,9 +35,9 @@ func TestProcesses_Audit(t *testing.T) {
 	f.want(t, 0, "", "cluster", "transfer")
 
 	out := f.want(t, 0, "", "audit", "--since", "1h", "--agent", "crew/a", "--version", "2", "-o", "json").stdout
-	var found []auditView
+	var found []view.AuditEntry
 	for line := range strings.Lines(out) {
-		var e auditView
+		var e view.AuditEntry
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
@@ -72,7 +74,7 @@ func TestProcesses_Audit(t *testing.T) {
 		t.Errorf("as Markdown: %s", markdown)
 	}
 	for line := range strings.Lines(f.want(t, 0, "", "cluster", "history", "--since", "1h", "--until", "0s", "-o", "json").stdout) {
-		var m momentView
+		var m view.Moment
 		if err := json.Unmarshal([]byte(line), &m); err != nil || m.Kind == "" || m.Text == "" {
 			t.Errorf("%q: %v", line, err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 const (
@@ -91,7 +92,7 @@ func (p *program) printMoments(c *cli.Context, moments iter.Seq2[client.Moment, 
 func (p *program) writeMoments(moments iter.Seq2[client.Moment, error]) error {
 	for m, err := range moments {
 		if err == nil {
-			err = p.writeLine(viewMoment(m))
+			err = p.writeLine(view.OfMoment(m))
 		}
 		if err != nil {
 			return err
@@ -135,32 +136,4 @@ func markdown(text string) string {
 		safe.WriteRune(r)
 	}
 	return safe.String()
-}
-
-// momentView is a moment as JSON. Keys are stable: add, never rename.
-type momentView struct {
-	Sequence  uint64 `json:"sequence"`
-	Time      string `json:"time"`
-	Revision  uint64 `json:"revision"`
-	Kind      string `json:"kind"`
-	Text      string `json:"text"`
-	Node      string `json:"node,omitempty"`
-	Namespace string `json:"namespace,omitempty"`
-	Agent     string `json:"agent,omitempty"`
-	Instance  string `json:"instance,omitempty"`
-	Other     string `json:"other,omitempty"`
-	Name      string `json:"name,omitempty"`
-	Number    uint64 `json:"number,omitempty"`
-	Since     string `json:"since,omitempty"`
-	Reason    string `json:"reason,omitempty"`
-	Count     uint64 `json:"count"`
-	Until     string `json:"until,omitempty"`
-}
-
-func viewMoment(m client.Moment) momentView {
-	return momentView{
-		Sequence: m.Sequence, Time: timestamp(m.Time), Revision: uint64(m.Revision), Kind: m.Kind.String(), Text: m.Text, Node: m.Node,
-		Namespace: m.Agent.Namespace, Agent: m.Agent.Name, Instance: m.Instance, Other: m.Other, Name: m.Name, Number: m.Number,
-		Since: timestamp(m.Since), Reason: m.Reason, Count: m.Count, Until: timestamp(m.Until),
-	}
 }

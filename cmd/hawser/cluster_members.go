@@ -5,10 +5,12 @@ package main
 
 import (
 	"context"
+	"strconv"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 func (p *program) clusterMembers() *cli.Command {
@@ -22,10 +24,32 @@ func (p *program) clusterMembers() *cli.Command {
 					return err
 				}
 				if wantsJSON(c) {
-					return p.writeJSON(viewMembers(members))
+					return p.writeJSON(view.All(members, view.OfMember))
 				}
 				return p.printMembers(members, 0)
 			})
 		},
 	}
+}
+
+// printMembers prints nodes as a table. A node's lag is how many entries of
+// the log it is behind the one that is furthest; nodes tell it now and then,
+// so a small lag is the age of what they told.
+func (p *program) printMembers(members []client.Member, furthest uint64) error {
+	for _, m := range members {
+		furthest = max(furthest, m.AppliedIndex)
+	}
+	t := newTable("NAME", "ID", "ROLE", "LEADER", "LIVENESS", "CLIENTS", "PEERS", "GOSSIP", "HTTP", "APPLIED", "LAG", "VERSION")
+	for _, m := range members {
+		leader, lag := "", ""
+		if m.Leader {
+			leader = "*"
+		}
+		if m.AppliedIndex > 0 {
+			lag = strconv.FormatUint(furthest-m.AppliedIndex, 10)
+		}
+		t.add(m.Name, m.ID, m.Role.String(), leader, m.Liveness.String(),
+			m.ClientAddress, m.PeerAddress, m.GossipAddress, m.HTTPAddress, optional(m.AppliedIndex), lag, m.Version)
+	}
+	return t.write(p.stdout)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 func (p *program) cut() *cli.Command {
@@ -65,7 +66,7 @@ func (p *program) cutList() *cli.Command {
 		Flags:       []cli.Flag{limitFlag()},
 		Action: listed(p, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Cut, error] {
 			return conn.Cuts(ctx, beyond(limit))
-		}, viewCut, cutColumns),
+		}, view.OfCut, cutColumns),
 	}
 }
 
@@ -105,7 +106,7 @@ func (p *program) cutShow() *cli.Command {
 
 func (p *program) printCut(asJSON bool, cut hawser.Cut) error {
 	if asJSON {
-		return p.writeJSON(viewCut(cut))
+		return p.writeJSON(view.OfCut(cut))
 	}
 	pairs := []string{"cut", cut.Name.Name, "created", clock(cut.CreatedAt), "revision", fmt.Sprint(cut.Revision), "of", cutOf(cut)}
 	if cut.Label != "" {

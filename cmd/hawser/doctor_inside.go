@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 const (
@@ -126,7 +127,7 @@ func (s *survey) lookAtTokens(ctx context.Context, conn *client.Client) error {
 			state, err = conn.Access().Show(ctx, own.Identity)
 		}
 	}
-	tokens := viewAll(state.Tokens, func(t client.AccessToken) condition.Token {
+	tokens := view.All(state.Tokens, func(t client.AccessToken) condition.Token {
 		return condition.Token{ID: t.ID, Identity: t.Identity, Lifetime: condition.Lifetime{Begins: t.CreatedAt, Ends: t.ExpiresAt}}
 	})
 	for _, t := range condition.Unreplaced(tokens) {

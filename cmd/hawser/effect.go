@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"iter"
 	"syscall"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -244,45 +243,4 @@ Examples:
 			})
 		},
 	}
-}
-
-// effectView is an effect as JSON. Keys are stable: add, never rename.
-type effectView struct {
-	Namespace   string `json:"namespace"`
-	Agent       string `json:"agent"`
-	Effect      string `json:"effect"`
-	State       string `json:"state"`
-	Policy      string `json:"policy"`
-	Key         string `json:"key"`
-	Description string `json:"description"`
-	InputSHA256 string `json:"input_sha256,omitempty"`
-	Attempts    uint32 `json:"attempts"`
-	Instance    string `json:"instance"`
-	Epoch       uint64 `json:"epoch"`
-	Head        uint64 `json:"head"`
-	BegunAt     string `json:"begun_at"`
-	Version     uint64 `json:"version,omitempty"`
-	FinishedAt  string `json:"finished_at,omitempty"`
-	Reason      string `json:"reason,omitempty"`
-	Resolved    bool   `json:"resolved"`
-	ResultSize  int64  `json:"result_size"`
-	ResultGone  bool   `json:"result_gone,omitempty"`
-	Revision    uint64 `json:"revision"`
-	Inherited   bool   `json:"inherited"`
-}
-
-func viewEffect(e hawser.Effect) effectView {
-	v := effectView{
-		Namespace: e.Agent.Namespace, Agent: e.Agent.Name, Effect: e.ID, State: e.State.String(), Policy: e.Policy.String(), Key: e.Key,
-		Description: e.Description, Attempts: e.Attempts, Instance: e.Instance, Epoch: e.Epoch, Head: e.Head, BegunAt: timestamp(e.BegunAt),
-		Version: e.Version, Reason: e.Reason, Resolved: e.Resolved, ResultSize: e.ResultSize, Revision: uint64(e.Revision), Inherited: e.Inherited,
-		ResultGone: e.ResultGone,
-	}
-	if e.Input != (hawser.Hash{}) {
-		v.InputSHA256 = e.Input.String()
-	}
-	if e.FinishedAt != (time.Time{}) {
-		v.FinishedAt = timestamp(e.FinishedAt)
-	}
-	return v
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 // alone returns the arguments of a node that is a cluster by itself, on free
@@ -125,7 +126,7 @@ func TestServer_WrongSecret(t *testing.T) {
 		"--peer-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
 		"--cluster-secret-file", wrong, "--join", f.Nodes()[0].Peer)
 	waitLog(t, stranger, "secret")
-	members := decode[[]memberView](t, f.want(t, codeOK, "", "cluster", "members", "-o", "json").stdout)
+	members := decode[[]view.Member](t, f.want(t, codeOK, "", "cluster", "members", "-o", "json").stdout)
 	if len(members) != 1 {
 		t.Errorf("members: %+v", members)
 	}

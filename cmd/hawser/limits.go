@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 const flagIdentity = "identity"
@@ -158,41 +159,9 @@ func parseSize(flag, text string) (uint64, error) {
 	return n << shift, nil
 }
 
-// limitValues is limits as JSON. Keys are stable: add, never rename.
-type limitValues struct {
-	Bytes    uint64 `json:"bytes"`
-	Agents   uint64 `json:"agents"`
-	Versions uint64 `json:"versions"`
-	Requests uint64 `json:"requests"`
-	Traffic  uint64 `json:"traffic"`
-	Streams  uint64 `json:"streams"`
-}
-
-type storedValues struct {
-	Bytes    uint64 `json:"bytes"`
-	Agents   uint64 `json:"agents"`
-	Versions uint64 `json:"versions"`
-}
-
-type limitedView struct {
-	Identity  string        `json:"identity,omitempty"`
-	Namespace string        `json:"namespace,omitempty"`
-	Limits    limitValues   `json:"limits"`
-	Used      *storedValues `json:"used,omitempty"`
-	Counting  bool          `json:"counting"`
-}
-
 func (p *program) printLimits(c *cli.Context, limited []client.Limited) error {
 	if wantsJSON(c) {
-		views := []limitedView{}
-		for _, l := range limited {
-			view := limitedView{Identity: l.Identity, Namespace: l.Namespace, Limits: limitValues(l.Limits), Counting: l.Counting}
-			if l.Limits.StoresLess() {
-				view.Used = &storedValues{l.Used.Bytes, l.Used.Agents, l.Used.Versions}
-			}
-			views = append(views, view)
-		}
-		return p.writeJSON(views)
+		return p.writeJSON(view.All(limited, viewLimited))
 	}
 	t := newTable("NAMESPACE", "IDENTITY", "BYTES", "AGENTS", "VERSIONS", "REQUESTS/S", "BYTES/S", "STREAMS")
 	for _, l := range limited {

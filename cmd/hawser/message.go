@@ -257,38 +257,3 @@ func beginning(payload []byte) string {
 	}
 	return string(runes)
 }
-
-type messageView struct {
-	Namespace   string            `json:"namespace"`
-	Agent       string            `json:"agent"`
-	Message     uint64            `json:"message"`
-	FromAgent   string            `json:"from_agent,omitempty"`
-	FromVersion uint64            `json:"from_version,omitempty"`
-	RequestID   string            `json:"request_id,omitempty"`
-	Instance    string            `json:"instance"`
-	SentAt      string            `json:"sent_at"`
-	Revision    uint64            `json:"revision"`
-	Labels      map[string]string `json:"labels"`
-	Size        int               `json:"size"`
-	// Text is the payload if it is UTF-8; Payload is it in base64 in any case.
-	Text    string `json:"text,omitempty"`
-	Payload []byte `json:"payload"`
-}
-
-func viewMessage(m hawser.Message) messageView {
-	v := messageView{
-		Namespace: m.Agent.Namespace, Agent: m.Agent.Name, Message: m.Number, FromAgent: m.From.Agent.Name, FromVersion: m.From.Number,
-		RequestID: m.ID.String(), Instance: m.Instance, SentAt: timestamp(m.SentAt), Revision: uint64(m.Revision),
-		Labels: m.Labels, Size: len(m.Payload), Payload: m.Payload,
-	}
-	if v.Labels == nil {
-		v.Labels = map[string]string{}
-	}
-	if v.Payload == nil {
-		v.Payload = []byte{}
-	}
-	if utf8.Valid(m.Payload) {
-		v.Text = string(m.Payload)
-	}
-	return v
-}

@@ -23,6 +23,7 @@ import (
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
 	"github.com/hawserdb/hawser/internal/released"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 // featureLevel asks a node for the feature level of its cluster.
@@ -282,7 +283,7 @@ func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
 	}
 	eventually(t, func() bool {
 		time.Sleep(200 * time.Millisecond)
-		return len(s.status(t).Members) == 4 || !slices.ContainsFunc(s.status(t).Members, func(m memberView) bool { return m.ID == old })
+		return len(s.status(t).Members) == 4 || !slices.ContainsFunc(s.status(t).Members, func(m view.Member) bool { return m.ID == old })
 	})
 	s.hawser(t, "", "cluster", "remove", old, "--force") // or the leader does, later
 	s.awaitVoters(t, old)

@@ -6,6 +6,7 @@ package main
 import (
 	"go/ast"
 	"go/types"
+	"maps"
 	"reflect"
 	"strings"
 	"testing"
@@ -41,11 +42,14 @@ func writesJSON(call *ast.CallExpr) bool {
 	case *ast.SelectorExpr:
 		name = f.Sel.Name
 	}
-	return len(call.Args) > 0 && (name == "writeJSON" || name == "safeJSON" || name == "Marshal" || name == "Encode")
+	return len(call.Args) > 0 && (name == "writeJSON" || name == "writeLine" || name == "safeJSON" || name == "Marshal" || name == "Encode")
 }
 
 // keys tells each key below a type, with the way to it.
 func keys(t types.Type, path string, tell func(string)) {
+	if name := types.Unalias(t).String(); name == "time.Time" || strings.HasSuffix(name, "/view.Fence") {
+		t = types.Typ[types.String]
+	}
 	switch t := t.Underlying().(type) {
 	case *types.Pointer:
 		keys(t.Elem(), path, tell)
@@ -54,14 +58,8 @@ func keys(t types.Type, path string, tell func(string)) {
 	case *types.Map:
 		keys(t.Elem(), path+"{}", tell)
 	case *types.Struct:
-		for i := range t.NumFields() {
-			name, _, _ := strings.Cut(reflect.StructTag(t.Tag(i)).Get("json"), ",")
-			switch {
-			case name != "" && name != "-":
-				keys(t.Field(i).Type(), path+"."+name, tell)
-			case name == "" && t.Field(i).Embedded():
-				keys(t.Field(i).Type(), path, tell)
-			}
+		for name, field := range jsonFields(t) {
+			keys(field, path+"."+name, tell)
 		}
 	case *types.Basic:
 		kind := "number"
@@ -72,4 +70,24 @@ func keys(t types.Type, path string, tell func(string)) {
 		}
 		tell(strings.TrimSpace(path + " " + kind))
 	}
+}
+
+// jsonFields returns the type of each key of a struct. A field hides the key of an embedded struct.
+func jsonFields(t *types.Struct) map[string]types.Type {
+	all, own := map[string]types.Type{}, map[string]types.Type{}
+	for i := range t.NumFields() {
+		name, _, _ := strings.Cut(reflect.StructTag(t.Tag(i)).Get("json"), ",")
+		field := t.Field(i).Type()
+		if name != "" && name != "-" {
+			own[name] = field
+		}
+		if pointer, ok := field.(*types.Pointer); ok {
+			field = pointer.Elem()
+		}
+		if inner, ok := field.Underlying().(*types.Struct); ok && name == "" && t.Field(i).Embedded() {
+			maps.Copy(all, jsonFields(inner))
+		}
+	}
+	maps.Copy(all, own)
+	return all
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 const (
@@ -141,12 +142,7 @@ func retentionRules(c *cli.Context) (hawser.Retention, error) {
 func (p *program) printRetentionChange(c *cli.Context, change client.Pruning) error {
 	dry := c.Bool("dry-run")
 	if wantsJSON(c) {
-		return p.writeJSON(struct {
-			DryRun   bool   `json:"dry_run"`
-			Agents   uint64 `json:"agents"`
-			Versions uint64 `json:"versions"`
-			Bytes    int64  `json:"bytes"`
-		}{dry, change.Agents, change.Versions, change.Bytes})
+		return p.writeJSON(view.OfPruning(change, dry))
 	}
 	if !dry {
 		done := "set"
@@ -159,52 +155,6 @@ func (p *program) printRetentionChange(c *cli.Context, change client.Pruning) er
 	_, err := fmt.Fprintf(p.stdout, "would remove %s of %s, up to %d bytes as stored\n",
 		plural(change.Versions, "version"), plural(change.Agents, "agent"), change.Bytes)
 	return err
-}
-
-// rulesView is rules as JSON. Keys are stable: add, never rename.
-type rulesView struct {
-	KeepLast    uint64 `json:"keep_last"`
-	KeepWithin  string `json:"keep_within"`
-	KeepHourly  uint64 `json:"keep_hourly"`
-	KeepDaily   uint64 `json:"keep_daily"`
-	KeepWeekly  uint64 `json:"keep_weekly"`
-	ExpireAfter string `json:"expire_after,omitempty"`
-}
-
-type policyView struct {
-	Namespace string    `json:"namespace"`
-	Prefix    string    `json:"prefix"`
-	Rules     rulesView `json:"rules"`
-}
-
-type retentionView struct {
-	Policies []policyView `json:"policies"`
-	Rules    rulesView    `json:"rules"`
-	Source   *policyView  `json:"source"`
-}
-
-func viewRules(r hawser.Retention) rulesView {
-	view := rulesView{KeepLast: r.KeepLast, KeepWithin: r.KeepWithin.String(), KeepHourly: r.KeepHourly, KeepDaily: r.KeepDaily, KeepWeekly: r.KeepWeekly}
-	if r.ExpireAfter > 0 {
-		view.ExpireAfter = r.ExpireAfter.String()
-	}
-	return view
-}
-
-func viewPolicy(p hawser.Policy) policyView {
-	return policyView{p.Namespace, p.Prefix, viewRules(p.Retention)}
-}
-
-func viewRetention(r client.EffectiveRetention) retentionView {
-	view := retentionView{Policies: []policyView{}, Rules: viewRules(r.Rules)}
-	for _, policy := range r.Policies {
-		view.Policies = append(view.Policies, viewPolicy(policy))
-	}
-	if r.Source != nil {
-		source := viewPolicy(*r.Source)
-		view.Source = &source
-	}
-	return view
 }
 
 func (p *program) printRetention(r client.EffectiveRetention) error {

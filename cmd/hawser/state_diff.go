@@ -74,49 +74,6 @@ func versionArgument(c *cli.Context, i int) (uint64, error) {
 	return n, nil
 }
 
-// stateDiffView is a comparison as JSON. Keys are stable: add, never rename.
-type stateDiffView struct {
-	From      versionView `json:"from"`
-	To        versionView `json:"to"`
-	Kind      string      `json:"kind"`
-	Changes   []pathView  `json:"changes"`
-	Ranges    []rangeView `json:"ranges"`
-	Truncated bool        `json:"truncated"`
-	// NotJSON says why what begins like JSON is compared as bytes.
-	NotJSON string `json:"not_json,omitempty"`
-}
-
-type pathView struct {
-	Change string `json:"change"`
-	Path   string `json:"path"`
-	Old    string `json:"old,omitempty"`
-	New    string `json:"new,omitempty"`
-}
-
-type rangeView struct {
-	OldStart int64 `json:"old_start"`
-	OldEnd   int64 `json:"old_end"`
-	NewStart int64 `json:"new_start"`
-	NewEnd   int64 `json:"new_end"`
-}
-
-func viewStateDiff(d client.Diff) stateDiffView {
-	view := stateDiffView{
-		From: viewVersion(d.From), To: viewVersion(d.To), Kind: "bytes",
-		Changes: []pathView{}, Ranges: []rangeView{}, Truncated: d.Truncated, NotJSON: d.NotJSON,
-	}
-	if d.JSON {
-		view.Kind = "json"
-	}
-	for _, ch := range d.Changes {
-		view.Changes = append(view.Changes, pathView{Change: ch.Kind.String(), Path: ch.Path, Old: ch.Old, New: ch.New})
-	}
-	for _, r := range d.Ranges {
-		view.Ranges = append(view.Ranges, rangeView{OldStart: r.OldStart, OldEnd: r.OldEnd, NewStart: r.NewStart, NewEnd: r.NewEnd})
-	}
-	return view
-}
-
 func (p *program) printStateDiff(d client.Diff) error {
 	t := newTable("CHANGE", "PATH", "OLD", "NEW")
 	for _, ch := range d.Changes {

@@ -14,28 +14,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 const flagExpires = "expires"
-
-// tokenView is a token as JSON. Keys are stable: add, never rename.
-type tokenView struct {
-	ID        string     `json:"id"`
-	Identity  string     `json:"identity"`
-	CreatedAt time.Time  `json:"created_at"`
-	ExpiresAt *time.Time `json:"expires_at"`
-	// Token is shown once, when it is created.
-	Token string `json:"token,omitempty"`
-}
-
-func viewToken(t client.AccessToken, secret string) tokenView {
-	view := tokenView{ID: t.ID, Identity: t.Identity, CreatedAt: t.CreatedAt.UTC(), Token: secret}
-	if !t.ExpiresAt.IsZero() {
-		at := t.ExpiresAt.UTC()
-		view.ExpiresAt = &at
-	}
-	return view
-}
 
 func (p *program) tokenCreate() *cli.Command {
 	return &cli.Command{
@@ -71,7 +53,9 @@ Examples:
 					secret = "" // nobody else sees it
 				}
 				if wantsJSON(c) {
-					return p.writeJSON(viewToken(token, secret))
+					created := viewToken(token)
+					created.Token = secret
+					return p.writeJSON(created)
 				}
 				if secret != "" {
 					if _, err := fmt.Fprintln(p.stdout, secret); err != nil {
@@ -116,11 +100,7 @@ func (p *program) tokenList() *cli.Command {
 
 func (p *program) printTokens(c *cli.Context, tokens []client.AccessToken) error {
 	if wantsJSON(c) {
-		views := []tokenView{}
-		for _, token := range tokens {
-			views = append(views, viewToken(token, ""))
-		}
-		return p.writeJSON(views)
+		return p.writeJSON(view.All(tokens, viewToken))
 	}
 	t := newTable("ID", "IDENTITY", "CREATED", "EXPIRES")
 	for _, token := range tokens {
@@ -146,7 +126,7 @@ func (p *program) tokenShow() *cli.Command {
 						continue
 					}
 					if wantsJSON(c) {
-						return p.writeJSON(viewToken(token, ""))
+						return p.writeJSON(viewToken(token))
 					}
 					return fields(p.stdout, "id", token.ID, "identity", token.Identity, "created", token.CreatedAt.UTC().Format(time.RFC3339), "expires", expiryText(token))
 				}

@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"iter"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 func (p *program) txn() *cli.Command {
@@ -28,7 +28,7 @@ func (p *program) txnList() *cli.Command {
 		Flags: []cli.Flag{limitFlag()},
 		Action: listed(p, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
 			return conn.Txns(ctx, beyond(limit))
-		}, viewTxn, txnColumns),
+		}, view.OfTransaction, txnColumns),
 	}
 }
 
@@ -87,7 +87,7 @@ func (p *program) txnShow() *cli.Command {
 
 func (p *program) printTxn(c *cli.Context, t hawser.TxnInfo) error {
 	if wantsJSON(c) {
-		return p.writeJSON(viewTxn(t))
+		return p.writeJSON(view.OfTransaction(t))
 	}
 	pairs := []string{"txn", t.ID.ID, "state", stateOf(t), "begun", clock(t.BegunAt), "deadline", clock(t.DeadlineAt)}
 	if t.State.Decided() {
@@ -186,49 +186,4 @@ func (p *program) txnForget() *cli.Command {
 			})
 		},
 	}
-}
-
-// txnView is a transaction as JSON. Keys are stable: add, never rename.
-type txnView struct {
-	Namespace    string               `json:"namespace"`
-	Txn          string               `json:"txn"`
-	State        string               `json:"state"`
-	Done         bool                 `json:"done"`
-	Kept         bool                 `json:"kept"`
-	Manual       bool                 `json:"manual"`
-	BegunAt      string               `json:"begun_at"`
-	DeadlineAt   string               `json:"deadline_at"`
-	DecidedAt    string               `json:"decided_at,omitempty"`
-	Revision     uint64               `json:"revision,omitempty"`
-	Reason       string               `json:"reason,omitempty"`
-	Participants []txnParticipantView `json:"participants"`
-}
-
-type txnParticipantView struct {
-	Agent        string `json:"agent"`
-	Vote         string `json:"vote"`
-	Reason       string `json:"reason,omitempty"`
-	Epoch        uint64 `json:"epoch"`
-	Version      uint64 `json:"version,omitempty"`
-	Acknowledged bool   `json:"acknowledged"`
-	Resolved     bool   `json:"resolved"`
-	WaitingFor   string `json:"waiting_for,omitempty"`
-}
-
-func viewTxn(t hawser.TxnInfo) txnView {
-	v := txnView{
-		Namespace: t.ID.Namespace, Txn: t.ID.ID, State: t.State.String(), Done: t.Done, Kept: t.Kept, Manual: t.Manual,
-		BegunAt: timestamp(t.BegunAt), DeadlineAt: timestamp(t.DeadlineAt), Revision: uint64(t.Revision), Reason: t.Reason,
-		Participants: make([]txnParticipantView, len(t.Participants)),
-	}
-	if t.DecidedAt != (time.Time{}) {
-		v.DecidedAt = timestamp(t.DecidedAt)
-	}
-	for i, participant := range t.Participants {
-		v.Participants[i] = txnParticipantView{
-			participant.Agent.Name, participant.Vote.String(), participant.Reason, participant.Epoch, participant.Version,
-			participant.Acknowledged, participant.Resolved, participant.Waiting.ID,
-		}
-	}
-	return v
 }

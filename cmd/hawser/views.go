@@ -4,120 +4,214 @@
 package main
 
 import (
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
-// versionView is a version as JSON. Keys are stable: add, never rename.
+// Package view describes the answers that the command line shares with the HTTP API. This file lists
+// every key that the command line has released in another form. Each type embeds the shared view, and
+// its own fields replace the keys of the same name. A new key belongs in package view, not here.
+//
+// The command line also names the code of a refusal in the audit trail differently: see printAudit.
+
+// These aliases are for embedding: a field named Version would hide the field Version of a view.
+type (
+	sharedVersion = view.Version
+	sharedAgent   = view.Agent
+	sharedEffect  = view.Effect
+	sharedMessage = view.Message
+)
+
+// versionView names other versions as text, and has "" for what is missing.
 type versionView struct {
-	Namespace   string            `json:"namespace"`
-	Agent       string            `json:"agent"`
-	Version     uint64            `json:"version"`
-	Size        int64             `json:"size"`
-	StoredSize  int64             `json:"stored_size"`
-	SHA256      string            `json:"sha256"`
-	Parent      uint64            `json:"parent"`
-	Epoch       uint64            `json:"epoch"`
-	Instance    string            `json:"instance"`
-	Labels      map[string]string `json:"labels"`
-	ContentType string            `json:"content_type"`
-	Schema      string            `json:"schema"`
-	CreatedAt   string            `json:"created_at"`
-	Revision    uint64            `json:"revision"`
-	State       string            `json:"state"`
-	// Origin is the version whose content this one repeats, "" for a save.
+	sharedVersion
+	CreatedAt   string   `json:"created_at"`
 	Origin      string   `json:"origin"`
 	DerivedFrom []string `json:"derived_from"`
-	Pinned      bool     `json:"pinned"`
-	// Txn is the id of the transaction that made it, "" for none.
-	Txn string `json:"txn"`
+	Txn         string   `json:"txn"`
 }
 
 func viewVersion(v hawser.Version) versionView {
-	labels := v.Labels
-	if labels == nil {
-		labels = map[string]string{}
-	}
-	return versionView{
-		Namespace: v.Agent.Namespace, Agent: v.Agent.Name, Version: v.Number, Size: v.Size, StoredSize: v.StoredSize,
-		SHA256: v.SHA256.String(), Parent: v.Parent, Epoch: v.Epoch, Instance: v.Instance, Labels: labels,
-		ContentType: v.ContentType, Schema: v.Schema, CreatedAt: timestamp(v.CreatedAt),
-		Revision: uint64(v.Revision), State: v.State.String(),
-		Origin: originText(v), DerivedFrom: refTexts(v.DerivedFrom), Pinned: v.Pinned, Txn: v.Txn,
-	}
+	return versionView{view.OfVersion(v), timestamp(v.CreatedAt), originText(v), refTexts(v.DerivedFrom), v.Txn}
 }
 
-// originText names the version that v repeats, "" for none.
-func originText(v hawser.Version) string {
-	if v.Origin.IsZero() {
-		return ""
-	}
-	return v.Origin.String()
-}
-
-func refTexts(refs []hawser.VersionRef) []string {
-	texts := make([]string, len(refs))
-	for i, ref := range refs {
-		texts[i] = ref.String()
-	}
-	return texts
-}
-
-// agentView is an agent as JSON.
+// agentView has null as the version of a deleted agent.
 type agentView struct {
-	Namespace  string       `json:"namespace"`
-	Agent      string       `json:"agent"`
-	Head       uint64       `json:"head"`
-	Versions   uint64       `json:"versions"`
-	StoredSize int64        `json:"stored_size"`
-	CreatedAt  string       `json:"created_at"`
-	Epoch      uint64       `json:"epoch"`
-	Owner      string       `json:"owner"`
-	Fenced     bool         `json:"fenced"`
-	Version    *versionView `json:"version"`
+	sharedAgent
+	CreatedAt string       `json:"created_at"`
+	Version   *versionView `json:"version"`
 }
 
 func viewAgent(a hawser.Agent) agentView {
-	view := agentView{
-		Namespace: a.ID.Namespace, Agent: a.ID.Name, Head: a.Head, Versions: a.Versions,
-		StoredSize: a.StoredSize, CreatedAt: timestamp(a.CreatedAt), Epoch: a.Epoch,
-		Owner: a.Owner, Fenced: a.Fenced,
-	}
-	if a.Version != nil {
-		head := viewVersion(*a.Version)
-		view.Version = &head
-	}
-	return view
+	return agentView{view.OfAgent(a), timestamp(a.CreatedAt), view.Optional(a.Version, viewVersion)}
 }
 
-// timestamp returns t as RFC 3339 in UTC, "" for the zero time.
-func timestamp(t time.Time) string {
-	if t.IsZero() {
-		return ""
-	}
-	return t.UTC().Format(time.RFC3339Nano)
+type stateDiffView struct {
+	view.Difference
+	From versionView `json:"from"`
+	To   versionView `json:"to"`
 }
 
-// clock is timestamp for a table: to the second.
-func clock(t time.Time) string {
-	if t.IsZero() {
-		return ""
-	}
-	return t.UTC().Format(time.RFC3339)
+func viewStateDiff(d client.Diff) stateDiffView {
+	return stateDiffView{view.OfDifference(d), viewVersion(d.From), viewVersion(d.To)}
 }
 
-// labelList returns labels as k=v, sorted.
-func labelList(labels map[string]string) string {
-	list := make([]string, 0, len(labels))
-	for _, k := range slices.Sorted(maps.Keys(labels)) {
-		list = append(list, k+"="+labels[k])
+// statusView has the generation as a number, and "" for a missing time.
+type statusView struct {
+	view.Status
+	Generation  uint64 `json:"generation"`
+	MachineTime string `json:"machine_time"`
+	StartedAt   string `json:"started_at"`
+}
+
+func viewStatus(s client.Status) statusView {
+	return statusView{view.OfStatus(s), uint64(s.Generation), timestamp(s.MachineTime), timestamp(s.StartedAt)}
+}
+
+type holdingView struct {
+	view.Holding
+	Holders []holderView `json:"holders"`
+}
+
+// holderView has the fence as a number. FenceString is for readers whose numbers are floating-point.
+type holderView struct {
+	view.Holder
+	Fence       uint64 `json:"fence"`
+	FenceString string `json:"fence_string"`
+	TTLText     string `json:"ttl"`
+	Reason      string `json:"reason,omitempty"`
+}
+
+func viewHolding(h hawser.Holding) holdingView {
+	return holdingView{view.OfHolding(h), view.All(h.Holders, func(h hawser.Holder) holderView {
+		return holderView{view.OfHolder(h), h.Token, number(h.Token), h.TTL.String(), h.Reason}
+	})}
+}
+
+// eventView has the fence as holderView has it, and the cursor that HTTP sends as the event's id.
+type eventView struct {
+	view.Event
+	Fence       uint64 `json:"fence,omitempty"`
+	FenceString string `json:"fence_string,omitempty"`
+	Cursor      string `json:"cursor,omitempty"`
+}
+
+func viewEvent(e hawser.Event, cursor string) eventView {
+	return eventView{view.OfEvent(e), e.Token, optional(e.Token), cursor}
+}
+
+// effectView has the id under the key "effect", and leaves out what an open effect lacks.
+type effectView struct {
+	sharedEffect
+	Effect  string `json:"effect"`
+	Version uint64 `json:"version,omitempty"`
+	Reason  string `json:"reason,omitempty"`
+}
+
+func viewEffect(e hawser.Effect) effectView {
+	return effectView{view.OfEffect(e), e.ID, e.Version, e.Reason}
+}
+
+// messageView has keys of its own for the number, the id and the sender. Its payload is always base64.
+type messageView struct {
+	sharedMessage
+	Message     uint64 `json:"message"`
+	RequestID   string `json:"request_id,omitempty"`
+	FromAgent   string `json:"from_agent,omitempty"`
+	FromVersion uint64 `json:"from_version,omitempty"`
+	// Text is the payload if it is UTF-8.
+	Text    string `json:"text,omitempty"`
+	Payload []byte `json:"payload"`
+}
+
+func viewMessage(m hawser.Message) messageView {
+	v := messageView{view.OfMessage(m), m.Number, m.ID.String(), m.From.Agent.Name, m.From.Number, "", append([]byte{}, m.Payload...)}
+	if utf8.Valid(m.Payload) {
+		v.Text = string(m.Payload)
 	}
-	return strings.Join(list, ",")
+	v.Bytes = nil // Payload has them
+	return v
+}
+
+// viewHealth names the agent with its namespace, and says "waits" for "waiting".
+func viewHealth(h hawser.InstanceHealth) view.Health {
+	v := view.OfHealth(h)
+	v.Agent, v.Role = h.Agent.String(), roleOf(h)
+	return v
+}
+
+// anomalyView may also be what an instance reports, which has no time.
+type anomalyView struct {
+	view.Anomaly
+	Instance string    `json:"instance,omitempty"`
+	Since    time.Time `json:"since,omitzero"`
+}
+
+// rollbackView has "" for a missing time.
+type rollbackView struct {
+	view.RollbackReport
+	Time string `json:"time"`
+}
+
+func viewRollback(r hawser.RollbackReport) rollbackView {
+	return rollbackView{view.OfRollbackReport(r), timestamp(r.Time)}
+}
+
+// limitedView leaves out the usage where nothing counts it.
+type limitedView struct {
+	view.Limited
+	Used *view.LimitValues `json:"used,omitempty"`
+}
+
+func viewLimited(l client.Limited) limitedView {
+	v := limitedView{Limited: view.OfLimited(l)}
+	if l.Limits.StoresLess() {
+		v.Used = &v.Limited.Used
+	}
+	return v
+}
+
+// retentionView has null as the source of the default rules.
+type retentionView struct {
+	view.Retention
+	Source *view.Policy `json:"source"`
+}
+
+func viewRetention(r client.EffectiveRetention) retentionView {
+	v := view.OfRetention(r)
+	return retentionView{v, v.Source}
+}
+
+// explanationView has null for no rule.
+type explanationView struct {
+	view.Explanation
+	Rule *view.AccessRule `json:"rule"`
+}
+
+func viewExplanation(x client.AccessExplanation) explanationView {
+	v := view.OfExplanation(x)
+	return explanationView{v, v.Rule}
+}
+
+// tokenView has null for no expiry. Token is the secret, which only "token create" shows.
+type tokenView struct {
+	view.AccessToken
+	ExpiresAt *time.Time `json:"expires_at"`
+	Token     string     `json:"token,omitempty"`
+}
+
+func viewToken(t client.AccessToken) tokenView {
+	v := tokenView{AccessToken: view.OfAccessToken(t)}
+	if !t.ExpiresAt.IsZero() {
+		v.ExpiresAt = new(t.ExpiresAt.UTC())
+	}
+	return v
 }
 
 // printVersion prints one version, as a table of fields or JSON.
@@ -131,22 +225,4 @@ func (p *program) printVersion(json bool, v hawser.Version) error {
 		"epoch", optional(v.Epoch), "instance", v.Instance, "labels", labelList(v.Labels), "content type", v.ContentType,
 		"schema", v.Schema, "created at", timestamp(v.CreatedAt), "revision", number(uint64(v.Revision)), "state", stateText(v),
 		"repeats", originText(v), "derived from", strings.Join(refTexts(v.DerivedFrom), ", "))
-}
-
-// stateText is the state of a version, and that it is pinned.
-func stateText(v hawser.Version) string {
-	if v.Pinned {
-		return v.State.String() + ", pinned"
-	}
-	return v.State.String()
-}
-
-func number(n uint64) string { return strconv.FormatUint(n, 10) }
-
-// optional is number with nothing for 0.
-func optional(n uint64) string {
-	if n == 0 {
-		return ""
-	}
-	return number(n)
 }

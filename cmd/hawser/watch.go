@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -93,42 +92,10 @@ func (p *program) printEvents(ctx context.Context, c *cli.Context, conn *client.
 	return nil
 }
 
-type eventView struct {
-	Revision  uint64 `json:"revision"`
-	Time      string `json:"time"`
-	Kind      string `json:"kind"`
-	Namespace string `json:"namespace"`
-	Name      string `json:"name"`
-	Number    uint64 `json:"number,omitempty"`
-	Last      uint64 `json:"last,omitempty"`
-	Size      int64  `json:"size,omitempty"`
-	Fence     uint64 `json:"fence,omitempty"`
-	// FenceString is for readers whose numbers are floating-point: fences exceed 2^53.
-	FenceString string `json:"fence_string,omitempty"`
-	Instance    string `json:"instance,omitempty"`
-	Reason      string `json:"reason,omitempty"`
-	Cursor      string `json:"cursor,omitempty"`
-	Txn         string `json:"txn,omitempty"`
-	Effect      string `json:"effect,omitempty"`
-	// Health is what the owner of an agent has become.
-	Health string `json:"health,omitempty"`
-}
-
 func (p *program) printEvent(e hawser.Event, cursor string, asJSON bool) error {
-	v := eventView{
-		uint64(e.Revision), timestamp(e.Time), e.Kind.String(), e.Name.Namespace, e.Name.Name, e.Number, e.Last, e.Size, e.Token, optional(e.Token),
-		e.Instance, e.Reason, cursor, e.Txn, e.Effect, "",
-	}
-	if e.Kind == hawser.EventHealthChanged {
-		v.Health, v.Number = hawser.HealthState(e.Number).String(), 0
-	}
+	v := viewEvent(e, cursor)
 	if asJSON {
-		line, err := json.Marshal(v)
-		if err != nil {
-			return err
-		}
-		_, err = fmt.Fprintln(p.stdout, escapeJSON(string(line)))
-		return err
+		return p.writeLine(v)
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %d %s %s", clock(e.Time), e.Revision, e.Kind, e.Name.Name)

@@ -59,6 +59,7 @@ var arrows = []struct {
 		"github.com/hashicorp", "github.com/cockroachdb", "go.etcd.io", "github.com/urfave", "github.com/prometheus")},
 	{name: "gateway", forbidden: append(ours("cluster", "fsm", "gossip", "snapshot", "internal/engine", "internal/peerpb", "internal/halt", "cmd", "hawsertest"),
 		"github.com/hashicorp", "github.com/cockroachdb", "go.etcd.io", "github.com/urfave", "github.com/prometheus")},
+	{name: "internal/view", forbidden: append(ours("cluster", "fsm", "gateway", "snapshot", "cmd"), "github.com/urfave")},
 	{name: "console", forbidden: append(ours("api", "client", "cluster", "fsm", "gateway", "internal"), servers...)},
 	{name: "cluster", forbidden: append(ours("client", "console", "gateway", "cmd", "hawsertest", "jepsen"), "github.com/urfave", "github.com/aws")},
 	{name: "cluster/scrub", forbidden: append(ours("api", "client", "cluster", "gossip", "internal/wire", "internal/peerpb"), "github.com/hashicorp", "google.golang.org/grpc")},
