@@ -22,7 +22,7 @@ import (
 // A node that was wiped joins while saves go on, and the log does not reach
 // back: it fetches the state. Its source is killed in the middle and comes
 // back; it is killed in the middle itself and comes back; and it ends with the
-// state of the others, without an install by raft.
+// state of the others.
 func TestCluster_FetchSurvivesKillsOfBothSides(t *testing.T) {
 	long.Test(t)
 	simtest.Run(t, func(t *testing.T) {
@@ -49,7 +49,6 @@ func TestCluster_FetchSurvivesKillsOfBothSides(t *testing.T) {
 			return nil
 		})
 		newcomer, source := (leader+1)%3, (leader+2)%3
-		term := termOf(t, c, leader)
 		c.Kill(newcomer)
 		c.Wipe(newcomer)
 		stop := writer(t, patient, "steady")
@@ -89,9 +88,6 @@ func TestCluster_FetchSurvivesKillsOfBothSides(t *testing.T) {
 		c.AwaitReady(newcomer)
 		if n := metric(t, c.Node(newcomer), "hawser_fetches_total"); n != 1 {
 			t.Errorf("%v checkpoints were taken over", n)
-		}
-		if n := metric(t, c.Node(newcomer), "hawser_installs_total"); n != 0 && termOf(t, c, leader) == term { // a new leader may try that first
-			t.Errorf("%v installs by raft", n)
 		}
 		checkVersions(t, c, newcomer, "steady", stop())
 		c.AwaitReady(newcomer)

@@ -248,7 +248,7 @@ func (c *core) raftConfig() consensus.Config {
 		OnSwapped:       c.swapped,
 		OnLeadership:    func(l consensus.Leadership) { c.proposer.OnLeadership(propose.Leadership(l)) },
 		OnConfiguration: c.configured,
-		OnInstall:       c.catchUp.OnInstall,
+		OnOffer:         c.catchUp.OnOffer,
 		Sound:           c.sound,
 	}
 }

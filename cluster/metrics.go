@@ -117,7 +117,7 @@ var gauges = []number{
 // counters count from the start of the process.
 var counters = []number{
 	{"hawser_snapshots_taken_total", "Times since the start that the state was made durable so that the log can be cut.", fromStats(func(s consensus.Stats) float64 { return float64(s.Snapshots) })},
-	{"hawser_installs_total", "Checkpoints of the state received from the leader since the start.", fromStats(func(s consensus.Stats) float64 { return float64(s.Installs) })},
+	{"hawser_installs_total", "Always 0: a node fetches checkpoints itself, and hawser_fetches_total counts them.", func(*Node) float64 { return 0 }},
 	{"hawser_fetches_total", "Checkpoints of the state fetched from other members and taken over since the start.", fromCore(func(c *core) float64 {
 		checkpoints, _ := c.catchUp.Fetched()
 		return float64(checkpoints)
@@ -127,7 +127,7 @@ var counters = []number{
 		return float64(bytes)
 	})},
 	{"hawser_fetch_sent_bytes_total", "Bytes of checkpoints sent to members that fetch, since the start.", fromCore(func(c *core) float64 { return float64(c.source.Sent()) })},
-	{"hawser_raft_restarts_total", "Times since the start that raft was restarted within the process.", fromStats(func(s consensus.Stats) float64 { return float64(s.Restarts) })},
+	{"hawser_raft_restarts_total", "Always 0: only nodes of earlier releases restart raft after a checkpoint from the leader.", func(*Node) float64 { return 0 }},
 	{"hawser_store_compactions_total", "Times since the start that the store was compacted because much had been removed.", fromMember(func(c *core) float64 {
 		return float64(c.compactor.Runs())
 	})},

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
@@ -25,11 +24,6 @@ const (
 	// patience is how many of them wait for a source that does not answer, when
 	// much of its checkpoint is here, before another one is asked.
 	patience = 4
-	// maxUseless is how many checkpoints in a row may be taken over without the
-	// log going on after them.
-	maxUseless = 2
-	// fallBackFor is for how long raft may send the state after that.
-	fallBackFor = 10 * time.Minute
 	// maxSkips is how often the leader is told that no state is needed after
 	// one was taken over.
 	maxSkips = 3
@@ -74,24 +68,21 @@ type Config struct {
 type CatchUp struct {
 	cfg     Config
 	fetch   fetcher
-	wake    chan struct{} // capacity 1: a leader wants to send its state
+	wake    chan struct{} // capacity 1: a leader has offered its state
 	stop    context.CancelFunc
 	running sync.WaitGroup
 	fetched atomic.Int64 // checkpoints taken over
 
 	mu sync.Mutex
-	// fallBack is until when raft may send the state.
-	fallBack time.Time
 	// adopted is the index of the checkpoint taken over last in this process,
-	// skips how often the leader was told so since, useless how often that did
-	// not help.
-	adopted        uint64
-	skips, useless int
+	// and skips how often the leader was told so since.
+	adopted uint64
+	skips   int
 	// busy: a checkpoint is being fetched or taken over.
 	busy bool
 }
 
-// New returns a CatchUp, which refuses what leaders want to send until Start.
+// New returns a CatchUp, which fetches nothing until Start.
 func New(cfg Config) *CatchUp {
 	cfg.FS = disk.OrOS(cfg.FS)
 	if cfg.Logger == nil {
@@ -132,27 +123,23 @@ func (c *CatchUp) Fetched() (checkpoints, bytes int64) {
 	return c.fetched.Load(), c.fetch.received.Load()
 }
 
-// OnInstall decides, as consensus.Config.OnInstall, about a state that the
-// leader wants to send: it is refused and fetched instead.
-func (c *CatchUp) OnInstall(uint64) consensus.Install {
+// OnOffer is consensus.Config.OnOffer: it starts a fetch, unless a fetch has just ended.
+func (c *CatchUp) OnOffer() (adopted bool) {
 	_, applied := c.cfg.Reach()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.busy:
-		return consensus.InstallRefuse
-	case time.Now().Before(c.fallBack):
-		return consensus.InstallTake
+		return false
 	case c.adopted != 0 && applied == c.adopted && c.skips < maxSkips:
-		// It does not know yet that we have one.
-		c.skips++
-		return consensus.InstallSkip
+		c.skips++ // the leader does not know of the checkpoint yet
+		return true
 	}
 	select {
 	case c.wake <- struct{}{}:
 	default:
 	}
-	return consensus.InstallRefuse
+	return false
 }
 
 func (c *CatchUp) run(ctx context.Context) {
@@ -208,10 +195,6 @@ func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 		insisted = true
 	default:
 	}
-	if c.isUseless() {
-		c.giveUp(errors.New("checkpoints were taken over, and the leader's log did not reach back to them"))
-		return
-	}
 	_, applied := c.cfg.Reach()
 	backoff, best := firstBackoff, int64(0)
 	for failures := 0; ; {
@@ -238,7 +221,7 @@ func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 		}
 		c.cfg.Logger.Warn("fetching the state of another member was cut short", "failures", failures, "error", err)
 		if failures >= attempts {
-			c.giveUp(err)
+			c.done() // the leader's next offer starts a new fetch
 			return
 		}
 		if !sleep.For(ctx, backoff) {
@@ -246,28 +229,6 @@ func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 		}
 		backoff = min(2*backoff, 8*time.Second)
 	}
-}
-
-// isUseless counts a fetch that begins where the last one ended.
-func (c *CatchUp) isUseless() bool {
-	_, applied := c.cfg.Reach()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.adopted == 0 || applied != c.adopted {
-		c.useless = 0
-		return false
-	}
-	c.useless++
-	return c.useless >= maxUseless
-}
-
-// giveUp lets raft send the state.
-func (c *CatchUp) giveUp(err error) {
-	c.cfg.Logger.Warn("the state could not be fetched; the leader may send it by raft", "for", fallBackFor, "error", err)
-	c.mu.Lock()
-	c.fallBack, c.useless, c.skips = time.Now().Add(fallBackFor), 0, 0
-	c.mu.Unlock()
-	c.done()
 }
 
 // done removes the fetch.

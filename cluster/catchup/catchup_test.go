@@ -104,7 +104,7 @@ func run(t *testing.T, size int, f func(t *testing.T, n *net, dir string)) {
 func TestCatchUp_FetchesAndTellsTheLeader(t *testing.T) {
 	run(t, 1000, func(t *testing.T, n *net, dir string) {
 		c := behind(n, dir, 20)
-		if got := c.OnInstall(50); got != consensus.InstallRefuse {
+		if got := c.OnOffer(); got {
 			t.Errorf("before the start: %v", got)
 		}
 		c.Start()
@@ -120,14 +120,14 @@ func TestCatchUp_FetchesAndTellsTheLeader(t *testing.T) {
 		if _, err := os.Stat(c.cfg.Dir); !os.IsNotExist(err) {
 			t.Errorf("the fetch stayed: %v", err)
 		}
-		if got := c.OnInstall(55); got != consensus.InstallSkip {
+		if got := c.OnOffer(); !got {
 			t.Errorf("afterwards: %v", got)
 		}
 		if count, bytes := c.Fetched(); count != 1 || bytes != n.states["a"].bytes() {
 			t.Errorf("counted %d, %d bytes", count, bytes)
 		}
 		c.node(func() { c.last, c.applied = 60, 60 })
-		if got := c.OnInstall(90); got != consensus.InstallRefuse {
+		if got := c.OnOffer(); got {
 			t.Errorf("behind again: %v", got)
 		}
 	})
@@ -227,9 +227,9 @@ func TestCatchUp_Restart(t *testing.T) {
 	})
 }
 
-// Attempts that bring nothing end: raft may then send the state for a while,
-// and after that the node tries again.
-func TestCatchUp_FallsBackToRaft(t *testing.T) {
+// Attempts that bring nothing end, and leave nothing behind. The leader's next offer starts a new
+// fetch, which succeeds when the cause is gone.
+func TestCatchUp_GivesUpUntilTheNextOffer(t *testing.T) {
 	for name, spoil := range map[string]func(*net, *node){
 		"no leader":   func(n *net, _ *node) { n.logs["b"] = Log{First: 40, Last: 50, Applied: 50} },
 		"bad sources": func(n *net, _ *node) { n.manifest = func(m *Manifest) { m.Files[0].Sum[0] ^= 1 } },
@@ -247,42 +247,41 @@ func TestCatchUp_FallsBackToRaft(t *testing.T) {
 			run(t, 1000, func(t *testing.T, n *net, dir string) {
 				c := behind(n, dir, 20)
 				spoil(n, c)
-				c.OnInstall(50)
+				c.OnOffer()
 				c.Start()
 				defer c.Close()
-				within(t, "the fallback", func() bool { return c.OnInstall(50) == consensus.InstallTake })
+				within(t, "the attempts begin", c.isBusy)
+				within(t, "the attempts end", func() bool { return !c.isBusy() })
 				if len(c.adopts()) != 0 || len(c.halts) != 0 {
 					t.Errorf("%v, %v", c.adopts(), c.halts)
 				}
-				time.Sleep(fallBackFor)
-				if got := c.OnInstall(50); got != consensus.InstallRefuse {
-					t.Errorf("later: %v", got)
+				if _, err := os.Stat(c.cfg.Dir); !os.IsNotExist(err) {
+					t.Errorf("the fetch stayed: %v", err)
 				}
+				n.mu.Lock()
+				n.manifest, n.logs["b"] = nil, Log{First: 40, Last: 50, Applied: 50, Leads: true}
+				n.mu.Unlock()
+				c.node(func() { c.refuse = nil })
+				c.OnOffer()
+				within(t, "adoption", func() bool { return len(c.adopts()) == 1 })
 			})
 		})
 	}
 }
 
-// A leader whose log never reaches back to the checkpoints taken over does not
-// keep the node fetching.
-func TestCatchUp_UselessFetchesEnd(t *testing.T) {
+// If the leader's log does not reach back to a checkpoint that was taken over, the node fetches a newer one.
+func TestCatchUp_FetchesAgainIfTheLogDoesNotReach(t *testing.T) {
 	run(t, 1000, func(t *testing.T, n *net, dir string) {
 		c := behind(n, dir, 20)
 		c.Start()
 		defer c.Close()
-		within(t, "the fallback", func() bool {
-			n.mu.Lock() // a newer state each time
-			index := uint64(50 + 10*len(c.adopts()))
-			n.states["a"] = tables(index, 3, 1000, 1)
-			n.logs["a"] = Log{First: 30, Last: index, Applied: index}
-			n.logs["b"] = Log{First: index - 5, Last: index, Applied: index, Leads: true}
-			n.mu.Unlock()
-			time.Sleep(2 * time.Minute) // so that no old checkpoint is shared
-			return c.OnInstall(index) == consensus.InstallTake
-		})
-		if got := len(c.adopts()); got != 2 {
-			t.Errorf("%d checkpoints were taken over", got)
-		}
+		within(t, "adoption", func() bool { return len(c.adopts()) == 1 })
+		n.mu.Lock()
+		n.states["a"] = tables(60, 3, 1000, 1)
+		n.logs["a"] = Log{First: 30, Last: 60, Applied: 60}
+		n.logs["b"] = Log{First: 55, Last: 60, Applied: 60, Leads: true}
+		n.mu.Unlock()
+		within(t, "the second adoption", func() bool { c.OnOffer(); return len(c.adopts()) == 2 })
 	})
 }
 

@@ -38,10 +38,9 @@
 //
 // # It ends
 //
-// The node falls back to raft's own state transfer for a while in two cases: after six attempts in
-// a row without progress, or after it has twice adopted a checkpoint that the leader's log did not
-// reach back to. A founder of a cluster never fetches, because every log still begins at the first
-// entry.
+// After six attempts in a row without progress, the node removes what it has fetched. The leader's
+// next offer starts a new fetch. A founder of a cluster never fetches, because every log still begins
+// at the first entry.
 //
 // # Trust
 //

@@ -19,9 +19,8 @@ var ErrNotNeeded = errors.New("the replica has what the checkpoint holds")
 
 // Adopt replaces the machine's state by the complete checkpoint in dir, which
 // was verified and lies on the same file system, and makes the log go on after
-// it: what raft does with a snapshot that the leader sends, while no replica is
-// open on cfg.Dir. It calls
-// cfg.OnSwapped alone, and uses no streams.
+// it. No replica may be open on cfg.Dir: raft must start anew to see the change.
+// Adopt calls only cfg.OnSwapped, and uses no streams.
 //
 // It refuses with ErrNotNeeded to go backward, and where the log goes on past
 // the checkpoint's last entry: what follows may have been acknowledged. After a
@@ -35,7 +34,6 @@ func Adopt(cfg Config, dir string, meta fsm.Meta) error {
 	err := r.open()
 	if err == nil {
 		r.logs.onConfiguration = nil
-		r.fsm.onConfiguration = func(uint64) {}
 		err = r.adopt(dir, meta)
 	}
 	return errors.Join(err, r.closeStores())
@@ -51,14 +49,60 @@ func (r *Replica) adopt(dir string, meta fsm.Meta) error {
 			return halt.Wrap(halt.Stable, r.stable.path, err)
 		}
 	}
-	if err := r.fsm.step("term"); err != nil {
+	if err := r.step("term"); err != nil {
 		return err
 	}
-	return r.fsm.Restore(&received{files: r.cfg.FS, dir: dir, meta: meta})
+	return r.swap(dir, meta)
+}
+
+// swap replaces the machine's state and empties the log, under an intent; see intent.go.
+func (r *Replica) swap(dir string, meta fsm.Meta) error {
+	cfg, id := r.cfg, entryID{meta.Index, meta.Term}
+	if err := writeIntent(cfg.FS, cfg.Dir, id); err != nil {
+		return r.latch.fail(halt.Wrap(halt.Engine, intentPath(cfg.Dir), err))
+	}
+	if err := r.step("intent"); err != nil {
+		return err
+	}
+	if err := cfg.Machine.Swap(dir, meta); err != nil {
+		err = fmt.Errorf("install checkpoint at %d: %w", id.index, err)
+		if _, ok := errors.AsType[*halt.Error](err); ok {
+			return r.latch.fail(err)
+		}
+		return errors.Join(err, removeIntent(cfg.FS, cfg.Dir)) // refused, nothing changed
+	}
+	if cfg.OnSwapped != nil {
+		cfg.OnSwapped()
+	}
+	if err := r.step("swap"); err != nil {
+		return err
+	}
+	err := r.logs.reset(id)
+	if err == nil {
+		err = r.step("reset")
+	}
+	if err == nil {
+		err = removeIntent(cfg.FS, cfg.Dir)
+	}
+	if err != nil {
+		return r.latch.fail(halt.Wrap(halt.Log, cfg.Dir, fmt.Errorf("empty the log after a checkpoint: %w", err)))
+	}
+	return nil
+}
+
+// step lets a test cut an adoption short.
+func (r *Replica) step(name string) error {
+	if r.cfg.afterStep == nil {
+		return nil
+	}
+	return r.cfg.afterStep(name)
 }
 
 // adoptable returns an error unless the checkpoint may replace machine and log.
 func (r *Replica) adoptable(meta fsm.Meta) error {
+	if _, err := decodeConfiguration(meta.Configuration); err != nil {
+		return err
+	}
 	if applied := r.appliedIndex(); meta.Index <= applied {
 		return fmt.Errorf("checkpoint at %d, machine at %d: %w", meta.Index, applied, ErrNotNeeded)
 	}

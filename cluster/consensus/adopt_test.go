@@ -23,7 +23,7 @@ import (
 // that applied entries 1..index of a term.
 func checkpointDir(t testing.TB, base string, index, term uint64) (string, fsm.Meta) {
 	t.Helper()
-	m, err := fsm.Open(filepath.Join(base, "other"), fsm.Options{})
+	m, err := fsm.Open(filepath.Join(base, "other"), fsm.Options{Keys: encrypting})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ var errCut = errors.New("killed here")
 func TestAdopt_SurvivesAKillAtEveryStep(t *testing.T) {
 	long.Medium(t)
 	for _, kind := range logKinds {
-		for name, stale := range map[string]uint64{"new": 0, "log before it": 3, "log past it, of another term": 9} {
+		for name, stale := range map[string]uint64{"new": 0, "log before it": 3, "log up to it": 5, "log past it, of another term": 9} {
 			for _, cut := range []string{"", "term", "intent", "swap", "reset"} {
 				t.Run(kind+"/"+name+"/"+cut, func(t *testing.T) {
 					g, adopt := adopting(t, kind, stale)
@@ -141,41 +141,29 @@ func TestAdopt_Refuses(t *testing.T) {
 	}
 }
 
-// A leader asks before it sends a snapshot, and sends it only if it is wanted.
-// One that is refused is asked for again for a while, and raft learns nothing
-// that it would have to wait for; neither counts as a match.
-func TestTransport_AsksBeforeItSends(t *testing.T) {
-	for _, c := range []struct {
-		name     string
-		decision Install
-		sent     bool
-		took     time.Duration
-		match    uint64
-	}{{"taken", InstallTake, true, 0, 9}, {"refused", InstallRefuse, false, 300 * time.Millisecond, 0}, {"skipped", InstallSkip, false, 0, 0}} {
-		t.Run(c.name, func(t *testing.T) {
+// A leader offers a snapshot without its data. It repeats a refused offer for a while, and raft learns
+// nothing that it would have to wait for. No answer counts as a match.
+func TestTransport_OffersItsState(t *testing.T) {
+	for name, c := range map[string]struct {
+		adopted bool
+		took    time.Duration
+	}{"the member fetches": {false, 300 * time.Millisecond}, "the member has fetched": {true, 0}} {
+		t.Run(name, func(t *testing.T) {
 			h := newHub()
-			tr, from := ours(t, h, "A", &fakeReceiver{term: 3, applied: 8, decision: c.decision}), ours(t, h, "B", &fakeReceiver{})
+			ours(t, h, "A", &fakeReceiver{term: 3, applied: 8, adopted: c.adopted}) // its raft would never answer
+			from := ours(t, h, "B", &fakeReceiver{})
 			from.askInstall = 300 * time.Millisecond
-			sent := make(chan struct{}, 1)
-			go func() {
-				select {
-				case rpc := <-tr.Consumer():
-					sent <- struct{}{}
-					rpc.Respond(&raft.InstallSnapshotResponse{Success: true}, nil)
-				case <-t.Context().Done():
-				}
-			}()
 			req := &raft.InstallSnapshotRequest{
 				RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, SnapshotVersion: 1, Term: 3, LastLogIndex: 9, LastLogTerm: 3, Size: 5,
 			}
 			var resp raft.InstallSnapshotResponse
-			begin := time.Now()
-			err := from.InstallSnapshot("A", "A", req, &resp, strings.NewReader("state"))
-			if err != nil || !resp.Success || (len(sent) == 1) != c.sent || time.Since(begin) < c.took {
-				t.Errorf("%v, success %v, sent %v after %v", err, resp.Success, len(sent) == 1, time.Since(begin))
+			begin, data := time.Now(), strings.NewReader("state")
+			err := from.InstallSnapshot("A", "A", req, &resp, data)
+			if err != nil || !resp.Success || data.Len() != 5 || time.Since(begin) < c.took {
+				t.Errorf("%v, success %v, %d bytes left after %v", err, resp.Success, data.Len(), time.Since(begin))
 			}
-			if got := from.peers.all()["A"].Match; got != c.match {
-				t.Errorf("match is %d, not %d: the log that is needed may be cut", got, c.match)
+			if got := from.peers.all()["A"].Match; got != 0 {
+				t.Errorf("match is %d: the log that is needed may be cut", got)
 			}
 		})
 	}
@@ -188,7 +176,7 @@ func TestReplica_LeaderGoesOnAfterASkippedInstall(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) {
 		littleLog(c)
 		if c.ID == "n3" {
-			c.OnInstall = func(uint64) Install { asked.Store(true); return InstallSkip }
+			c.OnOffer = func() bool { asked.Store(true); return true }
 		}
 	})
 	leader := g.leader()
@@ -222,10 +210,10 @@ func TestReplica_LeaderGoesOnAfterASkippedInstall(t *testing.T) {
 	if err := errors.Join(err, m.Close()); err != nil {
 		t.Fatal(err)
 	}
-	away = g.start("n3")
+	g.start("n3")
 	g.same(leader)
-	if n := away.replica.Stats().Installs; n != 0 || !asked.Load() {
-		t.Errorf("%d installs, asked %v", n, asked.Load())
+	if !asked.Load() {
+		t.Error("the leader did not offer its state")
 	}
 }
 

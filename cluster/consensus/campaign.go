@@ -20,8 +20,6 @@ type Standing struct {
 	Leader string
 	// Leads and Candidate are raft's role; a follower has neither.
 	Leads, Candidate bool
-	// Installing: a snapshot is being received.
-	Installing bool
 	// Contact is the time of the last message of a leader; zero for none.
 	Contact time.Time
 }
@@ -38,7 +36,6 @@ func (r *Replica) Standing() Standing {
 			break
 		}
 	}
-	s.Installing = r.trans.receiving.Load() > 0
 	s.Contact = instance.LastContact()
 	return s
 }
@@ -69,8 +66,8 @@ const campaignWait = 100 * time.Millisecond
 // It is for a leader that is known to be gone: against one that lives it
 // succeeds as well. Raft's rules of voting hold, so that it costs an election at
 // most. Errors match hawser.ErrRefused if the replica is not a voter of the
-// latest configuration, does not follow in that term or is receiving a
-// snapshot, and hawser.ErrUnavailable if raft is busy or stopped.
+// latest configuration or does not follow in that term, and
+// hawser.ErrUnavailable if raft is busy or stopped.
 func (r *Replica) Campaign(ctx context.Context, term uint64) error {
 	const op = "stand for election"
 	self, member := r.member(r.cfg.ID)
@@ -79,8 +76,6 @@ func (r *Replica) Campaign(ctx context.Context, term uint64) error {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: op, Key: r.cfg.ID, Msg: "this node stopped"}
 	case !member || !self.Voter:
 		return r.refuse(op, r.cfg.ID, "it is not a voter")
-	case standing.Installing:
-		return r.refuse(op, r.cfg.ID, "it is receiving a snapshot")
 	case standing.Term != term || standing.Leads || standing.Candidate:
 		return r.refuse(op, r.cfg.ID, fmt.Sprintf("it does not follow in term %d any more", term))
 	}

@@ -44,8 +44,8 @@ func TestCampaign_WinsAtOnce(t *testing.T) {
 }
 
 // Claim: who must not stand does not: a leader, a standby, a node outside the
-// configuration, one in another term, one that receives a snapshot, one that
-// has stopped. The leader and the term stay.
+// configuration, one in another term, one that has stopped.
+// The leader and the term stay.
 func TestCampaign_Refuses(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	leader := g.leader()
@@ -57,20 +57,12 @@ func TestCampaign_Refuses(t *testing.T) {
 	g.same(leader)
 	follower, term := g.follower(leader), leader.replica.Term()
 	stranger := g.start("n5")
-	installing := g.members["n4"]
-	for _, m := range g.members {
-		if m != leader && m != follower && m != standby && m != stranger {
-			installing = m
-		}
-	}
-	installing.replica.trans.receiving.Add(1)
-	defer installing.replica.trans.receiving.Add(-1)
 	for name, c := range map[string]struct {
 		m    *member
 		term uint64
 	}{
 		"leader": {leader, term}, "standby": {standby, term}, "stranger": {stranger, stranger.replica.Term()},
-		"earlier term": {follower, term - 1}, "later term": {follower, term + 1}, "installing": {installing, term},
+		"earlier term": {follower, term - 1}, "later term": {follower, term + 1},
 	} {
 		if err := c.m.replica.Campaign(t.Context(), c.term); !errors.Is(err, hawser.ErrRefused) {
 			t.Errorf("%s: %v, want refused", name, err)
@@ -99,22 +91,5 @@ func TestCampaign_NeverComesLate(t *testing.T) {
 	case rpc := <-trans.consumer:
 		t.Fatalf("raft got %v after all", rpc.Command)
 	default:
-	}
-}
-
-// Claim: a replica counts as installing while raft has the snapshot, no longer.
-func TestCampaign_KnowsOfAnInstall(t *testing.T) {
-	trans := &transport{consumer: make(chan raft.RPC), stopping: make(chan struct{}), latch: &latch{stopped: make(chan struct{})}}
-	outer := make(chan raft.RPCResponse, 1)
-	trans.wg.Go(func() { trans.watchInstall(raft.RPC{RespChan: outer}, entryID{}) })
-	rpc := <-trans.consumer
-	if n := trans.receiving.Load(); n != 1 {
-		t.Errorf("%d snapshots on their way", n)
-	}
-	rpc.Respond(nil, errors.New("on purpose"))
-	<-outer
-	trans.wg.Wait()
-	if n := trans.receiving.Load(); n != 0 {
-		t.Errorf("%d snapshots on their way after the answer", n)
 	}
 }

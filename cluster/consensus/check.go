@@ -46,7 +46,7 @@ func (r *Replica) finishSwap(meta fsm.Meta) error {
 	id := entryID{meta.Index, meta.Term}
 	if id == intent {
 		r.logger.Info("finishing an interrupted install", "index", id.index, "term", id.term)
-		if _, err := r.logs.reset(id, configMark{}); err != nil {
+		if err := r.logs.reset(id); err != nil {
 			return err
 		}
 	}

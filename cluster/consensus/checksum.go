@@ -60,3 +60,17 @@ func verifyEntry(l *raft.Log) error {
 	}
 	return nil
 }
+
+// appendCRC appends the checksum of b to b.
+func appendCRC(b []byte) []byte {
+	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+// checkCRC checks b's last four bytes, the checksum of those before.
+func checkCRC(b []byte) error {
+	n := len(b) - 4
+	if got, want := crc32.Checksum(b[:n], castagnoli), binary.LittleEndian.Uint32(b[n:]); got != want {
+		return fmt.Errorf("checksum is %08x, want %08x", got, want)
+	}
+	return nil
+}

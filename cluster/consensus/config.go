@@ -36,21 +36,6 @@ type Machine interface {
 	Swap(dir string, meta fsm.Meta) error
 }
 
-// Install decides about a checkpoint that the leader wants to send.
-type Install int
-
-// What Config.OnInstall may answer.
-const (
-	// InstallTake takes the checkpoint.
-	InstallTake Install = iota
-	// InstallRefuse refuses it; the leader asks again and again.
-	InstallRefuse
-	// InstallSkip pretends that it was taken: the leader then asks where this
-	// replica's log ends and goes on from there. For a replica that has got a
-	// checkpoint in another way, which the leader cannot notice otherwise.
-	InstallSkip
-)
-
 // Leadership is a change of who leads, seen from one replica.
 type Leadership struct {
 	// Term is the term that was won or lost.
@@ -76,7 +61,7 @@ type Config struct {
 	// Streams carries raft's connections; its addresses are ServerIDs. The
 	// replica closes it.
 	Streams raft.StreamLayer
-	// Keys encrypt the log and received checkpoints; nil leaves them plain.
+	// Keys encrypt the log; nil leaves it plain.
 	Keys   *seal.Keys
 	Logger *slog.Logger
 	// Halt is told why the replica stopped taking part.
@@ -87,8 +72,7 @@ type Config struct {
 	// OnAppend is told how long each append to the log took, with its sync: it must be
 	// quick. May be nil.
 	OnAppend func(took time.Duration)
-	// OnSwapped is called, on the same goroutine as OnApplied, when the machine's state was
-	// replaced. May be nil.
+	// OnSwapped is called by [Adopt] when the machine's state was replaced. May be nil.
 	OnSwapped func()
 	// OnLeadership gets every change of leadership, in order, on one
 	// goroutine: it must be quick. May be nil.
@@ -99,10 +83,11 @@ type Config struct {
 	// Sound returns why the machine's state is not to be sent to another replica,
 	// nil if it may be. May be nil for always.
 	Sound func() error
-	// OnInstall is asked what to do with a checkpoint at index that the leader
-	// wants to send, because its log does not reach back far enough. It may be
-	// called from several goroutines and must be quick. nil takes all.
-	OnInstall func(index uint64) Install
+	// OnOffer is called while the leader's log does not reach back to this replica. The owner
+	// then fetches a checkpoint and calls [Adopt]. OnOffer returns true if that is done: the
+	// leader cannot notice it otherwise, and then continues where this replica's log ends.
+	// OnOffer may be called from several goroutines and must be quick. May be nil.
+	OnOffer func() (adopted bool)
 	// Timeouts; zero values mean the defaults.
 	Timeouts Timeouts
 	// Retention; zero values mean the defaults.
@@ -129,7 +114,7 @@ type Timeouts struct {
 	// Hang is how long a write may take, while no other write returns from the disk, before
 	// the node stops; default 10 s.
 	Hang time.Duration
-	// Stall is how long a snapshot transfer may stand still; default 30 s.
+	// Stall is how long a connection between replicas may stand still; default 30 s.
 	Stall time.Duration
 	// Close bounds the wait for raft to stop; default 5 s.
 	Close time.Duration

@@ -3,17 +3,9 @@
 
 package consensus
 
-import (
-	"context"
-	"fmt"
+import "github.com/hashicorp/raft"
 
-	"github.com/hashicorp/raft"
-
-	"github.com/hawserdb/hawser/internal/halt"
-)
-
-// control reports leadership and configuration and restarts raft, all on this
-// one goroutine.
+// control reports leadership and configuration, all on this one goroutine.
 func (r *Replica) control() {
 	var seen reported
 	for {
@@ -21,9 +13,6 @@ func (r *Replica) control() {
 		case <-r.closing:
 			r.report(&seen, Leadership{})
 			return
-		case why := <-r.restarts:
-			r.report(&seen, Leadership{})
-			r.restart(why)
 		case <-r.wake:
 			r.report(&seen, r.leadership())
 		}
@@ -71,41 +60,6 @@ func (r *Replica) report(seen *reported, now Leadership) {
 			r.cfg.OnConfiguration(conf)
 		}
 	}
-}
-
-// requestRestart asks for a restart of raft; one that is asked for already
-// will do.
-func (r *Replica) requestRestart(why string) {
-	select {
-	case r.restarts <- why:
-	default:
-	}
-}
-
-// restart replaces the instance of raft by a new one on the same stores and
-// machine. If the old one does not end the node stops. It waits for its calls to
-// others. They are cut off, since one that sends a state takes hours.
-func (r *Replica) restart(why string) {
-	if r.latch.Err() != nil {
-		return
-	}
-	old := r.raft.Load()
-	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.Timeouts.Close+r.cfg.Timeouts.RPC)
-	defer cancel()
-	future := old.Shutdown()
-	resume := r.trans.cut()
-	err := await(ctx, future)
-	resume()
-	if err != nil {
-		_ = r.latch.fail(&halt.Error{Reason: halt.Hung, Where: "raft", Err: fmt.Errorf("restart (%s): raft did not stop: %w", why, err)})
-		return
-	}
-	r.commit.Store(max(r.commit.Load(), old.CommitIndex()))
-	if err := r.startRaft(); err != nil {
-		_ = r.latch.fail(halt.Wrap(halt.Log, r.cfg.Dir, fmt.Errorf("restart (%s): %w", why, err)))
-		return
-	}
-	r.counters.restarts.Add(1)
 }
 
 // leads reports whether raft leads and the replica takes part.

@@ -18,6 +18,13 @@
 //     snapshot covers is never removed from the end of the log.
 //   - Entries reach the machine once, in order, with one call for each delivered batch.
 //
+// # A replica that is far behind
+//
+// If the leader's log does not reach back to a replica, raft sends InstallSnapshot. The transport
+// turns that into an offer without data, and the other transport answers it without raft
+// (receive.go). The replica's owner fetches a checkpoint (package catchup), closes the replica, calls
+// [Adopt], and opens the replica again. Only released nodes may ask for the data (stream.go).
+//
 // # What it refuses
 //
 // A directory whose parts contradict each other (a log that ends before what
@@ -28,9 +35,9 @@
 // # Goroutines
 //
 // NewRaft starts raft's goroutines, and raft's shutdown joins them. The package adds the dispatcher
-// (transport.go), a goroutine for each call that the dispatcher holds back, and one for each
-// snapshot being received (receive.go). One goroutine reports leadership and restarts raft
-// (control.go), and one takes snapshots (maintain.go). Short-lived goroutines end with the thing
+// (transport.go), and a goroutine for each call that the dispatcher holds back or answers
+// itself (receive.go). One goroutine reports leadership (control.go), and one takes
+// snapshots (maintain.go). Short-lived goroutines end with the thing
 // that they watch. Close joins all of ours and waits a bounded time for raft's.
 //
 // # Files
@@ -39,7 +46,7 @@
 //	wal/          the log (logwal.go): NAME.wal, meta, mark
 //	log.db, mark  the log where LogStore is "boltdb" (logbolt.go)
 //	committed     the newest entry known to be committed (floor.go)
-//	install/      a checkpoint being received, and the intent to swap it in
-//	send/raft/    checkpoints being sent
+//	swap-intent   the intent to swap in a fetched checkpoint (intent.go)
+//	send/raft/    checkpoints that the leader offers (snapshotstore.go)
 //	quarantined   see above
 package consensus

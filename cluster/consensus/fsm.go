@@ -22,16 +22,9 @@ import (
 type machineFSM struct {
 	machine   Machine
 	latch     *latch
-	dir       string
 	onApplied func([]fsm.Applied)
-	// onSwapped is told when the machine's state was replaced; may be nil.
-	onSwapped func()
 	// onConfiguration is told of each committed configuration.
 	onConfiguration func(index uint64)
-	// reset empties the log after the machine was swapped.
-	reset func(id entryID, conf configMark) error
-	// afterStep lets a test cut an install short.
-	afterStep func(step string) error
 	// floor is told what is committed, before anybody is told that it is applied.
 	floor *floor
 	// batches counts the batches that were applied.
@@ -41,7 +34,6 @@ type machineFSM struct {
 var (
 	_                   raft.BatchingFSM = (*machineFSM)(nil)
 	_                   raft.FSMSnapshot = persister{}
-	_                   io.ReadCloser    = (*received)(nil)
 	errMachineIsStopped                  = errors.New("the state machine is stopped")
 )
 
@@ -123,65 +115,5 @@ func (p persister) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (persister) Release() {}
 
-// Restore implements raft.FSM: the machine is replaced by a received
-// checkpoint and the log emptied. On return both are durable.
-func (f *machineFSM) Restore(rc io.ReadCloser) error {
-	r, ok := unwrapReceived(rc)
-	if !ok {
-		return fmt.Errorf("restore of %T, which is not a received checkpoint", rc)
-	}
-	if err := f.latch.Err(); err != nil {
-		return err
-	}
-	conf, err := decodeConfiguration(r.meta.Configuration)
-	if err != nil {
-		return err
-	}
-	id := entryID{r.meta.Index, r.meta.Term}
-	if index, _ := f.machine.Applied(); index >= id.index {
-		return fmt.Errorf("checkpoint at %d is behind the machine, which applied %d", id.index, index)
-	}
-	if err := writeIntent(f.latch.files, f.dir, id); err != nil {
-		return f.latch.fail(halt.Wrap(halt.Engine, intentPath(f.dir), err))
-	}
-	if err := f.step("intent"); err != nil {
-		return err
-	}
-	if err := f.machine.Swap(r.dir, r.meta); err != nil {
-		err = fmt.Errorf("install checkpoint at %d: %w", id.index, err)
-		if _, ok := errors.AsType[*halt.Error](err); ok {
-			return f.latch.fail(err)
-		}
-		return errors.Join(err, removeIntent(f.latch.files, f.dir)) // refused, nothing changed
-	}
-	if f.onSwapped != nil {
-		f.onSwapped()
-	}
-	if err := f.step("swap"); err != nil {
-		return err
-	}
-	return f.swapped(id, configMark{r.meta.ConfigurationIndex, conf})
-}
-
-// swapped carries out the rest of an install: the machine has the checkpoint.
-func (f *machineFSM) swapped(id entryID, conf configMark) error {
-	err := f.reset(id, conf)
-	if err == nil {
-		err = f.step("reset")
-	}
-	if err == nil {
-		err = removeIntent(f.latch.files, f.dir)
-	}
-	if err != nil {
-		return f.latch.fail(halt.Wrap(halt.Log, f.dir, fmt.Errorf("empty the log after a checkpoint: %w", err)))
-	}
-	f.onConfiguration(conf.index)
-	return nil
-}
-
-func (f *machineFSM) step(name string) error {
-	if f.afterStep == nil {
-		return nil
-	}
-	return f.afterStep(name)
-}
+// Restore implements raft.FSM. Raft never calls it: no snapshot reaches raft; see answerOffer.
+func (*machineFSM) Restore(io.ReadCloser) error { return errors.ErrUnsupported }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -118,6 +120,8 @@ type member struct {
 	leadership []Leadership
 	results    int
 	conf       Configuration
+	// offered: a leader has offered its state. adopted: the member has got it by fetch.
+	offered, adopted atomic.Bool
 }
 
 // group is a cluster in one process: real machines, real logs, TCP.
@@ -200,6 +204,7 @@ func (g *group) open(id string) (*member, error) {
 		ID: id, Dir: m.dir, Machine: m.machine, Streams: g.hub.listen(g.t, id), Logger: testLogger(g.t).With("node", id),
 		Halt: m.halt, OnApplied: m.applied, OnLeadership: m.led, OnConfiguration: m.configured, Timeouts: fast,
 		Retention: Retention{SegmentBytes: 1 << 20}, Keys: encrypting,
+		OnOffer: func() bool { m.offered.Store(true); return m.adopted.Load() },
 	}
 	if g.tune != nil {
 		g.tune(&cfg)
@@ -211,6 +216,21 @@ func (g *group) open(id string) (*member, error) {
 		return nil, err
 	}
 	return m, nil
+}
+
+// fetch does for m what package catchup does: after a leader's offer, m adopts the state of from.
+func (g *group) fetch(m, from *member) {
+	g.t.Helper()
+	eventually(g.t, m.id+" is offered the state", m.offered.Load)
+	dir := filepath.Join(g.base, "fetched")
+	meta, err := from.machine.Checkpoint(dir)
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	cfg := m.replica.cfg
+	g.end(m.id, func(machine *fsm.Machine) error { return errors.Join(Adopt(cfg, dir, meta), machine.Close()) })
+	m.adopted.Store(true)
+	g.start(m.id)
 }
 
 // stop closes a member.

@@ -6,56 +6,18 @@ package consensus
 import (
 	"bytes"
 	"errors"
-	"io"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/logbridge"
 )
 
 var abc = raft.Configuration{Servers: []raft.Server{{ID: "A", Address: "A"}, {ID: "B", Address: "B"}, {ID: "C", Address: "C"}}}
-
-// checkpointAt returns the stream of a machine that applied entries 1..index
-// of a term, and what an InstallSnapshot request says about it.
-func checkpointAt(t testing.TB, index, term uint64) (*raft.SnapshotMeta, []byte) {
-	t.Helper()
-	dir := t.TempDir()
-	m, err := fsm.Open(filepath.Join(dir, "state"), fsm.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = m.Close() }()
-	apply := []fsm.Entry{{Index: 1, Term: 1, Kind: fsm.EntryConfiguration, Data: raft.EncodeConfiguration(abc)}}
-	for i := uint64(2); i <= index; i++ {
-		apply = append(apply, fsm.Entry{Index: i, Term: term, Kind: fsm.EntryCommand, Data: command(t, "a", i, 100)})
-	}
-	if _, err := m.Apply(apply); err != nil {
-		t.Fatal(err)
-	}
-	s, err := newSnapshotStore(disk.OS, dir, m, nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	meta, r, err := s.Open("")
-	if err != nil {
-		t.Fatal(err)
-	}
-	data, err := io.ReadAll(r)
-	if err := errors.Join(err, r.Close()); err != nil {
-		t.Fatal(err)
-	}
-	if int64(len(data)) != meta.Size {
-		t.Fatalf("stream has %d bytes, announced were %d", len(data), meta.Size)
-	}
-	return meta, data
-}
 
 // script drives member A by hand, as leader C and as the older leader B.
 type script struct {
@@ -112,48 +74,8 @@ func passive(c *Config) {
 	c.Timeouts.Heartbeat, c.Timeouts.Lease = time.Minute, time.Minute
 }
 
-// raft#697: a follower with uncommitted entries at or past the snapshot's index
-// keeps refusing what follows the snapshot and gets it again, for ever. Ours
-// takes the next entry after at most two installs, one of which may be
-// answered without installing.
-func TestReplica_CatchesUpAfterASnapshot(t *testing.T) {
-	meta, data := checkpointAt(t, 5, 3)
-	for _, kind := range logKinds {
-		for name, to := range map[string]uint64{"stale past it": 9, "stale up to it": 5, "stale before it": 4} {
-			t.Run(kind+"/"+name, func(t *testing.T) {
-				g := newGroup(t, 0, func(c *Config) { passive(c); c.LogStore = kind })
-				a := g.start("A")
-				if err := a.replica.Bootstrap([]string{"A", "B", "C"}); err != nil {
-					t.Fatal(err)
-				}
-				s := &script{t, plain(t, g.hub, "C")}
-				s.stale(to)
-				rounds := 0
-				eventually(t, "A follows", func() bool {
-					if s.next(6) {
-						return true
-					}
-					if rounds++; rounds > 200 { // while raft restarts it answers nothing new
-						t.Fatal("no end of installs")
-					}
-					_ = s.install(meta, data)
-					return s.next(6)
-				})
-				eventually(t, "A applies", func() bool { i, _ := a.machine.Applied(); return i == 6 })
-				if n := a.replica.Stats().Installs; n > 3 {
-					t.Errorf("%d installs", n)
-				}
-				g.stop("A")
-				g.start("A") // and its directory is sound
-				if err := a.halted(); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-	}
-}
-
-// The trap itself, on raft's own stores: four rounds and still refused.
+// raft#697, on raft's own stores: a follower with uncommitted entries at or past the snapshot's index
+// keeps refusing what follows the snapshot. TestAdopt_SurvivesAKillAtEveryStep shows that ours follows.
 func TestReplica_SnapshotLivelockOfPlainRaft(t *testing.T) {
 	for name, to := range map[string]uint64{"stale past it": 9, "stale up to it": 5} {
 		t.Run(name, func(t *testing.T) {
@@ -185,36 +107,6 @@ func TestReplica_SnapshotLivelockOfPlainRaft(t *testing.T) {
 	}
 }
 
-// A snapshot that breaks off or is damaged leaves nothing behind, and the
-// replica goes on.
-func TestReplica_InterruptedInstallLeavesNothing(t *testing.T) {
-	meta, data := checkpointAt(t, 5, 3)
-	flipped := bytes.Clone(data)
-	flipped[len(data)/2] ^= 1
-	g := newGroup(t, 0, passive)
-	a := g.start("A")
-	if err := a.replica.Bootstrap([]string{"A", "B", "C"}); err != nil {
-		t.Fatal(err)
-	}
-	s := &script{t, plain(t, g.hub, "C")}
-	for name, bad := range map[string][]byte{"cut": data[:len(data)/2], "flipped": flipped, "garbage": []byte("garbage")} {
-		if err := s.install(meta, bad); err == nil {
-			t.Errorf("%s: installed", name)
-		}
-		left, err := os.ReadDir(filepath.Join(a.dir, installDir))
-		if err != nil && !os.IsNotExist(err) || len(left) != 0 {
-			t.Errorf("%s: left %v, %v", name, left, err)
-		}
-	}
-	if err := s.install(meta, data); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "A follows", func() bool { return s.next(6) })
-	if err := a.halted(); err != nil {
-		t.Error(err)
-	}
-}
-
 // A crash between the swap of the machine and the emptying of the log looks
 // like damage: the intent tells them apart. With it the replica starts, and
 // without it is quarantined.
@@ -229,19 +121,8 @@ func TestReplica_CrashBetweenSwapAndReset(t *testing.T) {
 				}
 				s := &script{t, plain(t, g.hub, "C")}
 				s.stale(9)
-				meta, data := checkpointAt(t, 5, 3)
-				// Do by hand what Restore does, up to the crash.
-				sk, err := a.replica.snaps.Create(1, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if _, err := sk.Write(data); err != nil {
-					t.Fatal(err)
-				}
-				if err := sk.Close(); err != nil {
-					t.Fatal(err)
-				}
-				r := a.replica.snaps.take(sk.ID())
+				dir, meta := checkpointDir(t, g.base, 5, 3)
+				// Do by hand what Adopt does, up to the crash.
 				if err := a.replica.stable.SetUint64([]byte(keyTerm), 3); err != nil {
 					t.Fatal(err)
 				}
@@ -250,11 +131,11 @@ func TestReplica_CrashBetweenSwapAndReset(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				if err := a.machine.Swap(r.dir, r.meta); err != nil {
+				if err := a.machine.Swap(dir, meta); err != nil {
 					t.Fatal(err)
 				}
 				g.stop("A")
-				_, err = g.open("A")
+				_, err := g.open("A")
 				if intent {
 					if err != nil {
 						t.Fatal(err)
@@ -269,24 +150,6 @@ func TestReplica_CrashBetweenSwapAndReset(t *testing.T) {
 					t.Errorf("%v", err)
 				}
 			})
-		}
-	}
-}
-
-// Raft may be restarted whenever: two snapshots without an append between them.
-func TestInstallCounter(t *testing.T) {
-	var c installCounter
-	steps := []struct {
-		appends uint64
-		stale   bool
-		restart bool
-	}{{1, false, false}, {1, false, true}, {1, false, false}, {2, false, false}, {3, false, false}, {4, true, true}, {4, false, false}, {4, false, true}}
-	for i, s := range steps {
-		if s.stale {
-			c.setStale()
-		}
-		if got := c.installed(s.appends) != ""; got != s.restart {
-			t.Errorf("step %d: restart %v, want %v", i, got, s.restart)
 		}
 	}
 }

@@ -158,7 +158,7 @@ func TestReplica_CatchesUpOverASlowLink(t *testing.T) {
 
 // Raft ends only when its calls have ended, and one that sends a state may take
 // hours.
-func TestReplica_RestartsWhileItSendsItsState(t *testing.T) {
+func TestReplica_ClosesWhileItSendsItsState(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) {
 		littleLog(c)
 		c.Streams = slowStreams{c.Streams, "n3", 10 << 10}
@@ -175,12 +175,9 @@ func TestReplica_RestartsWhileItSendsItsState(t *testing.T) {
 	if err := leader.replica.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
-	g.start("n3")
-	eventually(t, "the state is being sent", func() bool { return leader.replica.Stats().Peers["n3"].Installing != 0 })
-	leader.replica.requestRestart("test")
-	eventually(t, "raft is restarted", func() bool { return leader.replica.Stats().Restarts == 1 || leader.halted() != nil })
+	awaitStream(t, plain(t, g.hub, "n3"))
+	g.stop(leader.id) // fails if raft does not stop
 	if err := leader.halted(); err != nil {
 		t.Errorf("the node stops: %v", err)
 	}
-	g.propose(g.leader(), 1, 10)
 }

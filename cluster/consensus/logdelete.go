@@ -144,23 +144,13 @@ func (s *logStore) deleted(lo, hi uint64) error {
 	return nil
 }
 
-// reset empties the log after the machine was swapped to snapshot id, with its
-// configuration. It reports whether the log ended at or after the snapshot:
-// then raft's memory of the log's end is stale and raft must be restarted.
-func (s *logStore) reset(id entryID, conf configMark) (stale bool, err error) {
+// reset empties the log after the machine was swapped to the checkpoint id.
+func (s *logStore) reset(id entryID) error {
 	s.mu.Lock()
 	first, last := s.first, s.last
 	s.installed = id
 	s.mu.Unlock()
-	if first != 0 {
-		if err := s.remove(first, last); err != nil {
-			return false, err
-		}
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.configs = configs{conf}
-	return last >= id.index, nil
+	return s.remove(first, last)
 }
 
 // holds reports whether the log or the installed snapshot has entry id.

@@ -398,8 +398,8 @@ func TestLogStore_AnswersForTheInstalledSnapshot(t *testing.T) {
 	}
 	l.at.leader = false
 	l.at.applied, l.at.durable = 5, 5
-	if stale, err := l.reset(entryID{5, 3}, configMark{}); err != nil || !stale {
-		t.Fatalf("stale %v, %v", stale, err)
+	if err := l.reset(entryID{5, 3}); err != nil {
+		t.Fatal(err)
 	}
 	if err := l.GetLog(5, &got); err != nil || got.Term != 3 {
 		t.Errorf("after the reset: %+v, %v", got, err)
@@ -414,7 +414,7 @@ func TestLogStore_RefusesWhatTheSnapshotHas(t *testing.T) {
 	l := mustOpenLog(t, logConfig(t, t.TempDir(), LogWAL))
 	defer func() { _ = l.Close() }()
 	l.at.applied, l.at.durable = 5, 5
-	if _, err := l.reset(entryID{5, 3}, configMark{}); err != nil {
+	if err := l.reset(entryID{5, 3}); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.StoreLogs(entries(1, 3, 2, 10)); err == nil {

@@ -70,7 +70,7 @@ func (r *Replica) Snapshot() error {
 		return fmt.Errorf("snapshot: %w", err)
 	}
 	r.taken = now
-	r.counters.snapshots.Add(1)
+	r.snapshotsTaken.Add(1)
 	return nil
 }
 

@@ -22,8 +22,6 @@ type PeerProgress struct {
 	// Contact is when it answered a call of this leader last, and Followed when one
 	// that showed where its log agrees with ours; zero if it never did.
 	Contact, Followed time.Time
-	// Installing is the index of the snapshot that it is being sent, 0 if none.
-	Installing uint64
 }
 
 func (p *peerProgress) with(id string, f func(*PeerProgress)) {
@@ -49,30 +47,11 @@ func (p *peerProgress) matched(id string, index uint64, now time.Time) {
 	})
 }
 
-func (p *peerProgress) installing(id string, index uint64) {
-	p.with(id, func(peer *PeerProgress) { peer.Installing = index })
-}
-
-func (p *peerProgress) installed(id string, index uint64, ok bool) {
-	p.with(id, func(peer *PeerProgress) {
-		peer.Installing = 0
-		if ok {
-			peer.Match = max(peer.Match, index)
-		}
-	})
-}
-
 // reset forgets all, at the start of a new term of leadership.
 func (p *peerProgress) reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for id, peer := range p.peers {
-		if peer.Installing == 0 {
-			delete(p.peers, id)
-		} else {
-			peer.Match = 0
-		}
-	}
+	clear(p.peers)
 }
 
 // all returns a copy.

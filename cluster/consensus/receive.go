@@ -22,10 +22,8 @@ type receiver interface {
 	Emptied() entryID
 	// Applied returns the index that the machine applied.
 	Applied() uint64
-	// Decide says what to do with a snapshot that would help.
-	Decide(id entryID) Install
-	// Installed is told of each snapshot that was answered with success.
-	Installed(id entryID)
+	// Offered tells the replica that it needs a checkpoint, and reports whether it has just adopted one.
+	Offered() (adopted bool)
 	// Candidate returns the id as which a candidate is presented to raft.
 	Candidate(id []byte) []byte
 	// Behind reports whether the machine is so far behind that new entries wait.
@@ -68,7 +66,7 @@ func (t *transport) receive(rpc raft.RPC) {
 	case *raft.RequestPreVoteRequest:
 		req.ID = t.receiver.Candidate(req.ID)
 	case *raft.InstallSnapshotRequest:
-		t.wg.Go(func() { t.install(rpc, req) })
+		t.wg.Go(func() { t.answerOffer(rpc, req) })
 		return
 	}
 	t.forward(rpc)
@@ -90,7 +88,7 @@ func skipCovered(req *raft.AppendEntriesRequest, snapshot entryID) {
 	}
 	req.PrevLogEntry = snapshot.index
 	if len(req.Entries) == 0 {
-		// raft would commit up to where it believes that its log ends, which may be stale, see installCounter.
+		// raft would commit up to where it believes that its log ends, and the leader has confirmed no entry there.
 		req.LeaderCommitIndex = 0
 	}
 }
@@ -120,7 +118,7 @@ func verifyEntries(entries []*raft.Log) error {
 	return nil
 }
 
-// forward hands rpc to raft; it waits while raft is busy or restarts.
+// forward hands rpc to raft; it waits while raft is busy.
 func (t *transport) forward(rpc raft.RPC) {
 	select {
 	case t.consumer <- rpc:
@@ -131,81 +129,31 @@ func (t *transport) forward(rpc raft.RPC) {
 	}
 }
 
-// install handles a snapshot. raft would replace the machine by it whatever
-// the machine has; so a late one is answered here: if the log holds the
-// snapshot's last entry, nothing is missing, and if the machine is at or past
-// it, it must not go backward.
-//
-// A request of size 0 is the leader's question whether it should send the
-// snapshot, see transport.InstallSnapshot: success means that it need not, an
-// error that it must not, and neither that it shall.
-func (t *transport) install(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
-	id := entryID{req.LastLogIndex, req.LastLogTerm}
-	question := req.Size == 0
-	answer := &raft.InstallSnapshotResponse{Term: req.Term}
+// errFetching answers an offer of a checkpoint. Leaders of all releases match its text.
+var errFetching = errors.New("this node fetches a checkpoint itself")
+
+// answerOffer answers a leader whose log does not reach back to this replica; see
+// transport.InstallSnapshot. Raft never sees the request: the replica fetches a checkpoint itself,
+// and takes it over by [Adopt]. Success tells the leader to continue with entries. An answer in the
+// leader's term with neither success nor an error would ask for the checkpoint, and is never given.
+func (t *transport) answerOffer(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
+	answer := &raft.InstallSnapshotResponse{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.id), Addr: []byte(t.id)},
+		Term:      max(req.Term, t.receiver.Term()),
+	}
+	offered := entryID{req.LastLogIndex, req.LastLogTerm}
+	// No leader sends data unasked. If one does, the data comes before the next request.
+	_, err := io.Copy(io.Discard, rpc.Reader)
 	switch {
-	case req.Term < t.receiver.Term():
-		if !question {
-			t.forward(rpc)
-			return
-		}
-		answer.Term = t.receiver.Term()
-		t.drain(rpc, answer, nil)
-	case t.receiver.Holds(id):
+	case err != nil, req.Term < answer.Term:
+	case t.receiver.Holds(offered):
 		answer.Success = true
-		t.drain(rpc, answer, nil)
-		t.receiver.Installed(id)
-	case id.index <= t.receiver.Applied():
-		t.drain(rpc, answer, fmt.Errorf("snapshot at %d is behind the machine, which applied %d", id.index, t.receiver.Applied()))
+	case offered.index <= t.receiver.Applied():
+		err = fmt.Errorf("snapshot at %d is behind the machine, which applied %d", offered.index, t.receiver.Applied())
+	case t.receiver.Offered() && req.Size == 0: // success after data would count as a match
+		answer.Success = true
 	default:
-		t.decide(rpc, id, question, answer)
+		err = errFetching
 	}
-}
-
-// decide does with a snapshot that would help what the replica's owner wants.
-func (t *transport) decide(rpc raft.RPC, id entryID, question bool, answer *raft.InstallSnapshotResponse) {
-	switch t.receiver.Decide(id) {
-	case InstallRefuse:
-		t.drain(rpc, answer, errRefusedInstall)
-	case InstallSkip:
-		answer.Success = question // whoever sends it all the same may do so again
-		t.drain(rpc, answer, nil)
-	case InstallTake:
-		if question {
-			t.drain(rpc, answer, nil)
-			return
-		}
-		t.watchInstall(rpc, id)
-	}
-}
-
-var errRefusedInstall = errors.New("this node fetches a checkpoint itself")
-
-// drain reads the snapshot's bytes, which come before the next request, and
-// answers.
-func (t *transport) drain(rpc raft.RPC, resp *raft.InstallSnapshotResponse, err error) {
-	if _, cerr := io.Copy(io.Discard, rpc.Reader); cerr != nil && err == nil {
-		err = cerr
-	}
-	resp.RPCHeader = raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.id), Addr: []byte(t.id)}
-	rpc.Respond(resp, err)
-}
-
-// watchInstall hands the snapshot to raft and looks at raft's answer.
-func (t *transport) watchInstall(rpc raft.RPC, id entryID) {
-	t.receiving.Add(1)
-	defer t.receiving.Add(-1)
-	answer := make(chan raft.RPCResponse, 1)
-	outer := rpc.RespChan
-	rpc.RespChan = answer
-	t.forward(rpc)
-	select {
-	case r := <-answer:
-		outer <- r
-		if resp, ok := r.Response.(*raft.InstallSnapshotResponse); ok && r.Error == nil && resp.Success {
-			t.receiver.Installed(id)
-		}
-	case <-t.stopping:
-		outer <- raft.RPCResponse{Error: raft.ErrTransportShutdown}
-	}
+	rpc.Respond(answer, err)
 }

@@ -32,21 +32,19 @@ type Replica struct {
 	fsm    *machineFSM
 	trans  *transport
 
+	// raft is nil while it starts, when it already calls the log and the transport.
 	raft atomic.Pointer[raft.Raft]
-	// commit is the highest commit index of the instances of raft before.
-	commit atomic.Uint64
 	// transferring counts leadership transfers under way.
 	transferring atomic.Int64
-	installs     installCounter
 	holds        holds
-	counters     counters
+	// snapshotsTaken counts since Open.
+	snapshotsTaken atomic.Uint64
 
-	wake     chan struct{} // capacity 1: leadership or configuration may have changed
-	restarts chan string   // capacity 1: why raft must be restarted
-	closing  chan struct{}
-	wg       sync.WaitGroup
-	once     sync.Once
-	closed   error // set within once
+	wake    chan struct{} // capacity 1: leadership or configuration may have changed
+	closing chan struct{}
+	wg      sync.WaitGroup
+	once    sync.Once
+	closed  error // set within once
 
 	snapshots sync.Mutex // one snapshot at a time; guards taken
 	taken     snapshotMark
@@ -64,7 +62,7 @@ func Open(cfg Config) (*Replica, error) {
 	}
 	r := &Replica{
 		cfg: cfg, logger: cfg.Logger,
-		wake: make(chan struct{}, 1), restarts: make(chan string, 1), closing: make(chan struct{}),
+		wake: make(chan struct{}, 1), closing: make(chan struct{}),
 	}
 	r.latch = newLatch(cfg.FS, cfg.Dir, cfg.Timeouts.Hang, cfg.Logger, r.halted)
 	err := r.open()
@@ -127,18 +125,18 @@ func (r *Replica) open() error {
 	if err := r.checkStart(); err != nil {
 		return err
 	}
-	if r.snaps, err = newSnapshotStore(cfg.FS, cfg.Dir, cfg.Machine, cfg.Keys, cfg.Sound); err != nil {
+	if r.snaps, err = newSnapshotStore(cfg); err != nil {
 		return &halt.Error{Reason: halt.Directory, Where: cfg.Dir, Err: err}
 	}
 	r.logs.onConfiguration = r.notify
 	r.fsm = &machineFSM{
-		machine: cfg.Machine, latch: r.latch, dir: cfg.Dir, floor: r.floor, onApplied: cfg.OnApplied, onSwapped: cfg.OnSwapped,
-		onConfiguration: func(index uint64) { r.logs.configurationCommitted(index); r.notify() }, reset: r.resetLog, afterStep: cfg.afterStep,
+		machine: cfg.Machine, latch: r.latch, floor: r.floor, onApplied: cfg.OnApplied,
+		onConfiguration: func(index uint64) { r.logs.configurationCommitted(index); r.notify() },
 	}
 	return nil
 }
 
-// startRaft starts an instance of raft on the open stores.
+// startRaft starts raft on the open stores.
 func (r *Replica) startRaft() error {
 	conf := r.raftConfig()
 	var instance *raft.Raft
@@ -215,7 +213,7 @@ func (r *Replica) Close(ctx context.Context) error {
 
 func (r *Replica) shutdown(ctx context.Context) error {
 	close(r.closing)
-	r.wg.Wait() // the loops: after this nobody restarts raft
+	r.wg.Wait()
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeouts.Close)
 	defer cancel()
 	future := r.raft.Load().Shutdown()

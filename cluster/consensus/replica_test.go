@@ -105,7 +105,7 @@ func littleLog(c *Config) {
 
 // A follower that is far behind gets the machine's state and goes on from it,
 // also with entries of its own that nobody else has, and a new member too.
-func TestReplica_FarBehindFollowerIsSentTheState(t *testing.T) {
+func TestReplica_FarBehindFollowerFetchesTheState(t *testing.T) {
 	g := newGroup(t, 3, littleLog)
 	leader := g.leader()
 	g.propose(leader, 5, 100)
@@ -122,9 +122,9 @@ func TestReplica_FarBehindFollowerIsSentTheState(t *testing.T) {
 		t.Fatalf("the log begins at %d", s.FirstIndex)
 	}
 	g.start(behind.id)
+	g.fetch(behind, leader)
 	g.propose(leader, 3, 100)
 	g.same(leader)
-	eventually(t, "the install is counted", func() bool { return behind.replica.Stats().Installs > 0 })
 	// Its log begins after the snapshot; a restart on it works.
 	g.stop(behind.id)
 	g.start(behind.id)
@@ -139,6 +139,7 @@ func TestReplica_FarBehindFollowerIsSentTheState(t *testing.T) {
 	if err := leader.replica.AddStandby(t.Context(), "n4"); err != nil {
 		t.Fatal(err)
 	}
+	g.fetch(g.members["n4"], leader)
 	g.same(leader)
 }
 
@@ -162,8 +163,8 @@ func TestReplica_KeepsLogForWhoIsBehind(t *testing.T) {
 	g.start(behind.id)
 	g.propose(leader, 1, 10)
 	g.same(leader)
-	if n := behind.replica.Stats().Installs; n != 0 {
-		t.Errorf("%d installs", n)
+	if behind.offered.Load() {
+		t.Error("the leader offered its state")
 	}
 	if err := leader.replica.Snapshot(); err != nil {
 		t.Fatal(err)
@@ -268,21 +269,6 @@ func TestReplica_ReportsEveryTerm(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-}
-
-// Restarts of raft in process keep the stores and the machine, and lose
-// nothing.
-func TestReplica_RestartsRaftInProcess(t *testing.T) {
-	g := newGroup(t, 3, nil)
-	g.propose(g.leader(), 5, 100)
-	for _, m := range g.members {
-		m.replica.requestRestart("test")
-	}
-	for _, m := range g.members {
-		eventually(t, "restart of "+m.id, func() bool { return m.replica.Stats().Restarts == 1 })
-	}
-	g.propose(g.leader(), 5, 100)
-	g.same(g.leader())
 }
 
 // hangFS blocks fsyncs from a moment on, until released.

@@ -6,7 +6,6 @@ package consensus
 import (
 	"errors"
 	"reflect"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -108,9 +107,6 @@ func (r *Replica) appliedIndex() uint64 {
 	return index
 }
 
-// counters count since Open.
-type counters struct{ installs, restarts, snapshots atomic.Uint64 }
-
 // AppendTime is how long the log takes to write an entry, of late: 0 when it has
 // written none for some seconds.
 func (r *Replica) AppendTime() time.Duration { return r.logs.pace.now() }
@@ -135,9 +131,8 @@ type Stats struct {
 	// AppendedBytes counts what was ever appended, from the first entry that
 	// the log held when it was opened.
 	AppendedBytes int64
-	// Since Open: batches appended and applied, snapshots taken, snapshots
-	// received, restarts of raft.
-	Appends, Applies, Snapshots, Installs, Restarts uint64
+	// Since Open: batches appended and applied, snapshots taken.
+	Appends, Applies, Snapshots uint64
 	// Peers has the leader's knowledge of the others, by id.
 	Peers map[string]PeerProgress
 	// Failure has the reason why the replica stopped taking part, nil if it takes part.
@@ -153,8 +148,7 @@ func (r *Replica) Stats() Stats {
 		FirstIndex: first, LastIndex: last, CommitIndex: r.CommitIndex(), AppliedIndex: r.appliedIndex(),
 		LastContact: instance.LastContact(),
 		CachedBytes: r.logs.tail.size(),
-		Appends:     r.logs.appends.Load(), Applies: r.fsm.batches.Load(), Snapshots: r.counters.snapshots.Load(),
-		Installs: r.counters.installs.Load(), Restarts: r.counters.restarts.Load(),
+		Appends:     r.logs.appends.Load(), Applies: r.fsm.batches.Load(), Snapshots: r.snapshotsTaken.Load(),
 		Peers: r.trans.peers.all(), Failure: r.latch.Err(),
 	}
 	if last != 0 {

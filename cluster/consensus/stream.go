@@ -9,15 +9,19 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"os"
 	"path/filepath"
 	"regexp"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/seal"
 )
 
-// A checkpoint of the machine travels between replicas as a stream of files.
+// This file serves nodes of the releases 4d792ae and bc06c10a, and can go when an upgrade from
+// them is no longer supported. Such a node fetches a checkpoint too, but only while the leader
+// is in the node's own configuration. After six failed attempts it asks the leader for the
+// checkpoint, as a stream of files. Later nodes never ask for the stream, and cannot read it.
 // All numbers are little-endian.
 //
 //	stream  = header  file...  trailer
@@ -34,14 +38,10 @@ const (
 	headerSize    = 8 + 4 + 4
 	trailerSize   = 8 + 4
 	fileFrameSize = 2 + 8 + 4 + 4
-	// maxStreamFiles bounds the files of a checkpoint: 2 TiB in files of the
-	// engine's size.
-	maxStreamFiles = 1 << 18
-	maxFileName    = 128
+	maxFileName   = 128
 )
 
 // fileNames are the names that the engine gives the files of a checkpoint.
-// Nothing else is ever created from a stream.
 var fileNames = regexp.MustCompile(`^([0-9]{6,20}\.(sst|blob|log)|(MANIFEST|OPTIONS)-[0-9]{6,20}|CURRENT|marker\.[a-z-]{1,40}\.[0-9]{6,20}\.[A-Za-z0-9-]{1,60})$`)
 
 // CheckFileName returns an error unless name is one that the engine gives a
@@ -130,117 +130,38 @@ func writeStreamFile(w io.Writer, files disk.FS, keys *seal.Keys, dir string, f 
 	return sum.Sum32(), err
 }
 
-func appendCRC(b []byte) []byte {
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
-}
-
-// readStream writes the files of the stream r into dir, which exists and is
-// empty, verifies them and makes them durable. It trusts nothing: whatever the
-// stream says, only allowed names in dir are created, no more bytes written
-// than were read, and memory stays constant. After an error the caller removes
-// dir.
-func readStream(r io.Reader, files disk.FS, keys *seal.Keys, dir string) error {
-	count, err := readStreamHeader(r)
-	if err != nil {
-		return err
-	}
-	var sums []byte
-	for range count {
-		sum, err := readStreamFile(r, files, keys, dir)
-		if err != nil {
-			return err
+// openCheckpoint makes a checkpoint in dir, and returns its stream.
+func (s *snapshotStore) openCheckpoint(dir string) (*raft.SnapshotMeta, *io.PipeReader, error) {
+	if s.sound != nil {
+		if err := s.sound(); err != nil {
+			return nil, nil, err
 		}
-		sums = binary.LittleEndian.AppendUint32(sums, sum)
 	}
-	if err := readStreamTrailer(r, crc32.Checksum(sums, castagnoli)); err != nil {
-		return err
-	}
-	return disk.SyncDir(files, dir)
-}
-
-func readStreamHeader(r io.Reader) (uint32, error) {
-	var b [headerSize]byte
-	if _, err := io.ReadFull(r, b[:]); err != nil {
-		return 0, fmt.Errorf("read the stream's header: %w", err)
-	}
-	if err := checkCRC(b[:]); err != nil || string(b[:8]) != streamMagic {
-		return 0, errors.Join(errors.New("not a checkpoint stream"), err)
-	}
-	count := binary.LittleEndian.Uint32(b[8:])
-	if count > maxStreamFiles {
-		return 0, fmt.Errorf("stream of %d files, at most %d are allowed", count, maxStreamFiles)
-	}
-	return count, nil
-}
-
-func readStreamFile(r io.Reader, files disk.FS, keys *seal.Keys, dir string) (uint32, error) {
-	f, err := readFileHead(r)
+	meta, err := s.machine.Checkpoint(dir)
 	if err != nil {
-		return 0, fmt.Errorf("read a file's head: %w", err)
+		return nil, nil, err
 	}
-	dst, err := keys.CreateWith(filepath.Join(dir, f.name), func(string) (seal.Raw, error) {
-		return files.OpenInside(dir, f.name, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
-	})
+	list, size, err := listCheckpoint(s.files, s.keys, dir)
 	if err != nil {
-		return 0, err
+		return nil, nil, err
 	}
-	sum := crc32.New(castagnoli)
-	_, err = io.CopyN(io.MultiWriter(dst, sum), r, f.size)
-	if err := errors.Join(err, dst.Sync(), dst.Close()); err != nil {
-		return 0, fmt.Errorf("receive %s: %w", f.name, err)
+	m, err := snapshotMeta(meta, size)
+	if err != nil {
+		return nil, nil, err
 	}
-	var want [4]byte
-	if _, err := io.ReadFull(r, want[:]); err != nil {
-		return 0, fmt.Errorf("receive %s: %w", f.name, err)
-	}
-	if got := sum.Sum32(); got != binary.LittleEndian.Uint32(want[:]) {
-		return 0, fmt.Errorf("receive %s: checksum is %08x, want %08x", f.name, got, want)
-	}
-	return sum.Sum32(), nil
+	r, w := io.Pipe()
+	go func() { w.CloseWithError(writeStream(w, s.files, s.keys, dir, list)) }() // ends when r is read to its end or closed
+	return m, r, nil
 }
 
-func readFileHead(r io.Reader) (streamFile, error) {
-	head := make([]byte, 2, 2+maxFileName+12)
-	if _, err := io.ReadFull(r, head); err != nil {
-		return streamFile{}, err
-	}
-	n := int(binary.LittleEndian.Uint16(head))
-	if n > maxFileName {
-		return streamFile{}, fmt.Errorf("name of %d bytes, at most %d are allowed", n, maxFileName)
-	}
-	head = head[:2+n+12]
-	if _, err := io.ReadFull(r, head[2:]); err != nil {
-		return streamFile{}, err
-	}
-	if err := checkCRC(head); err != nil {
-		return streamFile{}, err
-	}
-	f := streamFile{name: string(head[2 : 2+n]), size: int64(binary.LittleEndian.Uint64(head[2+n:]))}
-	if f.size < 0 {
-		return streamFile{}, fmt.Errorf("%q: size is negative", f.name)
-	}
-	return f, CheckFileName(f.name)
+// outgoing is a checkpoint being read.
+type outgoing struct {
+	*io.PipeReader
+	files disk.FS
+	dir   string
 }
 
-func readStreamTrailer(r io.Reader, want uint32) error {
-	var b [trailerSize]byte
-	if _, err := io.ReadFull(r, b[:]); err != nil {
-		return fmt.Errorf("read the stream's end: %w", err)
-	}
-	if got := binary.LittleEndian.Uint32(b[8:]); string(b[:8]) != streamEnd || got != want {
-		return fmt.Errorf("stream's end: checksum is %08x, want %08x", got, want)
-	}
-	if n, err := io.ReadFull(r, b[:1]); n != 0 || !errors.Is(err, io.EOF) {
-		return errors.Join(errors.New("stream goes on after its end"), err)
-	}
-	return nil
-}
-
-// checkCRC checks b's last four bytes, the checksum of those before.
-func checkCRC(b []byte) error {
-	n := len(b) - 4
-	if got, want := crc32.Checksum(b[:n], castagnoli), binary.LittleEndian.Uint32(b[n:]); got != want {
-		return fmt.Errorf("checksum is %08x, want %08x", got, want)
-	}
-	return nil
+// Close implements io.Closer and removes the checkpoint.
+func (o *outgoing) Close() error {
+	return errors.Join(o.PipeReader.Close(), o.files.RemoveAll(o.dir))
 }

@@ -5,13 +5,20 @@ package consensus
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
-	"hash/crc32"
+	"errors"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/hashicorp/raft"
+
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/disk"
 )
 
@@ -47,81 +54,6 @@ var sampleFiles = map[string]string{
 	"marker.manifest.000001.MANIFEST-000001": "", "marker.format-version.000012.024": "",
 }
 
-// A checkpoint arrives as it was sent.
-func TestStream_RoundTrip(t *testing.T) {
-	b := streamOf(t, writeFiles(t, sampleFiles))
-	dir := t.TempDir()
-	if err := readStream(bytes.NewReader(b), disk.OS, nil, dir); err != nil {
-		t.Fatal(err)
-	}
-	for name, want := range sampleFiles {
-		if got, err := os.ReadFile(filepath.Join(dir, name)); err != nil || string(got) != want {
-			t.Errorf("%s: %d bytes, %v", name, len(got), err)
-		}
-	}
-}
-
-// Every flipped bit and every cut is noticed.
-func TestStream_NoticesEveryChange(t *testing.T) {
-	b := streamOf(t, writeFiles(t, map[string]string{"000004.sst": "table of some length", "CURRENT": "x"}))
-	for i := range b {
-		changed := bytes.Clone(b)
-		changed[i] ^= 1 << (i % 8)
-		if readStream(bytes.NewReader(changed), disk.OS, nil, t.TempDir()) == nil {
-			t.Errorf("a flip in byte %d was not noticed", i)
-		}
-		if readStream(bytes.NewReader(b[:i]), disk.OS, nil, t.TempDir()) == nil {
-			t.Errorf("a cut at byte %d was not noticed", i)
-		}
-	}
-	if readStream(bytes.NewReader(append(b, 0)), disk.OS, nil, t.TempDir()) == nil {
-		t.Error("a byte too many was not noticed")
-	}
-}
-
-// hostile makes a stream of one file with valid checksums.
-func hostile(name string, size uint64, data string) []byte {
-	b := appendCRC(binary.LittleEndian.AppendUint32([]byte(streamMagic), 1))
-	head := binary.LittleEndian.AppendUint16(nil, uint16(len(name)))
-	head = binary.LittleEndian.AppendUint64(append(head, name...), size)
-	b = append(append(b, appendCRC(head)...), data...)
-	sum := binary.LittleEndian.AppendUint32(nil, crc32.Checksum([]byte(data), castagnoli))
-	b = append(append(b, sum...), streamEnd...)
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(sum, castagnoli))
-}
-
-// A sender that lies about names or sizes writes nothing outside, and nothing
-// that is not a file of a checkpoint.
-func TestStream_TrustsNothing(t *testing.T) {
-	if err := readStream(bytes.NewReader(hostile("000001.sst", 2, "ok")), disk.OS, nil, t.TempDir()); err != nil {
-		t.Fatal(err) // the forger works
-	}
-	for _, name := range []string{
-		"../escaped", "/etc/escaped", "..", ".", "", "a/b", "000001.sst/../x", "000001.exe", "current", "LOCK",
-		"000001.sst\x00", strings.Repeat("0", 200) + ".sst", "marker.a.000001./..", "CON",
-	} {
-		parent := t.TempDir()
-		dir := filepath.Join(parent, "in")
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			t.Fatal(err)
-		}
-		if err := readStream(bytes.NewReader(hostile(name, 2, "ok")), disk.OS, nil, dir); err == nil {
-			t.Errorf("%q was taken", name)
-		}
-		for _, d := range []string{parent, dir} {
-			left, err := os.ReadDir(d)
-			if err != nil || len(left) > 1 || (d == dir && len(left) != 0) {
-				t.Errorf("%q left %v, %v", name, left, err)
-			}
-		}
-	}
-	for _, size := range []uint64{1 << 63, 1<<63 - 1, 1 << 40} {
-		if err := readStream(bytes.NewReader(hostile("000001.sst", size, "ok")), disk.OS, nil, t.TempDir()); err == nil {
-			t.Errorf("size %d was taken", size)
-		}
-	}
-}
-
 // What the engine cannot have made is not sent, loudly.
 func TestStream_SendsOnlyWhatMayBeReceived(t *testing.T) {
 	if _, _, err := listCheckpoint(disk.OS, nil, writeFiles(t, map[string]string{"notes.txt": ""})); err == nil {
@@ -129,37 +61,65 @@ func TestStream_SendsOnlyWhatMayBeReceived(t *testing.T) {
 	}
 }
 
-// No input makes the reader panic, escape its directory or write more than it
-// read.
-func FuzzReadStream(f *testing.F) {
-	f.Add(hostile("000001.sst", 2, "ok"))
-	f.Add(hostile("../x", 2, "ok"))
-	f.Add([]byte(streamMagic))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		parent := t.TempDir()
-		dir := filepath.Join(parent, "in")
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			t.Fatal(err)
-		}
-		_ = readStream(bytes.NewReader(b), disk.OS, nil, dir)
-		left, err := os.ReadDir(parent)
-		if err != nil || len(left) != 1 {
-			t.Fatalf("%v, %v", left, err)
-		}
-		files, err := os.ReadDir(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var total int64
-		for _, e := range files {
-			info, err := e.Info()
-			if err != nil || CheckFileName(e.Name()) != nil {
-				t.Fatalf("%q: %v", e.Name(), err)
+// The stream has the format that released nodes read. The sum was computed from that format, by other code.
+func TestStream_IsTheReleasedOne(t *testing.T) {
+	const released = "4d9e0303dca24d73ec8d2784b9fc9fab0f787bca4a1a955f6c98ab6b1cb04726"
+	if got := fmt.Sprintf("%x", sha256.Sum256(streamOf(t, writeFiles(t, sampleFiles)))); got != released {
+		t.Errorf("the stream has SHA-256 %s, want %s", got, released)
+	}
+}
+
+// awaitStream plays a released node with an empty log that has given up fetching. It returns the
+// request that brings the data.
+func awaitStream(t *testing.T, tr raft.Transport) (raft.RPC, *raft.InstallSnapshotRequest) {
+	t.Helper()
+	for deadline := time.After(30 * time.Second); ; {
+		select {
+		case <-deadline:
+			t.Fatal("the leader does not send its state")
+		case rpc := <-tr.Consumer():
+			switch req := rpc.Command.(type) {
+			case *raft.InstallSnapshotRequest:
+				if req.Size > 0 {
+					return rpc, req
+				}
+				rpc.Respond(&raft.InstallSnapshotResponse{Term: req.Term}, nil)
+			case *raft.AppendEntriesRequest:
+				rpc.Respond(&raft.AppendEntriesResponse{Term: req.Term, Success: req.PrevLogEntry == 0, NoRetryBackoff: true}, nil)
+			default:
+				rpc.Respond(nil, errors.New("no"))
 			}
-			total += info.Size()
 		}
-		if total > int64(len(b)) {
-			t.Fatalf("wrote %d bytes of %d", total, len(b))
-		}
-	})
+	}
+}
+
+// A released node that asks for the leader's state gets all files of a checkpoint, unencrypted.
+func TestReplica_SendsItsStateToAReleasedNode(t *testing.T) {
+	g := newGroup(t, 1, littleLog)
+	leader := g.leader()
+	g.propose(leader, 20, 1000)
+	if err := leader.replica.Snapshot(); err != nil {
+		t.Fatal(err)
+	}
+	released := plain(t, g.hub, "old")
+	if err := leader.replica.AddStandby(t.Context(), "old"); err != nil {
+		t.Fatal(err)
+	}
+	rpc, req := awaitStream(t, released)
+	b, err := io.ReadAll(rpc.Reader)
+	if err != nil || int64(len(b)) != req.Size {
+		t.Fatalf("%d bytes came of %d: %v", len(b), req.Size, err)
+	}
+	files := map[string]string{}
+	for b = b[headerSize:]; len(b) > trailerSize; {
+		n := int(binary.LittleEndian.Uint16(b))
+		size := int(binary.LittleEndian.Uint64(b[2+n:]))
+		files[string(b[2:2+n])] = string(b[2+n+8+4:][:size])
+		b = b[fileFrameSize+n+size:]
+	}
+	if meta, err := fsm.ReadMeta(writeFiles(t, files), fsm.Options{}); err != nil || meta.Index != req.LastLogIndex {
+		t.Errorf("the checkpoint is at %d, announced was %d: %v", meta.Index, req.LastLogIndex, err)
+	}
+	rpc.Respond(&raft.InstallSnapshotResponse{Term: req.Term, Success: true}, nil)
+	eventually(t, "the state counts as a match", func() bool { return leader.replica.Stats().Peers["old"].Match == req.LastLogIndex })
 }

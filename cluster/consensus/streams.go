@@ -28,8 +28,6 @@ type streams struct {
 	mu     sync.Mutex
 	conns  map[*stallConn]struct{}
 	closed bool
-	// cuts counts the calls of cut that have not ended.
-	cuts int
 }
 
 // streamAddr is the replica's ServerID: raft takes the listener's address for
@@ -51,16 +49,11 @@ func (s *streams) Addr() net.Addr { return s.addr }
 
 // Accept implements net.Listener.
 func (s *streams) Accept() (net.Conn, error) {
-	for {
-		c, err := s.StreamLayer.Accept()
-		if err != nil {
-			return nil, err
-		}
-		conn, err := s.add(&stallConn{Conn: c, streams: s})
-		if !errors.Is(err, errRestarting) {
-			return conn, err
-		}
+	c, err := s.StreamLayer.Accept()
+	if err != nil {
+		return nil, err
 	}
+	return s.add(&stallConn{Conn: c, streams: s})
 }
 
 // Dial implements raft.StreamLayer.
@@ -75,49 +68,23 @@ func (s *streams) Dial(address raft.ServerAddress, timeout time.Duration) (net.C
 func (s *streams) add(c *stallConn) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case s.closed:
+	if s.closed {
 		return nil, errors.Join(net.ErrClosed, c.Conn.Close())
-	case s.cuts > 0:
-		return nil, errors.Join(errRestarting, c.Conn.Close())
 	}
 	s.conns[c] = struct{}{}
 	return c, nil
-}
-
-var errRestarting = errors.New("raft is being restarted")
-
-// cut closes every connection, so that all calls under way end, and lets none
-// begin until resume is called.
-func (s *streams) cut() (resume func()) {
-	s.mu.Lock()
-	s.cuts++
-	s.mu.Unlock()
-	s.hangUp()
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.cuts--
-	}
-}
-
-func (s *streams) hangUp() {
-	s.mu.Lock()
-	conns := s.conns
-	s.conns = map[*stallConn]struct{}{}
-	s.mu.Unlock()
-	for c := range conns {
-		_ = c.Conn.Close()
-	}
 }
 
 // Close implements net.Listener.
 func (s *streams) Close() error {
 	err := s.StreamLayer.Close()
 	s.mu.Lock()
-	s.closed = true
+	conns := s.conns
+	s.conns, s.closed = nil, true
 	s.mu.Unlock()
-	s.hangUp()
+	for c := range conns {
+		_ = c.Conn.Close()
+	}
 	return err
 }
 

@@ -20,16 +20,7 @@ import (
 // again and again, and harms nobody: writes go on, in this term and when the same
 // replica leads once more.
 func TestReplica_TransferToAVoterThatFetches(t *testing.T) {
-	var fetching atomic.Bool
-	g := newGroup(t, 3, func(c *Config) {
-		littleLog(c)
-		c.OnInstall = func(uint64) Install {
-			if fetching.Load() {
-				return InstallRefuse
-			}
-			return InstallTake
-		}
-	})
+	g := newGroup(t, 3, littleLog)
 	a := g.leader()
 	b := g.follower(a)
 	g.stop(b.id)
@@ -37,7 +28,6 @@ func TestReplica_TransferToAVoterThatFetches(t *testing.T) {
 	if err := a.replica.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
-	fetching.Store(true)
 	g.start(b.id)
 	for range 3 {
 		if err := a.replica.Transfer(t.Context(), b.id); !errors.Is(err, hawser.ErrUnavailable) {
@@ -52,8 +42,7 @@ func TestReplica_TransferToAVoterThatFetches(t *testing.T) {
 	if c == b {
 		t.Fatalf("%s leads, which fetches its state", b.id)
 	}
-	fetching.Store(false)
-	g.same(c)
+	g.same(c) // whose log is whole
 	eventually(t, a.id+" leads again", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()

@@ -12,7 +12,6 @@ import (
 	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -41,12 +40,9 @@ const maxRPCsInFlight = 1
 //     a whole election timeout.
 //   - A batch of entries is no larger than its link carries in good time, and a
 //     call gets the time that its bytes need; see link.
-//   - Entries are verified before raft sees them, and a snapshot that comes
-//     too late is answered without raft; see receive.go.
+//   - Entries are verified before raft sees them, and raft never receives a
+//     snapshot, after which it may refuse all entries (raft#697); see receive.go.
 //   - After the latch closed, nothing goes out and nothing comes in.
-//
-// One transport serves all instances of raft of a replica: raft's own Close
-// of it does nothing, see stop.
 type transport struct {
 	*raft.NetworkTransport
 	id      raft.ServerID
@@ -58,8 +54,6 @@ type transport struct {
 	logger    *slog.Logger
 	receiver  receiver
 	peers     peerProgress
-	// receiving counts snapshots on their way to raft.
-	receiving atomic.Int64
 	// askInstall is askInstallFor, but for tests.
 	askInstall time.Duration
 
@@ -98,8 +92,8 @@ func (t *transport) SetHeartbeatHandler(func(raft.RPC)) {}
 // Consumer implements raft.Transport.
 func (t *transport) Consumer() <-chan raft.RPC { return t.consumer }
 
-// Close implements raft.WithClose and does nothing: raft calls it at the end
-// of every instance.
+// Close implements raft.WithClose and does nothing: raft calls it when it
+// shuts down, and the replica calls stop.
 func (t *transport) Close() error { return nil }
 
 // stop closes the transport and joins its goroutines.
@@ -109,13 +103,6 @@ func (t *transport) stop() error {
 	t.CloseStreams()
 	t.wg.Wait()
 	return err
-}
-
-// cut ends all calls under way and begins none until resume is called.
-func (t *transport) cut() (resume func()) {
-	resume = t.streams.cut()
-	t.CloseStreams()
-	return resume
 }
 
 // RequestVote implements raft.Transport.
@@ -175,10 +162,10 @@ func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 	return err
 }
 
-// InstallSnapshot implements raft.Transport. It asks first, with a request
-// without data, whether the other side wants the snapshot.
+// InstallSnapshot implements raft.Transport. It offers the snapshot, by a request
+// without data. Only a released node ever asks for the data; see stream.go.
 //
-// Where it fetches one itself, or did at an index N before this snapshot's S,
+// Where the member fetches a checkpoint, or did at an index N before this snapshot's S,
 // raft is told, after a while or at once, that it has everything up to S. It
 // has not, and nothing rests on it: S is applied here, so it is committed
 // whoever has it, and the next entries, which follow S, are refused with the
@@ -194,9 +181,10 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	if err != nil || !wanted {
 		return err
 	}
-	t.peers.installing(string(id), args.LastLogIndex)
 	err = t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
-	t.peers.installed(string(id), args.LastLogIndex, err == nil && resp.Success)
+	if err == nil && resp.Success {
+		t.peers.matched(string(id), args.LastLogIndex, time.Now())
+	}
 	return err
 }
 
@@ -217,7 +205,7 @@ func (t *transport) wanted(id raft.ServerID, target raft.ServerAddress, args *ra
 		if err == nil {
 			return !resp.Success && resp.Term <= args.Term, nil
 		}
-		if err.Error() != errRefusedInstall.Error() { // what comes over the wire is a text
+		if err.Error() != errFetching.Error() { // what comes over the wire is a text
 			return false, err
 		}
 		if time.Since(begin) >= t.askInstall {

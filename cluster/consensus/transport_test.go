@@ -9,9 +9,9 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,27 +27,19 @@ import (
 type fakeReceiver struct {
 	term, applied uint64
 	holds         entryID
-	mu            sync.Mutex
-	installed     []entryID
-	decision      Install
+	adopted       bool
 	leads, behind bool
 }
 
-func (f *fakeReceiver) Term() uint64           { return f.term }
-func (f *fakeReceiver) Holds(id entryID) bool  { return id == f.holds }
-func (f *fakeReceiver) Emptied() entryID       { return entryID{} }
-func (f *fakeReceiver) Applied() uint64        { return f.applied }
-func (f *fakeReceiver) Decide(entryID) Install { return f.decision }
+func (f *fakeReceiver) Term() uint64          { return f.term }
+func (f *fakeReceiver) Holds(id entryID) bool { return id == f.holds }
+func (f *fakeReceiver) Emptied() entryID      { return entryID{} }
+func (f *fakeReceiver) Applied() uint64       { return f.applied }
+func (f *fakeReceiver) Offered() bool         { return f.adopted }
 
 func (f *fakeReceiver) Candidate(id []byte) []byte  { return id }
 func (f *fakeReceiver) SendsTo(string, uint64) bool { return f.leads }
 func (f *fakeReceiver) Behind() bool                { return f.behind }
-
-func (f *fakeReceiver) Installed(id entryID) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.installed = append(f.installed, id)
-}
 
 func transportConfig(t testing.TB, h *hub, id string) Config {
 	t.Helper()
@@ -419,45 +411,41 @@ func TestTransport_RefusesDamagedEntries(t *testing.T) {
 	}
 }
 
-// A late snapshot never reaches raft: with its last entry in the log it is
-// answered with success and not installed; behind the machine it is refused;
-// else raft gets it. Its bytes are always read to the end.
-func TestTransport_AnswersLateSnapshots(t *testing.T) {
-	for _, c := range []struct {
-		name    string
-		index   uint64
-		success bool
-		toRaft  bool
-	}{{"held by the log", 5, true, false}, {"behind the machine", 7, false, false}, {"needed", 9, true, true}} {
-		t.Run(c.name, func(t *testing.T) {
+// No snapshot reaches raft, and no answer asks a leader for the data. The answers are those that
+// released leaders understand. Data that comes unasked is read to its end.
+func TestTransport_AnswersOffers(t *testing.T) {
+	const fetches = "this node fetches a checkpoint itself"
+	for name, c := range map[string]struct {
+		term, index uint64
+		size        int
+		adopted     bool
+		success     bool
+		err         string
+	}{
+		"held by the log":     {term: 3, index: 5, success: true},
+		"held, with data":     {term: 3, index: 5, size: 500_000, success: true},
+		"behind the machine":  {term: 3, index: 7, err: "snapshot at 7 is behind the machine, which applied 8"},
+		"needed":              {term: 3, index: 9, err: fetches},
+		"needed, with data":   {term: 3, index: 9, size: 500_000, err: fetches},
+		"fetched":             {term: 3, index: 9, adopted: true, success: true},
+		"fetched, with data":  {term: 3, index: 9, size: 500_000, adopted: true, err: fetches},
+		"of a deposed leader": {term: 2, index: 9, adopted: true},
+	} {
+		t.Run(name, func(t *testing.T) {
 			h := newHub()
-			fake := &fakeReceiver{term: 3, applied: 8, holds: entryID{5, 3}}
-			tr, from := ours(t, h, "A", fake), plain(t, h, "B")
-			var reached atomic.Bool
-			go func() {
-				select {
-				case rpc := <-tr.Consumer():
-					reached.Store(true)
-					_, _ = io.Copy(io.Discard, rpc.Reader)
-					rpc.Respond(&raft.InstallSnapshotResponse{Success: true}, nil)
-				case <-t.Context().Done():
-				}
-			}()
-			data := bytes.Repeat([]byte("state"), 100_000)
+			ours(t, h, "A", &fakeReceiver{term: 3, applied: 8, holds: entryID{5, 3}, adopted: c.adopted}) // its raft would never answer
 			req := &raft.InstallSnapshotRequest{
-				RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, SnapshotVersion: 1, Term: 3,
-				LastLogIndex: c.index, LastLogTerm: 3, Size: int64(len(data)),
+				RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, SnapshotVersion: 1, Term: c.term,
+				LastLogIndex: c.index, LastLogTerm: 3, Size: int64(c.size),
 			}
 			var resp raft.InstallSnapshotResponse
-			err := from.InstallSnapshot("A", "A", req, &resp, bytes.NewReader(data))
-			if resp.Success != c.success || (err == nil) != c.success || reached.Load() != c.toRaft {
-				t.Errorf("success %v, %v, reached raft: %v", resp.Success, err, reached.Load())
+			got := ""
+			if err := plain(t, h, "B").InstallSnapshot("A", "A", req, &resp, bytes.NewReader(make([]byte, c.size))); err != nil {
+				got = err.Error()
 			}
-			eventually(t, "the count of installs", func() bool {
-				fake.mu.Lock()
-				defer fake.mu.Unlock()
-				return (len(fake.installed) == 1) == c.success
-			})
+			if resp.Success != c.success || resp.Term != 3 || got != c.err {
+				t.Errorf("success %v in term %d, error %q", resp.Success, resp.Term, got)
+			}
 		})
 	}
 }
@@ -481,7 +469,7 @@ func TestTransport_IsSilentAfterAFailure(t *testing.T) {
 	}
 }
 
-// A peer that stands still in the middle of a snapshot is given up: raft sets
+// A peer that stands still in the middle of a request is given up: raft sets
 // no deadline where it receives.
 func TestStreams_GiveUpAStalledPeer(t *testing.T) {
 	h := newHub()
@@ -489,25 +477,20 @@ func TestStreams_GiveUpAStalledPeer(t *testing.T) {
 	c.Timeouts.Stall = 50 * time.Millisecond
 	tr := newTransport(c, newLatch(disk.OS, c.Dir, time.Minute, c.Logger, func(error) {}), &fakeReceiver{})
 	defer func() { _ = tr.stop() }()
-	got := make(chan error, 1)
-	go func() {
-		rpc := <-tr.Consumer()
-		_, err := io.Copy(io.Discard, rpc.Reader)
-		got <- err
-		rpc.Respond(nil, errors.New("short"))
-	}()
-	r, w := io.Pipe()
-	defer func() { _ = w.Close() }()
-	go func() {
-		req := &raft.InstallSnapshotRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: 3}, SnapshotVersion: 1, LastLogIndex: 9, Size: 1 << 30}
-		_ = plain(t, h, "B").InstallSnapshot("A", "A", req, &raft.InstallSnapshotResponse{}, r)
-	}()
-	if _, err := w.Write(make([]byte, 1<<20)); err != nil {
+	// The connection ends only when the other side gives it up.
+	peer := h.listen(t, "B")
+	defer func() { _ = peer.Close() }()
+	conn, err := peer.Dial("A", time.Minute)
+	if err != nil {
 		t.Fatal(err)
 	}
-	select {
-	case <-got:
-	case <-time.After(30 * time.Second):
+	defer func() { _ = conn.Close() }()
+	const installSnapshot = 2 // raft's first byte of such a request
+	if _, err := conn.Write([]byte{installSnapshot}); err != nil {
+		t.Fatal(err)
+	}
+	_ = conn.SetReadDeadline(time.Now().Add(30 * time.Second))
+	if _, err := io.Copy(io.Discard, conn); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatal("still waiting for a stalled peer")
 	}
 }

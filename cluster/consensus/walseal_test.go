@@ -50,8 +50,8 @@ func TestSealed_KeepsThePromisesOfAPlainLog(t *testing.T) {
 		"failed read":        TestLogStore_FailedReadIsNoDamage,
 		"damage":             TestDamage,
 		"replicas":           TestReplica_ElectReplicateFailOverReplay,
-		"is sent the state":  TestReplica_FarBehindFollowerIsSentTheState,
-		"interrupted":        TestReplica_InterruptedInstallLeavesNothing,
+		"fetches the state":  TestReplica_FarBehindFollowerFetchesTheState,
+		"sends the state":    TestReplica_SendsItsStateToAReleasedNode,
 		"crash after a swap": TestReplica_CrashBetweenSwapAndReset,
 	} {
 		t.Run(name, test)

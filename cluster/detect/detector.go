@@ -167,7 +167,7 @@ func (d *Detector) look(ctx context.Context) time.Duration {
 
 // electorate returns the facts that need no question to others.
 func (d *Detector) electorate(s consensus.Standing) policy.Electorate {
-	e := policy.Electorate{Voters: d.cfg.Voters(), Installing: s.Installing || d.cfg.Fetching()}
+	e := policy.Electorate{Voters: d.cfg.Voters(), Fetching: d.cfg.Fetching()}
 	e.Self, e.Leader, e.Term = d.cfg.Self, s.Leader, s.Term
 	switch {
 	case s.Leads:

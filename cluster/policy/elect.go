@@ -52,8 +52,8 @@ type Electorate struct {
 	// Voters are those of the latest configuration in the node's log.
 	Voters []string
 	Log    Log
-	// Installing: the node receives a snapshot, or fetches the state.
-	Installing bool
+	// Fetching: the node fetches the state of another member.
+	Fetching bool
 	// Asked: the voters have been asked about this leader of this term just
 	// now; Answers are those that came.
 	Asked   bool
@@ -137,7 +137,7 @@ func (e Electorate) barred() string {
 	switch {
 	case !slices.Contains(e.Voters, e.Self):
 		return "it is not a voter of the latest configuration"
-	case e.Installing:
+	case e.Fetching:
 		return "it is receiving the state"
 	case e.Role != Follower:
 		return "raft does already"

@@ -154,7 +154,7 @@ func TestElect(t *testing.T) {
 		// Who never stands.
 		"a standby":                  {changes: changes{refused, set(func(e *Electorate) { e.Self = "s" }), answered("c", true, same)}, note: "not a voter"},
 		"a removed node":             {changes: changes{refused, set(func(e *Electorate) { e.Voters = []string{"a", "c", "d"} }), answered("c", true, same)}, note: "not a voter"},
-		"it installs a snapshot":     {changes: changes{refused, set(func(e *Electorate) { e.Installing = true }), answered("c", true, same)}, note: "receiving the state"},
+		"it fetches the state":       {changes: changes{refused, set(func(e *Electorate) { e.Fetching = true }), answered("c", true, same)}, note: "receiving the state"},
 		"raft stands already":        {changes: changes{refused, set(func(e *Electorate) { e.Role = Candidate }), answered("c", true, same)}, note: "raft does already"},
 		"a second ago, almost":       {changes: changes{refused, attempted(999 * time.Millisecond), answered("c", true, same)}, note: "it did 999ms ago"},
 		"a second ago":               {changes: changes{refused, attempted(time.Second), answered("c", true, same)}, move: Campaign, note: "refused"},
@@ -223,7 +223,7 @@ func randomWorld(r *rand.Rand) world {
 				Self: id, Leader: "a", Term: 7, Line: Line(r.IntN(4)), Gossip: Liveness(r.IntN(5)), Heard: r.IntN(9) > 0,
 				Silent: time.Duration(r.IntN(1200)) * time.Millisecond, Mute: time.Duration(r.IntN(2)) * MuteAfter,
 			},
-			Voters: w.voters, Log: Log{7, uint64(100 + r.IntN(3))}, Installing: r.IntN(8) == 0,
+			Voters: w.voters, Log: Log{7, uint64(100 + r.IntN(3))}, Fetching: r.IntN(8) == 0,
 			Attempted: r.IntN(4) == 0, SinceAttempt: time.Duration(r.IntN(2000)) * time.Millisecond,
 			Agreed: time.Duration(r.IntN(2)) * time.Second, Jitter: r.Float64(),
 		}
@@ -299,7 +299,7 @@ func checkCampaign(t *testing.T, e Electorate) {
 	}
 	need := len(e.Voters)/2 + 1
 	suspects, _ := e.Suspects()
-	if !suspects || agree < need || votes < need || !slices.Contains(e.Voters, e.Self) || e.Role != Follower || e.Installing ||
+	if !suspects || agree < need || votes < need || !slices.Contains(e.Voters, e.Self) || e.Role != Follower || e.Fetching ||
 		e.Leader == e.Self || e.Attempted && e.SinceAttempt < time.Second {
 		t.Fatalf("stands with %d agreeing and %d votes: %+v", agree, votes, e)
 	}
