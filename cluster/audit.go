@@ -6,13 +6,11 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/wire"
 )
 
 // newAuditor makes the node's auditor, which compares what is applied from now
@@ -39,8 +37,7 @@ func (c *core) vet(ctx context.Context, dir string) error {
 	if err != nil || marks.Audited.Index == 0 {
 		return err
 	}
-	others := slices.DeleteFunc((*members)(c).IDs(), func(id string) bool { return id == c.node.id })
-	if err := c.auditor.Vet(ctx, others, marks); err != nil {
+	if err := c.auditor.Vet(ctx, c.roster.others(), marks); err != nil {
 		return fmt.Errorf("a fetched state is not taken over: %w", err)
 	}
 	return nil
@@ -54,17 +51,13 @@ func (p auditPeers) Voters() []string { return p.core.replica.voters() }
 
 // Compare implements audit.Peers.
 func (p auditPeers) Compare(ctx context.Context, node string, own fsm.Mark) (digest uint64, known bool, err error) {
-	conn, err := p.core.node.port.Conn(node)
-	if err != nil {
-		return 0, false, err
-	}
-	r, err := peerpb.NewPeerClient(conn).Compare(ctx, &peerpb.CompareRequest{Index: own.Index, Digest: own.Digest})
-	return r.GetDigest(), r.GetKnown(), wire.FromStatus(err)
+	r, err := ask(ctx, p.core, node, peerpb.PeerClient.Compare, &peerpb.CompareRequest{Index: own.Index, Digest: own.Digest})
+	return r.GetDigest(), r.GetKnown(), err
 }
 
 // Compare implements peerpb.PeerServer.
 func (p *peerServer) Compare(ctx context.Context, r *peerpb.CompareRequest) (*peerpb.CompareResponse, error) {
-	c, caller, err := p.fetchingMember(ctx)
+	c, caller, err := p.fromMember(ctx)
 	if err != nil {
 		return nil, err
 	}

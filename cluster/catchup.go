@@ -13,14 +13,11 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/catchup"
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/wire"
 )
 
 // openCatchUp makes both sides of catching up: the node's own fetches, and the
@@ -36,7 +33,7 @@ func (c *core) openCatchUp() error {
 	}
 	c.source = source
 	c.catchUp = catchup.New(catchup.Config{
-		Dir: filepath.Join(n.dir.Path(), "fetch"), FS: n.dir.FS(), Members: (*members)(c), Reach: c.reach, Adopt: c.adopt,
+		Dir: filepath.Join(n.dir.Path(), "fetch"), FS: n.dir.FS(), Members: catchUpPeers{c}, Reach: c.reach, Adopt: c.adopt,
 		Free: func() (uint64, error) { s, err := n.space(); return s.free, err }, Keys: n.keys, Halt: n.halt, Logger: n.part("catchup"),
 	})
 	return nil
@@ -60,54 +57,30 @@ func (c *core) adopt(ctx context.Context, dir string, meta fsm.Meta) error {
 	return consensus.Adopt(c.raftConfig(), dir, meta)
 }
 
-// members is the core as package catchup asks the other members through it.
-type members core
+// catchUpPeers is catchup.Members.
+type catchUpPeers struct{ core *core }
 
-// IDs implements catchup.Members. A node that was taken in a moment ago has no
-// configuration yet, and knows the members' addresses only.
-func (m *members) IDs() []string {
-	var ids []string
-	for _, s := range m.replica.Configuration().Servers {
-		ids = append(ids, s.ID)
-	}
-	if state := m.node.dir.Node().State(); len(ids) == 0 && !state.ClusterID.IsZero() {
-		for _, a := range m.node.book.Addresses() {
-			ids = append(ids, a.ID)
-		}
-	}
-	return slices.DeleteFunc(ids, func(id string) bool { return id == m.node.id })
-}
-
-func (m *members) client(node string) (peerpb.PeerClient, error) {
-	conn, err := m.node.port.Conn(node)
-	if err != nil {
-		return nil, err
-	}
-	return peerpb.NewPeerClient(conn), nil
-}
+// IDs implements catchup.Members.
+func (p catchUpPeers) IDs() []string { return p.core.roster.others() }
 
 // Log implements catchup.Members.
-func (m *members) Log(ctx context.Context, node string, ask catchup.LogRequest) (catchup.Log, error) {
-	client, err := m.client(node)
-	if err != nil {
-		return catchup.Log{}, err
-	}
-	r, err := client.Log(ctx, &peerpb.LogRequest{
-		Keep: ask.Keep, From: ask.From, Source: ask.Progress.Source, Fetched: uint64(ask.Progress.Done), Total: uint64(ask.Progress.Total),
+func (p catchUpPeers) Log(ctx context.Context, node string, q catchup.LogRequest) (catchup.Log, error) {
+	r, err := ask(ctx, p.core, node, peerpb.PeerClient.Log, &peerpb.LogRequest{
+		Keep: q.Keep, From: q.From, Source: q.Progress.Source, Fetched: uint64(q.Progress.Done), Total: uint64(q.Progress.Total),
 	})
 	if err != nil {
-		return catchup.Log{}, wire.FromStatus(err)
+		return catchup.Log{}, err
 	}
 	return catchup.Log{First: r.GetFirstIndex(), Last: r.GetLastIndex(), Applied: r.GetAppliedIndex(), Leads: r.GetLeads()}, nil
 }
 
 // Manifest implements catchup.Remote. A state is taken over only from a member that
 // does not contradict what was committed here.
-func (m *members) Manifest(ctx context.Context, node, id string, minIndex uint64, preparing func(prepared, total int64)) (*catchup.Manifest, error) {
-	if err := m.recall.meet(ctx, node); err != nil {
+func (p catchUpPeers) Manifest(ctx context.Context, node, id string, minIndex uint64, preparing func(prepared, total int64)) (*catchup.Manifest, error) {
+	if err := p.core.roster.recall(ctx, node); err != nil {
 		return nil, err
 	}
-	client, err := m.client(node)
+	client, err := p.core.peer(node)
 	if err != nil {
 		return nil, err
 	}
@@ -115,31 +88,17 @@ func (m *members) Manifest(ctx context.Context, node, id string, minIndex uint64
 }
 
 // Read implements catchup.Remote.
-func (m *members) Read(ctx context.Context, node, id, file string, offset int64, take func([]byte) error) error {
-	client, err := m.client(node)
+func (p catchUpPeers) Read(ctx context.Context, node, id, file string, offset int64, take func([]byte) error) error {
+	client, err := p.core.peer(node)
 	if err != nil {
 		return err
 	}
 	return catchup.AskFile(ctx, client, id, file, offset, take)
 }
 
-// fetchingMember checks that the caller may fetch: it is a member, or was taken
-// in a moment ago.
-func (p *peerServer) fetchingMember(ctx context.Context) (*core, string, error) {
-	c, err := p.node.runningCore()
-	if err != nil {
-		return nil, "", err
-	}
-	caller, _ := peer.RemoteFrom(ctx)
-	if !c.elders.allow(caller.NodeID) {
-		return nil, "", &hawser.Error{Code: hawser.CodePermissionDenied, Op: "fetch state", Key: caller.NodeID, Msg: "is no member of the cluster, as far as this node knows"}
-	}
-	return c, caller.NodeID, nil
-}
-
 // Log implements peerpb.PeerServer.
 func (p *peerServer) Log(ctx context.Context, r *peerpb.LogRequest) (*peerpb.LogResponse, error) {
-	c, caller, err := p.fetchingMember(ctx)
+	c, caller, err := p.fromMember(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +114,7 @@ func (p *peerServer) Log(ctx context.Context, r *peerpb.LogRequest) (*peerpb.Log
 
 // Checkpoint implements peerpb.PeerServer.
 func (p *peerServer) Checkpoint(r *peerpb.CheckpointRequest, stream grpc.ServerStreamingServer[peerpb.CheckpointResponse]) error {
-	c, _, err := p.fetchingMember(stream.Context())
+	c, _, err := p.fromMember(stream.Context())
 	if err == nil {
 		err = c.sound()
 	}
@@ -167,7 +126,7 @@ func (p *peerServer) Checkpoint(r *peerpb.CheckpointRequest, stream grpc.ServerS
 
 // ReadCheckpoint implements peerpb.PeerServer.
 func (p *peerServer) ReadCheckpoint(r *peerpb.ReadCheckpointRequest, stream grpc.ServerStreamingServer[peerpb.ReadCheckpointResponse]) error {
-	c, _, err := p.fetchingMember(stream.Context())
+	c, _, err := p.fromMember(stream.Context())
 	if err == nil {
 		err = c.sound()
 	}

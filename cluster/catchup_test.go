@@ -123,12 +123,38 @@ func saveNoise(t *testing.T, c *client.Client, total int) {
 	}
 }
 
-// termOf returns the term that a node knows.
-func termOf(t *testing.T, c *hawsertest.Cluster, node int) uint64 {
-	t.Helper()
-	status, err := dial(t, c.Endpoint(node)).Cluster().Status(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return status.Term
+// A node was down while another one joined, which then became the leader and cut its log. The node
+// fetches the state, although the leader is not in the configuration that the node has.
+func TestCluster_FetchesUnderALeaderThatItNeverHeardOf(t *testing.T) {
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
+			cfg.Tuning.Stabilise = 10 * time.Minute
+			cfg.Tuning.Retention = consensus.Retention{
+				SnapshotEvery: 300 * time.Millisecond, KeepBytes: 64 << 10, KeepBehindBytes: 64 << 10, CheckEvery: 100 * time.Millisecond,
+			}
+		}))
+		away := (c.Leader() + 1) % 3
+		c.Kill(away)
+		added := c.Join()
+		c.Eventually("the new node votes", func() error { return c.Client().Cluster().Promote(t.Context(), "n4") })
+		c.Eventually("the new node leads", func() error {
+			if c.Node(added).Leads() {
+				return nil
+			}
+			return errors.Join(errors.New("it does not"), c.Client().Cluster().TransferLeadership(t.Context(), "n4"))
+		})
+		saveNoise(t, c.Client(), 1<<20)
+		c.Eventually("the log is cut", func() error {
+			if size := metric(t, c.Node(added), "hawser_log_bytes"); size > 1<<19 {
+				return fmt.Errorf("it has %v bytes", size)
+			}
+			return nil
+		})
+		c.StartNode(away)
+		c.AwaitReady(away)
+		if n := metric(t, c.Node(away), "hawser_fetches_total"); n == 0 {
+			t.Error("no checkpoint was taken over")
+		}
+	})
 }

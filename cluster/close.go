@@ -49,10 +49,7 @@ func (n *Node) close(ctx context.Context) error {
 	if n.trail != nil {
 		n.trail.Close()
 	}
-	if n.stop != nil {
-		n.stop()
-	}
-	n.running.Wait()
+	n.tasks.Close()
 	n.quarantining.Wait()
 	if c != nil {
 		errs = append(errs, c.close(ctx, !stopped))

@@ -234,7 +234,7 @@ func (r *replica) Quiesce(ctx context.Context) (resume func(), err error) {
 
 func (c *core) openRaft() (*consensus.Replica, error) {
 	cfg := c.raftConfig()
-	cfg.Streams = consensus.StreamsOf(recalling{c.node.port.Raft(), c.recall})
+	cfg.Streams = consensus.StreamsOf(recalling{c.node.port.Raft(), c.roster})
 	return consensus.Open(cfg)
 }
 

@@ -45,9 +45,7 @@ type core struct {
 	tracker  *membership.Tracker
 	manager  *membership.Manager
 	taker    *membership.Taker
-	elders   *elders
-	recall   *recall
-	finder   *finder
+	roster   *roster
 	source   *catchup.Source
 	catchUp  *catchup.CatchUp
 	fetchers fetchers
@@ -93,19 +91,16 @@ func newCore(n *Node) (*core, error) {
 		return nil, err
 	}
 	c.hub = hub
-	c.finder = newFinder(c)
-	if c.recall, err = newRecall(c); err != nil {
-		return nil, err
-	}
 	c.replica = &replica{open: c.openRaft, failed: n.halt}
-	if err := c.openCatchUp(); err != nil {
-		return nil, errors.Join(err, c.recall.close())
-	}
-	c.elders = newElders(c)
 	c.scrubber = c.newScrubber()
 	if c.auditor, err = c.newAuditor(); err != nil {
-		c.elders.close()
-		return nil, errors.Join(err, c.source.Close(), c.recall.close())
+		return nil, err
+	}
+	if c.roster, err = openRoster(c); err != nil {
+		return nil, err
+	}
+	if err := c.openCatchUp(); err != nil {
+		return nil, errors.Join(err, c.roster.close())
 	}
 	c.clock = propose.NewClock(propose.ClockConfig{Self: n.id, Voters: c.replica.voters, Wall: n.cfg.Tuning.Wall.Now})
 	proposer, err := propose.New(propose.Config{
@@ -117,19 +112,17 @@ func newCore(n *Node) (*core, error) {
 		Why: c.electionReason,
 	})
 	if err != nil {
-		c.elders.close()
-		return nil, errors.Join(err, c.source.Close(), c.recall.close())
+		return nil, errors.Join(err, c.source.Close(), c.roster.close())
 	}
 	c.proposer, c.replica.proposer = proposer, proposer
 	reads, err := read.New(read.Config{
 		Self: n.id, Term: c.replica.Term, ReadyTerm: c.proposer.ReadyTerm, CommitIndex: c.replica.CommitIndex,
-		Voters: c.replica.voters, Ask: c.ask, ReadIndexAtLeader: c.readIndexAtLeader, Machine: n.machine,
+		Voters: c.replica.voters, Ask: c.askVoter, ReadIndexAtLeader: c.readIndexAtLeader, Machine: n.machine,
 		OnAnswer: func(voter string, a read.Answer) { c.clock.Observe(voter, a.Wall) },
 	})
 	if err != nil {
-		c.elders.close()
 		c.proposer.Close()
-		return nil, errors.Join(err, c.source.Close(), c.recall.close())
+		return nil, errors.Join(err, c.source.Close(), c.roster.close())
 	}
 	c.reads = reads
 	c.health = health.New(health.Config{Self: n.id, View: func() (health.View, error) { return c.claims() }})
@@ -146,8 +139,7 @@ func newCore(n *Node) (*core, error) {
 	if err := c.replica.start(); err != nil {
 		return nil, errors.Join(err, c.close(context.Background(), false))
 	}
-	c.finder.start()
-	c.recall.start()
+	c.roster.start()
 	return c, nil
 }
 
@@ -251,13 +243,11 @@ func (c *core) close(ctx context.Context, goodbye bool) error {
 		c.controller.Close()
 	}
 	c.catchUp.Close()
-	c.finder.close()
 	c.tracker.Close()
-	c.elders.close()
 	c.hub.Close()
 	c.reads.Close()
 	c.proposer.Close()
-	err := errors.Join(c.recall.close(), c.replica.end(ctx), c.source.Close())
+	err := errors.Join(c.roster.close(), c.replica.end(ctx), c.source.Close())
 	if pool := c.pool.Load(); pool != nil {
 		if goodbye {
 			_ = pool.Leave(ctx)

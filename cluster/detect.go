@@ -12,7 +12,6 @@ import (
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/policy"
 	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/wire"
 )
 
 // newDetector starts to watch the leader.
@@ -36,23 +35,15 @@ func (c *core) newDetector() *detect.Detector {
 
 // ping asks whether the process of a node answers.
 func (c *core) ping(ctx context.Context, id string) error {
-	conn, err := c.node.port.Conn(id)
-	if err != nil {
-		return err
-	}
-	_, err = peerpb.NewPeerClient(conn).Ping(ctx, &peerpb.PingRequest{})
-	return wire.FromStatus(err)
+	_, err := ask(ctx, c, id, peerpb.PeerClient.Ping, &peerpb.PingRequest{})
+	return err
 }
 
 // askSuspicion asks a voter whether it takes the leader of a term for gone.
 func (c *core) askSuspicion(ctx context.Context, voter, leader string, term uint64) (policy.Answer, error) {
-	conn, err := c.node.port.Conn(voter)
+	r, err := ask(ctx, c, voter, peerpb.PeerClient.Suspicion, &peerpb.SuspicionRequest{Leader: leader, Term: term})
 	if err != nil {
 		return policy.Answer{}, err
-	}
-	r, err := peerpb.NewPeerClient(conn).Suspicion(ctx, &peerpb.SuspicionRequest{Leader: leader, Term: term})
-	if err != nil {
-		return policy.Answer{}, wire.FromStatus(err)
 	}
 	return policy.Answer{
 		Voter: r.GetNode(), Term: r.GetTerm(), Suspects: r.GetSuspects(), Reason: r.GetReason(),
@@ -72,7 +63,7 @@ func (p *peerServer) Suspicion(ctx context.Context, r *peerpb.SuspicionRequest) 
 		return nil, err
 	}
 	caller, _ := peer.RemoteFrom(ctx)
-	if !c.elders.allow(caller.NodeID) {
+	if !c.roster.isMember(caller.NodeID) {
 		return nil, &hawser.Error{Code: hawser.CodeRefused, Op: "suspicion", Key: caller.NodeID, Msg: "only members may ask"}
 	}
 	a := c.detector.Answer(r.GetLeader(), r.GetTerm())

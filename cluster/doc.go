@@ -24,13 +24,20 @@
 // A file that adapts a sub-package is named after that package: lead.go lists the jobs of the
 // leader, audit.go lets an auditor ask the other nodes and answers their questions, and so on.
 //
+// # Asking other nodes
+//
+// The function ask (peer.go) makes one call to one node, and package internal/poll asks several
+// nodes at once. The roster (roster.go) uses both to learn who the members are, where they are, and
+// what they remember of this node. Only package read and membership.Tracker ask by themselves,
+// because they keep at most one question open for each node and do not wait for a slow node.
+//
 // # Goroutines
 //
 // Node owns one goroutine that founds or joins (run), and one that checks readiness, disk and
 // metadata each second (watch). One goroutine enables access control in a new cluster, one sends a
 // recovered administrator's token to the leader, and one watches the secret's file. With TLS, one
-// watches the certificate's files. With an encryption key, two work on encryption. grpcServer,
-// httpServer, elders, finder and recall own one goroutine each. The sub-packages document their own
+// watches the certificate's files. With an encryption key, two work on encryption. grpcServer and
+// httpServer own one goroutine each, and the roster three. The sub-packages document their own
 // goroutines. Close joins them all.
 //
 // # Locks

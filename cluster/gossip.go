@@ -6,7 +6,7 @@ package cluster
 import (
 	"context"
 	"encoding/hex"
-	"sync"
+	"slices"
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/membership"
@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/gossip"
 	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/internal/poll"
 )
 
 func (c *core) openGossip(ctx context.Context) error {
@@ -116,31 +117,16 @@ func (c *core) clientAddress(id string) string {
 
 // gossipSeeds asks the members that gossip does not list as alive where they
 // gossip.
-func (c *core) gossipSeeds(ctx context.Context) []string {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	alive := c.members()
-	var (
-		mu    sync.Mutex
-		seeds []string
-		asks  sync.WaitGroup
-	)
-	for _, s := range c.node.book.Addresses() {
-		if m, listed := alive[s.ID]; s.ID == c.node.id || listed && m.Liveness == gossip.Alive {
-			continue
+func (c *core) gossipSeeds(ctx context.Context) (seeds []string) {
+	missed := slices.DeleteFunc(c.node.book.IDs(), func(id string) bool { return id == c.node.id || c.liveness(id) == policy.Alive })
+	for a := range poll.Each(ctx, askTime, missed, func(ctx context.Context, id string) (*peerpb.TermResponse, error) {
+		return c.askTerm(ctx, id, &peerpb.TermRequest{})
+	}) {
+		if addr := a.Value.GetGossipAddress(); addr != "" {
+			c.addresses.Store(a.Node, a.Value.GetClientAddress())
+			seeds = append(seeds, addr)
 		}
-		asks.Go(func() {
-			answer, err := c.askTerm(ctx, s.ID, &peerpb.TermRequest{})
-			if err != nil || answer.GetGossipAddress() == "" {
-				return
-			}
-			c.addresses.Store(s.ID, answer.GetClientAddress())
-			mu.Lock()
-			defer mu.Unlock()
-			seeds = append(seeds, answer.GetGossipAddress())
-		})
 	}
-	asks.Wait()
 	return seeds
 }
 

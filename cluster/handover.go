@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/lead"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/policy"
+	"github.com/hawserdb/hawser/internal/loop"
 	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/wire"
 )
 
 // shapeEvery is the time between two looks of a leader at how it does.
@@ -25,7 +25,7 @@ const standTime = 5 * time.Second
 // handOverWhenSlow is the [lead.Job] that hands the leadership on when this node leads badly.
 func (c *core) handOverWhenSlow(ctx context.Context, t lead.Term) {
 	since := time.Now()
-	lead.Every(ctx, shapeEvery, func() {
+	loop.Every(ctx, shapeEvery, func() {
 		to, reason := policy.HandOver(c.tenure(time.Since(since)))
 		if to == "" {
 			return
@@ -43,12 +43,8 @@ func (c *core) handOverWhenSlow(ctx context.Context, t lead.Term) {
 func (c *core) askToStand(ctx context.Context, voter string, term uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, standTime)
 	defer cancel()
-	conn, err := c.node.port.Conn(voter)
-	if err != nil {
-		return err
-	}
-	_, err = peerpb.NewPeerClient(conn).Stand(ctx, &peerpb.StandRequest{Term: term})
-	return wire.FromStatus(err)
+	_, err := ask(ctx, c, voter, peerpb.PeerClient.Stand, &peerpb.StandRequest{Term: term})
+	return err
 }
 
 // Stand implements peerpb.PeerServer.

@@ -115,12 +115,7 @@ func (p *peerServer) Join(ctx context.Context, r *peerpb.JoinRequest) (*peerpb.J
 
 // askTerm is membership's question to one member.
 func (c *core) askTerm(ctx context.Context, id string, r *peerpb.TermRequest) (*peerpb.TermResponse, error) {
-	conn, err := c.node.port.Conn(id)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := peerpb.NewPeerClient(conn).Term(ctx, r)
-	return resp, wire.FromStatus(err)
+	return ask(ctx, c, id, peerpb.PeerClient.Term, r)
 }
 
 // configured follows changes of the configuration: who is no longer a member
@@ -140,7 +135,7 @@ func (c *core) configured(configuration consensus.Configuration) {
 	if len(ids) == 0 {
 		return
 	}
-	for _, gone := range c.elders.replaced(ids) {
+	for _, gone := range c.roster.replaced(ids) {
 		c.node.port.Drop(gone)
 	}
 	if err := c.node.book.Retain(ids); err != nil {

@@ -29,6 +29,7 @@ import (
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/exchange"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/loop"
 	"github.com/hawserdb/hawser/internal/seal"
 	"github.com/hawserdb/hawser/internal/tracing"
 )
@@ -124,8 +125,7 @@ type Node struct {
 	// certificate is nil if the port for clients is plain.
 	certificate *certificate
 
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	tasks loop.Group
 
 	haltOnce sync.Once
 	// quarantining is the writing of the quarantine file.
@@ -194,20 +194,18 @@ func (n *Node) open(ctx context.Context) error { //nolint:contextcheck // what i
 	if err := n.serve(ports); err != nil { //nolint:contextcheck // as above
 		return errors.Join(err, ports.close())
 	}
-	running, stop := context.WithCancel(context.Background())
-	n.stop = stop
 	n.recovering.Store(n.hasRecovered())
-	n.running.Go(func() { n.run(running) })
-	n.running.Go(func() { n.watch(running) })
-	n.running.Go(func() { n.recoverAccess(running) })
-	n.running.Go(func() { n.foundAccess(running) })
-	n.running.Go(func() { follow(running, n.secret, n.secret.told) })
+	n.tasks.Go(n.run)
+	n.tasks.Go(n.watch)
+	n.tasks.Go(n.recoverAccess)
+	n.tasks.Go(n.foundAccess)
+	n.tasks.Go(func(ctx context.Context) { follow(ctx, n.secret, n.secret.told) })
 	if n.certificate != nil {
-		n.running.Go(func() { follow(running, n.certificate, nil) })
+		n.tasks.Go(func(ctx context.Context) { follow(ctx, n.certificate, nil) })
 	}
 	if n.encryption != nil {
-		n.running.Go(func() { follow(running, n.encryption, n.encryption.told) })
-		n.running.Go(func() { n.encryption.run(running) })
+		n.tasks.Go(func(ctx context.Context) { follow(ctx, n.encryption, n.encryption.told) })
+		n.tasks.Go(n.encryption.run)
 	}
 	n.log.Info("node started", "id", n.id, "client", n.clientAddr, "peer", n.peerAddr, "http", n.httpAddr)
 	return nil
@@ -270,7 +268,7 @@ func (n *Node) openPort(ports listeners) error {
 		OnSucceeded: n.succeeded,
 		AllowRaft: func(node string) bool {
 			c := n.core.Load()
-			return c != nil && c.elders.allow(node) && c.recall.allow(node)
+			return c != nil && c.roster.allowsRaft(node)
 		},
 	}
 	if network := n.cfg.Tuning.Network; network != nil {

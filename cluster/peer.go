@@ -4,10 +4,15 @@
 package cluster
 
 import (
+	"context"
+
 	"google.golang.org/grpc"
 
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/internal/wire"
 )
 
 // peerServer answers what other nodes ask. Those nodes have proved that they know
@@ -30,4 +35,40 @@ func (n *Node) peersServer() *grpc.Server {
 	peerpb.RegisterPeerServer(server, &peerServer{node: n})
 	n.service.Register(server)
 	return server
+}
+
+// peer returns the client for calls to another node.
+func (c *core) peer(node string) (peerpb.PeerClient, error) {
+	conn, err := c.node.port.Conn(node)
+	if err != nil {
+		return nil, err
+	}
+	return peerpb.NewPeerClient(conn), nil
+}
+
+// ask makes one call to another node. The caller names the call as peerpb.PeerClient.Term, for
+// example. Errors have Hawser's codes. Package poll asks several nodes at once.
+func ask[Q, A any](
+	ctx context.Context, c *core, node string, rpc func(peerpb.PeerClient, context.Context, Q, ...grpc.CallOption) (*A, error), question Q, options ...grpc.CallOption,
+) (*A, error) {
+	client, err := c.peer(node)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := rpc(client, ctx, question, options...)
+	return answer, wire.FromStatus(err)
+}
+
+// fromMember returns the core and the caller's id, if the caller is a member or was taken
+// in a moment ago.
+func (p *peerServer) fromMember(ctx context.Context) (*core, string, error) {
+	c, err := p.node.runningCore()
+	if err != nil {
+		return nil, "", err
+	}
+	caller, _ := peer.RemoteFrom(ctx)
+	if !c.roster.isMember(caller.NodeID) {
+		return nil, "", &hawser.Error{Code: hawser.CodePermissionDenied, Op: "fetch state", Key: caller.NodeID, Msg: "is no member of the cluster, as far as this node knows"}
+	}
+	return c, caller.NodeID, nil
 }

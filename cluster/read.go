@@ -45,18 +45,14 @@ func (c *core) answer() read.Answer {
 	}
 }
 
-// ask asks another voter, or this node, about itself.
-func (c *core) ask(ctx context.Context, voter string, term uint64) (read.Answer, error) {
+// askVoter asks another voter, or this node, about itself.
+func (c *core) askVoter(ctx context.Context, voter string, term uint64) (read.Answer, error) {
 	if voter == c.node.id {
 		return c.answer(), nil
 	}
-	conn, err := c.node.port.Conn(voter)
+	r, err := ask(ctx, c, voter, peerpb.PeerClient.Term, &peerpb.TermRequest{Leader: c.node.id, Term: term})
 	if err != nil {
 		return read.Answer{}, err
-	}
-	r, err := peerpb.NewPeerClient(conn).Term(ctx, &peerpb.TermRequest{Leader: c.node.id, Term: term})
-	if err != nil {
-		return read.Answer{}, wire.FromStatus(err)
 	}
 	return read.Answer{
 		Node: r.GetNode(), Term: r.GetTerm(), Wall: time.Unix(0, r.GetWall()), AppliedIndex: r.GetAppliedIndex(),
@@ -83,11 +79,11 @@ func (c *core) readIndexAtLeader(ctx context.Context) (uint64, error) {
 	if leader == "" || leader == c.node.id {
 		return 0, &hawser.Error{Code: hawser.CodeUnavailable, Op: "read", Msg: "the cluster has no leader at the moment"}
 	}
-	conn, err := c.node.port.Conn(leader)
+	client, err := c.peer(leader)
 	if err != nil {
 		return 0, err
 	}
-	r, err := peerpb.NewPeerClient(conn).ReadIndex(ctx, &peerpb.ReadIndexRequest{})
+	r, err := client.ReadIndex(ctx, &peerpb.ReadIndexRequest{})
 	if err != nil {
 		return 0, unavailableRead(err)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/peerpb"
 	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/wire"
 )
 
 // contentTime bounds the fetch of one content or part from another node.
@@ -40,23 +39,11 @@ func (p scrubPeers) Voters() []string { return p.core.replica.voters() }
 // Leader implements scrub.Peers.
 func (p scrubPeers) Leader() string { return p.core.replica.Leader() }
 
-func (p scrubPeers) client(node string) (peerpb.PeerClient, error) {
-	conn, err := p.core.node.port.Conn(node)
-	if err != nil {
-		return nil, err
-	}
-	return peerpb.NewPeerClient(conn), nil
-}
-
 // Stored implements scrub.Peers.
 func (p scrubPeers) Stored(ctx context.Context, node string, version hawser.VersionRef) (scrub.Report, error) {
-	client, err := p.client(node)
+	r, err := ask(ctx, p.core, node, peerpb.PeerClient.Stored, &peerpb.StoredRequest{Version: storedVersion(version)})
 	if err != nil {
 		return scrub.Report{}, err
-	}
-	r, err := client.Stored(ctx, &peerpb.StoredRequest{Version: storedVersion(version)})
-	if err != nil {
-		return scrub.Report{}, wire.FromStatus(err)
 	}
 	report := scrub.Report{State: hawser.VersionLive, Verified: r.GetVerified(), Sums: make([]history.Sum, len(r.GetSums()))}
 	if r.GetBad() {
@@ -90,22 +77,13 @@ func (p scrubPeers) Part(ctx context.Context, node string, upload [16]byte, inde
 func (p scrubPeers) content(ctx context.Context, node string, r *peerpb.ContentRequest) (*peerpb.ContentResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, contentTime)
 	defer cancel()
-	client, err := p.client(node)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := client.Content(ctx, r)
-	return resp, wire.FromStatus(err)
+	return ask(ctx, p.core, node, peerpb.PeerClient.Content, r)
 }
 
 // Suspect implements scrub.Peers.
 func (p scrubPeers) Suspect(ctx context.Context, leader string, version hawser.VersionRef) error {
-	client, err := p.client(leader)
-	if err != nil {
-		return err
-	}
-	_, err = client.Suspect(ctx, &peerpb.SuspectRequest{Version: storedVersion(version)})
-	return wire.FromStatus(err)
+	_, err := ask(ctx, p.core, leader, peerpb.PeerClient.Suspect, &peerpb.SuspectRequest{Version: storedVersion(version)})
+	return err
 }
 
 func storedVersion(v hawser.VersionRef) *peerpb.StoredVersion {
@@ -123,7 +101,7 @@ func parseStoredVersion(v *peerpb.StoredVersion) (hawser.VersionRef, error) {
 
 // Stored implements peerpb.PeerServer.
 func (p *peerServer) Stored(ctx context.Context, r *peerpb.StoredRequest) (*peerpb.StoredResponse, error) {
-	c, _, err := p.fetchingMember(ctx)
+	c, _, err := p.fromMember(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +124,7 @@ func (p *peerServer) Stored(ctx context.Context, r *peerpb.StoredRequest) (*peer
 
 // Content implements peerpb.PeerServer.
 func (p *peerServer) Content(ctx context.Context, r *peerpb.ContentRequest) (*peerpb.ContentResponse, error) {
-	if _, _, err := p.fetchingMember(ctx); err != nil {
+	if _, _, err := p.fromMember(ctx); err != nil {
 		return nil, err
 	}
 	view, err := p.node.machine.View()
@@ -169,7 +147,7 @@ func (p *peerServer) Content(ctx context.Context, r *peerpb.ContentRequest) (*pe
 
 // Suspect implements peerpb.PeerServer.
 func (p *peerServer) Suspect(ctx context.Context, r *peerpb.SuspectRequest) (*peerpb.SuspectResponse, error) {
-	c, _, err := p.fetchingMember(ctx)
+	c, _, err := p.fromMember(ctx)
 	if err != nil {
 		return nil, err
 	}

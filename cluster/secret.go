@@ -11,12 +11,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/poll"
 )
 
 // secret is the cluster secret. It follows its file: while the secret is changed, that has
@@ -146,34 +147,29 @@ func (s *secret) tell(changed bool, err error) {
 	}
 }
 
+// meetTime bounds the handshakes with all members after a change of the secret.
+const meetTime = 30 * time.Second
+
 // meet has every other member learn which secrets this node has.
 func (c *core) meet(ctx context.Context) {
-	var met sync.WaitGroup
-	for _, id := range c.otherMembers() {
-		met.Go(func() {
-			if line, err := c.node.port.DialLine(ctx, id); err == nil { // else they meet when it is back
-				line.Close()
-			}
-		})
-	}
-	met.Wait()
+	// A member that is away learns them when it is back.
+	poll.All(ctx, meetTime, c.otherMembers(), func(ctx context.Context, id string) (struct{}, error) {
+		line, err := c.node.port.DialLine(ctx, id)
+		if err == nil {
+			line.Close()
+		}
+		return struct{}{}, err
+	})
 }
 
 // isWelcome reports whether the node may change to secrets that are all new to it: another member
 // has one of them, so the file is no mistake, or there is no other member to lose.
 func (c *core) isWelcome(ctx context.Context, read peer.Secret) bool {
-	others := c.otherMembers()
-	var accepted atomic.Bool
-	var asked sync.WaitGroup
-	for _, id := range others {
-		asked.Go(func() {
-			if port := c.node.port; port.TrySecret(ctx, id, read.Value) || read.Other() != nil && port.TrySecret(ctx, id, read.Other()) {
-				accepted.Store(true)
-			}
-		})
-	}
-	asked.Wait()
-	return len(others) == 0 || accepted.Load()
+	others, port := c.otherMembers(), c.node.port
+	accepts := poll.All(ctx, meetTime, others, func(ctx context.Context, id string) (bool, error) {
+		return port.TrySecret(ctx, id, read.Value) || read.Other() != nil && port.TrySecret(ctx, id, read.Other()), nil
+	})
+	return len(others) == 0 || slices.ContainsFunc(others, func(id string) bool { return accepts[id] })
 }
 
 // otherMembers returns the ids of all members except this node.

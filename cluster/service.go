@@ -30,7 +30,7 @@ func (c *core) describe() *hawserv1.StatusResponse {
 		Conditions: tellConditions(n.board),
 	}
 	resp.LastTerm, resp.LastIndex = c.replica.lastEntry()
-	if leaderless := c.elders.leaderless(); leaderless > 0 {
+	if leaderless := c.roster.leaderless(); leaderless > 0 {
 		resp.Leaderless = durationpb.New(leaderless)
 	}
 	if backup := n.cfg.Backup; backup.To != nil {

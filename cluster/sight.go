@@ -113,11 +113,11 @@ func (c *core) see() *sight {
 // missedVoters returns the voters that a node without a leader does not find, with the
 // addresses where they were last, and the addresses of its start line at which none was.
 func (c *core) missedVoters() (missed, join []string) {
-	join = slices.Clone(c.finder.join)
+	join = slices.Clone(c.roster.join)
 	for _, id := range c.replica.voters() {
 		addr, known := c.node.book.Resolve(id)
 		join = slices.DeleteFunc(join, func(a string) bool { return a == addr || a == c.node.peerAddr })
-		if id == c.node.id || c.liveness(id) == policy.Alive || c.elders.hears(id) {
+		if id == c.node.id || c.liveness(id) == policy.Alive || c.roster.hears(id) {
 			continue
 		}
 		if known {

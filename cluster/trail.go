@@ -17,7 +17,6 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/trail"
 	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/wire"
 )
 
 // noticed is how long a cluster must have been without a leader for people to hear of it.
@@ -114,17 +113,13 @@ func (c *core) record(ctx context.Context, r *trail.Record) error {
 		res, err := c.proposer.Submit(ctx, r)
 		return errors.Join(err, res.Err)
 	}
-	conn, err := c.node.port.Conn(leader)
-	if err != nil {
-		return err
-	}
-	_, err = peerpb.NewPeerClient(conn).Record(ctx, &peerpb.RecordRequest{Record: table.Encode(nil, r)})
-	return wire.FromStatus(err)
+	_, err := ask(ctx, c, leader, peerpb.PeerClient.Record, &peerpb.RecordRequest{Record: table.Encode(nil, r)})
+	return err
 }
 
 // Record implements peerpb.PeerServer.
 func (p *peerServer) Record(ctx context.Context, m *peerpb.RecordRequest) (*peerpb.RecordResponse, error) {
-	c, _, err := p.fetchingMember(ctx)
+	c, _, err := p.fromMember(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"sync"
@@ -17,6 +18,9 @@ import (
 	"github.com/hawserdb/hawser/cluster/lead"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/loop"
+	"github.com/hawserdb/hawser/internal/poll"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -54,9 +58,8 @@ type Config struct {
 // Auditor compares the state of a node with that of the others. Make one with
 // [New]. Safe for concurrent use.
 type Auditor struct {
-	cfg  Config
-	stop context.CancelFunc
-	done sync.WaitGroup
+	cfg   Config
+	tasks loop.Group
 	// wake has capacity 1: there is something to inquire into.
 	wake chan struct{}
 	// held has the reason for refusing writes, nil while they are taken.
@@ -85,19 +88,12 @@ func New(cfg Config) (*Auditor, error) {
 
 // Start starts the loops.
 func (a *Auditor) Start() {
-	ctx, stop := context.WithCancel(context.Background())
-	a.stop = stop
-	a.done.Go(func() { a.inquire(ctx) })
-	a.done.Go(func() { a.confirm(ctx) })
+	a.tasks.Go(a.inquire)
+	a.tasks.Every(auditEvery, a.confirm)
 }
 
 // Close ends the loops and joins them. It may be called without Start.
-func (a *Auditor) Close() {
-	if a.stop != nil {
-		a.stop()
-	}
-	a.done.Wait()
-}
+func (a *Auditor) Close() { a.tasks.Close() }
 
 // OnApplied takes in what the machine has applied. It never waits.
 func (a *Auditor) OnApplied(applied []fsm.Applied) {
@@ -223,7 +219,7 @@ func (a *Auditor) hold(index uint64) {
 // Propose is the [lead.Job] that says what the leader has, at every interval in which there
 // is something to say.
 func (a *Auditor) Propose(ctx context.Context, t lead.Term) {
-	lead.Every(ctx, auditEvery, func() {
+	loop.Every(ctx, auditEvery, func() {
 		own, err := a.cfg.Marks()
 		if err != nil || !a.due(own) {
 			return // a machine that failed has stopped the node
@@ -254,10 +250,8 @@ func (a *Auditor) inquire(ctx context.Context) {
 		case <-a.wake:
 		}
 		for try := 0; a.look(ctx, try); try++ {
-			select {
-			case <-ctx.Done():
+			if !sleep.For(ctx, again) {
 				return
-			case <-time.After(again):
 			}
 		}
 	}
@@ -271,7 +265,7 @@ func (a *Auditor) look(ctx context.Context, try int) (undecidedYet bool) {
 		return false
 	}
 	voters := a.cfg.Peers.Voters()
-	what, answers := a.ask(ctx, voters, own)
+	what, answers := a.ask(voters, own)
 	switch what {
 	case sound:
 		a.clear(own.Index, suspect)
@@ -336,50 +330,51 @@ func (a *Auditor) diverge(own fsm.Mark) {
 // how many answers that took. Nodes without an answer are left out.
 // Those that have not answered by then are still told: the one that differs may
 // be among them, and a leader learns of it only thereby.
-func (a *Auditor) ask(ctx context.Context, voters []string, own fsm.Mark) (what verdict, answers int) {
-	type answer struct {
-		node   string
-		digest uint64
-		known  bool
-	}
-	answered, asked := make(chan answer, len(voters)), 0
-	for _, voter := range voters {
-		if voter == a.cfg.Self {
-			continue
-		}
-		asked++
-		a.done.Go(func() {
-			digest, known := a.tell(ctx, voter, own)
-			answered <- answer{voter, digest, known}
-			if !known {
-				a.insist(ctx, voter, own)
+func (a *Auditor) ask(voters []string, own fsm.Mark) (what verdict, answers int) {
+	answered := make(chan poll.Answer[reply], len(voters))
+	a.tasks.Go(func(ctx context.Context) {
+		defer close(answered)
+		for got := range a.tell(ctx, poll.Except(voters, a.cfg.Self), own) {
+			if got.Value.known {
+				a.logDifference(got, own)
+				answered <- got
+			} else {
+				a.tasks.Go(func(ctx context.Context) { a.insist(ctx, got.Node, own) })
 			}
-		})
-	}
+		}
+	})
 	others := map[string]uint64{}
 	voting := slices.Contains(voters, a.cfg.Self) && a.votes()
-	what = judge(own.Digest, others, len(voters), voting)
-	for ; asked > 0 && what == undecided; asked-- {
-		if got := <-answered; got.known {
-			others[got.node] = got.digest
-			what = judge(own.Digest, others, len(voters), voting)
+	for {
+		if what = judge(own.Digest, others, len(voters), voting); what != undecided {
+			return what, len(others)
 		}
+		got, more := <-answered
+		if !more {
+			return undecided, len(others)
+		}
+		others[got.Node] = got.Value.digest
 	}
-	return what, len(others)
 }
 
-// tell tells a node what this one has, and says so if it has something else.
-func (a *Auditor) tell(ctx context.Context, node string, own fsm.Mark) (digest uint64, known bool) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
-	defer cancel()
-	digest, known, err := a.cfg.Peers.Compare(ctx, node, own)
-	if err != nil || !known {
-		return 0, false
+// reply is another node's digest after an entry. It is not known if the node cannot tell, or was not reached.
+type reply struct {
+	digest uint64
+	known  bool
+}
+
+// tell tells nodes what this node has after an entry, and yields what they have.
+func (a *Auditor) tell(ctx context.Context, nodes []string, own fsm.Mark) iter.Seq[poll.Answer[reply]] {
+	return poll.Each(ctx, askTime, nodes, func(ctx context.Context, node string) (reply, error) {
+		digest, known, err := a.cfg.Peers.Compare(ctx, node, own)
+		return reply{digest, known && err == nil}, err
+	})
+}
+
+func (a *Auditor) logDifference(got poll.Answer[reply], own fsm.Mark) {
+	if got.Value.digest != own.Digest {
+		a.cfg.Logger.Error("a replica differs", "entry", own.Index, "node", got.Node, "digest", hex(got.Value.digest), "own", hex(own.Digest))
 	}
-	if digest != own.Digest {
-		a.cfg.Logger.Error("a replica differs", "entry", own.Index, "node", node, "digest", hex(digest), "own", hex(own.Digest))
-	}
-	return digest, true
 }
 
 // insist tells a node that did not answer, for some time. One call for each node
@@ -389,14 +384,12 @@ func (a *Auditor) insist(ctx context.Context, node string, own fsm.Mark) {
 		return
 	}
 	defer a.insisting.Delete(node)
-	for range insistences {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(askTime):
-		}
-		if _, known := a.tell(ctx, node, own); known {
-			return
+	for tries := 0; tries < insistences && sleep.For(ctx, askTime); tries++ {
+		for got := range a.tell(ctx, []string{node}, own) {
+			if got.Value.known {
+				a.logDifference(got, own)
+				return
+			}
 		}
 	}
 }
@@ -404,24 +397,11 @@ func (a *Auditor) insist(ctx context.Context, node string, own fsm.Mark) {
 // Vet asks nodes whether a state that this node is about to take over is one that
 // they have had too. A node that takes over a state takes over its digest, and would
 // vote for it.
-func (a *Auditor) Vet(ctx context.Context, nodes []string, state fsm.Marks) error {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
-	defer cancel()
-	errs := make(chan error, len(nodes))
-	for _, node := range nodes {
-		go func() {
-			digest, known, err := a.cfg.Peers.Compare(ctx, node, state.Audited)
-			if err != nil || !known {
-				err = nil // it cannot tell
-			} else if digest != state.Audited.Digest {
-				err = fmt.Errorf("after log entry %d it is not what node %s has", state.Audited.Index, node)
-			}
-			errs <- err
-		}()
-	}
-	var err error
-	for range nodes {
-		err = errors.Join(err, <-errs)
+func (a *Auditor) Vet(ctx context.Context, nodes []string, state fsm.Marks) (err error) {
+	for got := range a.tell(ctx, nodes, state.Audited) {
+		if got.Value.known && got.Value.digest != state.Audited.Digest {
+			err = errors.Join(err, fmt.Errorf("after log entry %d it is not what node %s has", state.Audited.Index, got.Node))
+		}
 	}
 	return err
 }

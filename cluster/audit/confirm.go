@@ -5,10 +5,9 @@ package audit
 
 import (
 	"context"
-	"slices"
-	"time"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/poll"
 )
 
 const (
@@ -21,20 +20,11 @@ const (
 	uncontradicted = 10
 )
 
-// confirm asks the other voters, at every interval, about a state that was taken over
-// from one of them, until it is confirmed.
+// confirm asks the other voters about a state that was taken over from one of them,
+// unless it is confirmed.
 func (a *Auditor) confirm(ctx context.Context) {
-	tick := time.NewTicker(auditEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		if own, adopted := a.unconfirmed(); adopted != 0 {
-			a.confirmed(adopted, a.poll(ctx, own))
-		}
+	if own, adopted := a.unconfirmed(); adopted != 0 {
+		a.confirmed(adopted, a.count(ctx, own))
 	}
 }
 
@@ -54,31 +44,19 @@ func (a *Auditor) unconfirmed() (own fsm.Mark, adopted uint64) {
 // asked; the rest cannot tell.
 type answers struct{ same, other, failed int }
 
-func (a *Auditor) poll(ctx context.Context, own fsm.Mark) (got answers) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
-	defer cancel()
-	voters := slices.DeleteFunc(slices.Clone(a.cfg.Peers.Voters()), func(id string) bool { return id == a.cfg.Self })
-	said := make(chan answers, len(voters))
-	for _, voter := range voters {
-		go func() { // which ends with its call
-			digest, known, err := a.cfg.Peers.Compare(ctx, voter, own)
-			switch {
-			case err != nil:
-				said <- answers{failed: 1}
-			case !known:
-				said <- answers{}
-			case digest == own.Digest:
-				said <- answers{same: 1}
-			default:
-				said <- answers{other: 1}
-			}
-		}()
+func (a *Auditor) count(ctx context.Context, own fsm.Mark) (n answers) {
+	for got := range a.tell(ctx, poll.Except(a.cfg.Peers.Voters(), a.cfg.Self), own) {
+		switch {
+		case got.Err != nil:
+			n.failed++
+		case !got.Value.known:
+		case got.Value.digest == own.Digest:
+			n.same++
+		default:
+			n.other++
+		}
 	}
-	for range voters {
-		one := <-said
-		got.same, got.other, got.failed = got.same+one.same, got.other+one.other, got.failed+one.failed
-	}
-	return got
+	return n
 }
 
 // confirmed takes in what others have said of a state that was taken over.

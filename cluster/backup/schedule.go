@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/loop"
 	"github.com/hawserdb/hawser/internal/seal"
 	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/snapshot"
@@ -74,9 +75,8 @@ type Status struct {
 // Schedule writes archives when they are due. Make one with [Start]. Its times are readings of the
 // monotonic clock; those of [Status] are the cluster's.
 type Schedule struct {
-	cfg  Config
-	stop context.CancelFunc
-	done sync.WaitGroup
+	cfg   Config
+	tasks loop.Group
 	// seen is the list of archives at the last look, and changed is when somebody last worked on it.
 	seen    string
 	changed time.Time
@@ -99,9 +99,8 @@ type Schedule struct {
 
 // Start starts a Schedule. Close ends it.
 func Start(cfg Config) *Schedule {
-	ctx, stop := context.WithCancel(context.Background())
-	s := &Schedule{cfg: cfg, stop: stop, pruned: time.Now(), current: time.Now(), verified: map[string]time.Time{}}
-	s.done.Go(func() {
+	s := &Schedule{cfg: cfg, pruned: time.Now(), current: time.Now(), verified: map[string]time.Time{}}
+	s.tasks.Go(func(ctx context.Context) {
 		for ctx.Err() == nil {
 			more, err := s.look(ctx)
 			if ctx.Err() == nil {
@@ -118,8 +117,7 @@ func Start(cfg Config) *Schedule {
 // Close ends the schedule and joins it. An archive that it writes is discarded.
 func (s *Schedule) Close() {
 	if s != nil {
-		s.stop()
-		s.done.Wait()
+		s.tasks.Close()
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/poll"
 	"github.com/hawserdb/hawser/internal/sleep"
 )
 
@@ -87,29 +88,19 @@ func (c *CatchUp) isBusy() bool {
 }
 
 func (c *CatchUp) ask(ctx context.Context, request LogRequest) survey {
-	ctx, cancel := context.WithTimeout(ctx, surveyTime)
-	defer cancel()
 	s := survey{logs: map[string]Log{}}
-	var (
-		mu   sync.Mutex
-		asks sync.WaitGroup
-	)
-	for _, id := range c.cfg.Members.IDs() {
-		asks.Go(func() {
-			l, err := c.cfg.Members.Log(ctx, id, request)
-			if err != nil {
-				c.cfg.Logger.Debug("member does not tell how far its log reaches", "member", id, "error", err)
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			s.logs[id] = l
-			if l.Leads && (s.leading == "" || l.Last > s.leader.Last) {
-				s.leading, s.leader = id, l
-			}
-		})
+	for a := range poll.Each(ctx, surveyTime, c.cfg.Members.IDs(), func(ctx context.Context, id string) (Log, error) {
+		return c.cfg.Members.Log(ctx, id, request)
+	}) {
+		if a.Err != nil {
+			c.cfg.Logger.Debug("member does not tell how far its log reaches", "member", a.Node, "error", a.Err)
+			continue
+		}
+		s.logs[a.Node] = a.Value
+		if a.Value.Leads && (s.leading == "" || a.Value.Last > s.leader.Last) {
+			s.leading, s.leader = a.Node, a.Value
+		}
 	}
-	asks.Wait()
 	return s
 }
 

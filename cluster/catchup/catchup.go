@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/loop"
 	"github.com/hawserdb/hawser/internal/seal"
 	"github.com/hawserdb/hawser/internal/sleep"
 )
@@ -69,8 +70,7 @@ type CatchUp struct {
 	cfg     Config
 	fetch   fetcher
 	wake    chan struct{} // capacity 1: a leader has offered its state
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	tasks   loop.Group
 	fetched atomic.Int64 // checkpoints taken over
 
 	mu sync.Mutex
@@ -99,20 +99,11 @@ func New(cfg Config) *CatchUp {
 }
 
 // Start begins to work. Call it once, when the node belongs to a cluster.
-func (c *CatchUp) Start() {
-	ctx, stop := context.WithCancel(context.Background())
-	c.stop = stop
-	c.running.Go(func() { c.run(ctx) })
-}
+func (c *CatchUp) Start() { c.tasks.Go(c.run) }
 
 // Close ends a fetch under way, which the next start goes on with, and waits
 // for an adoption.
-func (c *CatchUp) Close() {
-	if c.stop != nil {
-		c.stop()
-	}
-	c.running.Wait()
-}
+func (c *CatchUp) Close() { c.tasks.Close() }
 
 // Progress returns how far the fetch under way is.
 func (c *CatchUp) Progress() Progress { return c.fetch.told() }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/policy"
+	"github.com/hawserdb/hawser/internal/poll"
 )
 
 const (
@@ -225,31 +226,16 @@ func (d *Detector) agreedFor() time.Duration {
 	return time.Since(d.agreed)
 }
 
-// ask asks the other voters but the leader itself.
-func (d *Detector) ask(ctx context.Context, e policy.Electorate) []policy.Answer {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	var (
-		mu      sync.Mutex
-		answers []policy.Answer
-		asks    sync.WaitGroup
-	)
-	for _, voter := range e.Voters {
-		if voter == e.Self || voter == e.Leader {
-			continue
+// ask asks the other voters except the leader. A voter that does not answer does not agree.
+func (d *Detector) ask(ctx context.Context, e policy.Electorate) (answers []policy.Answer) {
+	for a := range poll.Each(ctx, askTimeout, poll.Except(e.Voters, e.Self, e.Leader), func(ctx context.Context, voter string) (policy.Answer, error) {
+		return d.cfg.Ask(ctx, voter, e.Leader, e.Term)
+	}) {
+		if a.Err == nil {
+			a.Value.Voter = a.Node
+			answers = append(answers, a.Value)
 		}
-		asks.Go(func() {
-			a, err := d.cfg.Ask(ctx, voter, e.Leader, e.Term)
-			if err != nil {
-				return // who does not answer does not agree
-			}
-			a.Voter = voter
-			mu.Lock()
-			defer mu.Unlock()
-			answers = append(answers, a)
-		})
 	}
-	asks.Wait()
 	return answers
 }
 

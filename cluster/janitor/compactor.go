@@ -7,12 +7,11 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hawserdb/hawser/cluster/lead"
 	"github.com/hawserdb/hawser/internal/engine"
+	"github.com/hawserdb/hawser/internal/loop"
 )
 
 const (
@@ -46,31 +45,26 @@ type Store interface {
 type Compactor struct {
 	store  Store
 	logger *slog.Logger
-	stop   context.CancelFunc
-	done   sync.WaitGroup
+	tasks  loop.Group
 	runs   atomic.Int64
 	last   sight
 }
 
 // StartCompactor starts a Compactor.
 func StartCompactor(store Store, logger *slog.Logger) *Compactor {
-	ctx, stop := context.WithCancel(context.Background())
-	c := &Compactor{store: store, logger: logger, stop: stop}
-	c.done.Go(func() { c.run(ctx) })
+	c := &Compactor{store: store, logger: logger}
+	c.tasks.Go(c.run)
 	return c
 }
 
 // Close ends the loop and joins it.
-func (c *Compactor) Close() {
-	c.stop()
-	c.done.Wait()
-}
+func (c *Compactor) Close() { c.tasks.Close() }
 
 // Runs counts the times that the store was compacted.
 func (c *Compactor) Runs() int64 { return c.runs.Load() }
 
 func (c *Compactor) run(ctx context.Context) {
-	lead.Every(ctx, lookEvery, func() {
+	loop.Every(ctx, lookEvery, func() {
 		c.preload(ctx)
 		if err := c.look(ctx); err != nil && ctx.Err() == nil {
 			c.logger.Warn("compacting the store failed", "error", err)

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/loop"
 	"github.com/hawserdb/hawser/internal/pacer"
 )
 
@@ -99,7 +100,7 @@ func (j *Janitor) Run(ctx context.Context, t lead.Term) {
 }
 
 func (j *Janitor) run(ctx context.Context) {
-	lead.Every(ctx, turn, func() {
+	loop.Every(ctx, turn, func() {
 		j.raise(ctx)
 		j.work(ctx)
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/lead"
 	"github.com/hawserdb/hawser/fsm/commit"
+	"github.com/hawserdb/hawser/internal/loop"
 )
 
 // sweepEvery is how often a sweeper looks for transactions past their deadline.
@@ -45,7 +46,7 @@ func Sweep(ctx context.Context, t lead.Term) {
 }
 
 func (s *sweeper) run(ctx context.Context) {
-	lead.Every(ctx, sweepEvery, func() {
+	loop.Every(ctx, sweepEvery, func() {
 		if s.looks++; s.looks%fullSweep == 0 {
 			s.swept = time.Time{}
 		}

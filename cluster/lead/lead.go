@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/loop"
 )
 
 // submitTimeout bounds one command of a job.
@@ -50,17 +51,15 @@ type Jobs map[string]Job
 
 // Runner runs jobs while its node leads. Make one with [Start].
 type Runner struct {
-	cfg  Config
-	jobs Jobs
-	stop context.CancelFunc
-	done sync.WaitGroup
+	cfg   Config
+	jobs  Jobs
+	tasks loop.Group
 }
 
 // Start starts a Runner. Close ends it.
 func Start(cfg Config, jobs Jobs) *Runner {
-	ctx, stop := context.WithCancel(context.Background())
-	r := &Runner{cfg: cfg, jobs: jobs, stop: stop}
-	r.done.Go(func() {
+	r := &Runner{cfg: cfg, jobs: jobs}
+	r.tasks.Go(func(ctx context.Context) {
 		for term := cfg.Await(ctx, 0); ctx.Err() == nil; {
 			term = r.lead(ctx, term)
 		}
@@ -69,10 +68,7 @@ func Start(cfg Config, jobs Jobs) *Runner {
 }
 
 // Close ends the jobs and joins them.
-func (r *Runner) Close() {
-	r.stop()
-	r.done.Wait()
-}
+func (r *Runner) Close() { r.tasks.Close() }
 
 // lead runs the jobs until the term is over and returns the next one. Term 0 has no jobs.
 func (r *Runner) lead(ctx context.Context, term uint64) (next uint64) {
@@ -98,20 +94,4 @@ func (r *Runner) submit(ctx context.Context, c fsm.Command) (fsm.Result, error) 
 		err = res.Err
 	}
 	return res, err
-}
-
-// Every calls f at each tick until ctx ends.
-func Every(ctx context.Context, d time.Duration, f func()) {
-	ticker := time.NewTicker(d)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		if ctx.Err() == nil { // both may have come at once
-			f()
-		}
-	}
 }

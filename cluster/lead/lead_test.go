@@ -139,22 +139,3 @@ func TestTerm_Submit(t *testing.T) {
 		time.Sleep(2 * submitTimeout)
 	})
 }
-
-// Claim: nothing is called after the context has ended, also when a tick came meanwhile.
-func TestEvery_EndsWithItsContext(t *testing.T) {
-	for range 20 { // a select of two takes either
-		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithCancel(t.Context())
-			calls := 0
-			Every(ctx, time.Second, func() {
-				if calls++; calls == 3 {
-					cancel()
-					time.Sleep(2 * time.Second)
-				}
-			})
-			if calls != 3 {
-				t.Fatalf("called %d times", calls)
-			}
-		})
-	}
-}

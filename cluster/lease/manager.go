@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/loop"
 )
 
 const (
@@ -81,7 +82,7 @@ func (m *Manager) now() time.Duration { return time.Since(m.start) - m.skew }
 // Run is the [lead.Job] that ends leases whose deadlines have passed.
 func (m *Manager) Run(ctx context.Context, term lead.Term) {
 	last := time.Now()
-	lead.Every(ctx, tick, func() {
+	loop.Every(ctx, tick, func() {
 		late := time.Since(last) - tick
 		last = time.Now()
 		m.advance(ctx, term, late)

@@ -30,6 +30,14 @@ func (b *Book) Resolve(id string) (string, bool) {
 // Addresses returns all that is known, ordered by id.
 func (b *Book) Addresses() []Address { return b.store.State().Book }
 
+// IDs returns the ids of all that is known, in order.
+func (b *Book) IDs() (ids []string) {
+	for _, a := range b.Addresses() {
+		ids = append(ids, a.ID)
+	}
+	return ids
+}
+
 // Learn takes up addresses: from promises, answers to Join, or gossip. A later
 // address replaces an earlier one of the same id. Invalid ids and
 // addresses are left out, and so is a new id when the book is full. The book

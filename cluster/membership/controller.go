@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/policy"
+	"github.com/hawserdb/hawser/internal/loop"
 )
 
 const (
@@ -39,10 +40,9 @@ type ControllerConfig struct {
 // Controller lets package policy decide about the members once a second
 // while its node leads, and carries decisions out, one at a time.
 type Controller struct {
-	cfg    ControllerConfig
-	cancel context.CancelFunc
-	done   chan struct{} // closed when the loop ended
-	last   atomic.Pointer[policy.Action]
+	cfg   ControllerConfig
+	tasks loop.Group
+	last  atomic.Pointer[policy.Action]
 
 	// Owned by the loop.
 	term       uint64 // in which the node leads; 0 when it does not
@@ -59,9 +59,8 @@ func NewController(cfg ControllerConfig) *Controller {
 	}
 	cfg.Stabilise = orDefault(cfg.Stabilise, 30*time.Second)
 	cfg.Logger = orDiscard(cfg.Logger)
-	ctx, cancel := context.WithCancel(context.Background())
-	c := &Controller{cfg: cfg, cancel: cancel, done: make(chan struct{}), closeSince: map[string]time.Time{}, since: map[string]time.Time{}}
-	go c.run(ctx)
+	c := &Controller{cfg: cfg, closeSince: map[string]time.Time{}, since: map[string]time.Time{}}
+	c.tasks.Go(func(ctx context.Context) { loop.Every(ctx, decideEvery, func() { c.round(ctx) }) })
 	return c
 }
 
@@ -81,24 +80,7 @@ func (c *Controller) Notes() []string {
 
 // Close stops the controller and waits for a change under way, which it cuts
 // short. It may be called again.
-func (c *Controller) Close() {
-	c.cancel()
-	<-c.done
-}
-
-func (c *Controller) run(ctx context.Context) {
-	defer close(c.done)
-	tick := time.NewTicker(decideEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			c.round(ctx)
-		}
-	}
-}
+func (c *Controller) Close() { c.tasks.Close() }
 
 func (c *Controller) round(ctx context.Context) {
 	if !c.cfg.Raft.IsLeader() {

@@ -10,12 +10,12 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/internal/poll"
 	"github.com/hawserdb/hawser/internal/sleep"
 )
 
@@ -205,29 +205,22 @@ func (a answer) clusterID() ClusterID {
 
 // ask sends req to every other address, and returns the answers in order.
 func (f *Founder) ask(ctx context.Context, req *peerpb.PromiseRequest) []answer {
-	var answers []answer
-	for _, addr := range f.cfg.StartLine {
-		if addr != f.cfg.Self.Peer {
-			answers = append(answers, answer{addr: addr})
+	addrs := poll.Except(f.cfg.StartLine, f.cfg.Self.Peer)
+	together := max(len(addrs), 1)
+	if f.serial {
+		together = 1
+	}
+	answers := make([]answer, len(addrs))
+	for some := range slices.Chunk(addrs, together) {
+		for a := range poll.Each(ctx, promiseTimeout, some, func(ctx context.Context, addr string) (*peerpb.PromiseResponse, error) {
+			return f.cfg.Dialer.Promise(ctx, addr, req)
+		}) {
+			if a.Err == nil && CheckNodeID(a.Value.GetNode()) != nil {
+				a.Err = errors.New("the answer names no node")
+			}
+			answers[slices.Index(addrs, a.Node)] = answer{a.Node, a.Value, a.Err}
 		}
 	}
-	one := func(a *answer) {
-		ctx, cancel := context.WithTimeout(ctx, promiseTimeout)
-		defer cancel()
-		a.resp, a.err = f.cfg.Dialer.Promise(ctx, a.addr, req)
-		if a.err == nil && CheckNodeID(a.resp.GetNode()) != nil {
-			a.err = errors.New("the answer names no node")
-		}
-	}
-	var asking sync.WaitGroup
-	for i := range answers {
-		if f.serial {
-			one(&answers[i])
-			continue
-		}
-		asking.Go(func() { one(&answers[i]) })
-	}
-	asking.Wait()
 	return answers
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/loop"
 	"github.com/hawserdb/hawser/internal/peerpb"
 )
 
@@ -32,9 +33,8 @@ type TrackerConfig struct {
 // [Progress] of the other types. An answer counts as contact only if it comes
 // in the leader's own term: from a node that follows this leader.
 type Tracker struct {
-	cfg    TrackerConfig
-	cancel context.CancelFunc
-	done   chan struct{} // closed when the loop and all questions ended
+	cfg   TrackerConfig
+	tasks loop.Group
 
 	mu     sync.Mutex
 	term   uint64 // what followers and asking hold is of this term
@@ -45,9 +45,12 @@ type Tracker struct {
 // NewTracker starts a tracker.
 func NewTracker(cfg TrackerConfig) *Tracker {
 	cfg.Logger = orDiscard(cfg.Logger)
-	ctx, cancel := context.WithCancel(context.Background())
-	t := &Tracker{cfg: cfg, cancel: cancel, done: make(chan struct{}), known: map[string]Follower{}, asking: map[string]bool{}}
-	go t.run(ctx)
+	t := &Tracker{cfg: cfg, known: map[string]Follower{}, asking: map[string]bool{}}
+	t.tasks.Every(askEvery, func(context.Context) {
+		for _, id := range t.due() {
+			t.tasks.Go(func(ctx context.Context) { t.question(ctx, id) })
+		}
+	})
 	return t
 }
 
@@ -60,28 +63,7 @@ func (t *Tracker) Follower(id string) (Follower, bool) {
 }
 
 // Close stops the tracker and waits for its questions. It may be called again.
-func (t *Tracker) Close() {
-	t.cancel()
-	<-t.done
-}
-
-func (t *Tracker) run(ctx context.Context) {
-	defer close(t.done)
-	var questions sync.WaitGroup
-	defer questions.Wait()
-	tick := time.NewTicker(askEvery)
-	defer tick.Stop()
-	for {
-		for _, id := range t.due() {
-			questions.Go(func() { t.question(ctx, id) })
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
-}
+func (t *Tracker) Close() { t.tasks.Close() }
 
 // due returns the members to ask now, and forgets what is out of date. At most
 // one question to a member is under way.

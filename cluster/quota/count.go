@@ -10,12 +10,13 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/lead"
 	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/internal/loop"
 )
 
 // Count is the [lead.Job] that has the machine count what is stored where that is limited.
 func Count(ctx context.Context, t lead.Term) {
 	var done struct{ limits, counts uint64 }
-	lead.Every(ctx, time.Second, func() {
+	loop.Every(ctx, time.Second, func() {
 		v, err := t.View()
 		if err != nil {
 			return // the engine stops the node by itself

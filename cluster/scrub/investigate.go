@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/poll"
 )
 
 const (
@@ -95,37 +95,23 @@ func (s *Scrubber) investigate(ctx context.Context, version hawser.VersionRef) {
 // ask asks the other voters, all at once, and judges by their answers as they
 // come. It ends when no further answer can change the verdict. Silent nodes are left out.
 func (s *Scrubber) ask(ctx context.Context, voters []string, version hawser.VersionRef, own Report) (others map[string]Report, what verdict, node string) {
-	type answer struct {
-		node   string
-		report Report
-		err    error
-	}
-	var asking sync.WaitGroup
-	defer asking.Wait()
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers, asked := make(chan answer, len(voters)), 0
-	for _, voter := range voters {
-		if voter == s.cfg.Self {
-			continue
-		}
-		asked++
-		asking.Go(func() {
-			report, err := s.cfg.Peers.Stored(ctx, voter, version)
-			answers <- answer{voter, report, err}
-		})
-	}
 	others = map[string]Report{}
 	voting := slices.Contains(voters, s.cfg.Self)
 	what, node = judge(own, others, len(voters), voting)
-	for ; asked > 0 && what != altered; asked-- {
-		a := <-answers
-		if a.err != nil {
-			s.cfg.Logger.Debug("a voter did not say what it has of a version", "node", a.node, "version", version, "error", a.err)
+	for a := range poll.Each(ctx, askTime, poll.Except(voters, s.cfg.Self), func(ctx context.Context, voter string) (Report, error) {
+		return s.cfg.Peers.Stored(ctx, voter, version)
+	}) {
+		if a.Err != nil {
+			s.cfg.Logger.Debug("a voter did not say what it has of a version", "node", a.Node, "version", version, "error", a.Err)
 			continue
 		}
-		others[a.node] = a.report
-		if what, node = judge(own, others, len(voters), voting); what != undecided {
+		others[a.Node] = a.Value
+		if what, node = judge(own, others, len(voters), voting); what == altered {
+			break
+		}
+		if what != undecided {
 			defer time.AfterFunc(graceTime, cancel).Stop()
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/hex"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -18,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/access"
 	words "github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/poll"
 )
 
 // maxTokenTTL keeps the end of a token within what the cluster's clock can tell.
@@ -220,27 +220,24 @@ func (s *Service) ListStrangers(ctx context.Context, r *hawserv1.ListStrangersRe
 	if isForwarded(ctx) {
 		return resp, nil
 	}
-	members := b.Describe().GetMembers()
-	told := make([]*hawserv1.ListStrangersResponse, len(members))
-	asking, cancel := context.WithTimeout(ctx, strangersTimeout)
-	defer cancel()
-	var asks sync.WaitGroup
-	for i, m := range members {
-		if m.GetId() == b.Self {
-			continue
+	var others []string
+	for _, m := range b.Describe().GetMembers() {
+		if m.GetId() != b.Self {
+			others = append(others, m.GetId())
 		}
-		asks.Go(func() {
-			if conn, err := b.Conn(m.GetId()); err == nil {
-				told[i], _ = hawserv1.NewAccessClient(conn).ListStrangers(asking, r) // nil if it fails
-			}
-		})
 	}
-	asks.Wait()
-	for i, theirs := range told {
-		if theirs == nil && members[i].GetId() != b.Self {
-			resp.Silent = append(resp.Silent, members[i].GetId())
+	told := poll.All(ctx, strangersTimeout, others, func(ctx context.Context, node string) (*hawserv1.ListStrangersResponse, error) {
+		conn, err := b.Conn(node)
+		if err != nil {
+			return nil, err
 		}
-		resp.Strangers = append(resp.Strangers, theirs.GetStrangers()...)
+		return hawserv1.NewAccessClient(conn).ListStrangers(ctx, r)
+	})
+	for _, node := range others {
+		if told[node] == nil {
+			resp.Silent = append(resp.Silent, node)
+		}
+		resp.Strangers = append(resp.Strangers, told[node].GetStrangers()...)
 	}
 	resp.Strangers = onceEach(resp.GetStrangers())
 	return resp, nil

@@ -5,9 +5,7 @@ package service
 
 import (
 	"context"
-	"slices"
 	"sort"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -15,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/internal/poll"
 )
 
 // Status implements hawserv1.ClusterServer. It is about this node and is
@@ -43,30 +42,27 @@ const othersTime = 500 * time.Millisecond
 // conditionsOfOthers returns what hurts the other nodes, as far as they answer.
 // Old ones know no conditions. It gives the header the leader's time: in an idle
 // cluster a follower knows only that of the last entry.
-func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Member, header *hawserv1.Header) []*hawserv1.Condition {
-	ctx, cancel := context.WithTimeout(ctx, othersTime)
-	defer cancel()
-	told := make([][]*hawserv1.Condition, len(members))
-	var asks sync.WaitGroup
-	for i, m := range members {
-		if m.GetId() == b.Self || m.GetLiveness() != hawserv1.Liveness_LIVENESS_ALIVE {
-			continue
+func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Member, header *hawserv1.Header) (conditions []*hawserv1.Condition) {
+	var others []string
+	for _, m := range members {
+		if m.GetId() != b.Self && m.GetLiveness() == hawserv1.Liveness_LIVENESS_ALIVE {
+			others = append(others, m.GetId())
 		}
-		asks.Go(func() {
-			conn, err := b.Conn(m.GetId())
-			if err != nil {
-				return
-			}
-			if status, err := hawserv1.NewClusterClient(conn).Status(ctx, &hawserv1.StatusRequest{}); err == nil {
-				told[i] = status.GetConditions()
-				if at := status.GetHeader().GetMachineTime(); at != nil && m.GetId() == header.GetLeader() {
-					header.MachineTime = at
-				}
-			}
-		})
 	}
-	asks.Wait()
-	return slices.Concat(told...)
+	told := poll.All(ctx, othersTime, others, func(ctx context.Context, node string) (*hawserv1.StatusResponse, error) {
+		conn, err := b.Conn(node)
+		if err != nil {
+			return nil, err
+		}
+		return hawserv1.NewClusterClient(conn).Status(ctx, &hawserv1.StatusRequest{})
+	})
+	if at := told[header.GetLeader()].GetHeader().GetMachineTime(); at != nil {
+		header.MachineTime = at
+	}
+	for _, node := range others {
+		conditions = append(conditions, told[node].GetConditions()...)
+	}
+	return conditions
 }
 
 // Members implements hawserv1.ClusterServer. Like Status it tells what this

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/loop"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -59,18 +60,11 @@ func (b *Backend) untilReplaced(ctx context.Context) (_ context.Context, stop fu
 	leader := b.Leader().ID
 	var looking sync.WaitGroup
 	looking.Go(func() {
-		ticker := time.NewTicker(leaderLook)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-ticker.C:
-				if now := b.Leader().ID; now != "" && now != leader {
-					cancel()
-				}
+		loop.Every(ctx, leaderLook, func() {
+			if now := b.Leader().ID; now != "" && now != leader {
+				cancel()
 			}
-		}
+		})
 	})
 	return ctx, func() {
 		cancel()

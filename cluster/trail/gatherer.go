@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm/trail"
+	"github.com/hawserdb/hawser/internal/loop"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -50,9 +51,8 @@ type kind struct {
 
 // Gatherer notes refusals and reads of one node. Safe for concurrent use.
 type Gatherer struct {
-	cfg  Config
-	stop context.CancelFunc
-	done sync.WaitGroup
+	cfg   Config
+	tasks loop.Group
 	// reads is whether reads are noted.
 	reads atomic.Bool
 
@@ -68,17 +68,13 @@ type Gatherer struct {
 
 // Start returns a Gatherer. Close ends it.
 func Start(cfg Config) *Gatherer {
-	ctx, stop := context.WithCancel(context.Background())
-	g := &Gatherer{cfg: cfg, stop: stop, counts: map[kind]uint64{}}
-	g.done.Go(func() { g.run(ctx) })
+	g := &Gatherer{cfg: cfg, counts: map[kind]uint64{}}
+	g.tasks.Go(g.run)
 	return g
 }
 
 // Close joins what Start has begun. What was not sent is lost.
-func (g *Gatherer) Close() {
-	g.stop()
-	g.done.Wait()
-}
+func (g *Gatherer) Close() { g.tasks.Close() }
 
 // run sends what was gathered: facts every second, and notes after a pause that doubles while there are
 // some each time.

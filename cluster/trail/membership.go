@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/lead"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/trail"
+	"github.com/hawserdb/hawser/internal/loop"
 )
 
 // lookEvery is how often the leader looks whether the nodes of the cluster have changed.
@@ -21,7 +22,7 @@ const lookEvery = time.Second
 func TellMembers(members func() []trail.Member, level func() uint32) lead.Job {
 	return func(ctx context.Context, t lead.Term) {
 		var told []trail.Member
-		lead.Every(ctx, lookEvery, func() {
+		loop.Every(ctx, lookEvery, func() {
 			now := members()
 			if len(now) == 0 || slices.Equal(now, told) || level() < table.Level2 {
 				return

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/lead"
 	"github.com/hawserdb/hawser/fsm/trail"
+	"github.com/hawserdb/hawser/internal/loop"
 )
 
 // tidyEvery is how often the leader looks for entries that are too old.
@@ -17,7 +18,7 @@ const tidyEvery = time.Minute
 
 // Tidy is the [lead.Job] that has entries removed at their age, also when no new ones come.
 func Tidy(ctx context.Context, t lead.Term) {
-	lead.Every(ctx, tidyEvery, func() {
+	loop.Every(ctx, tidyEvery, func() {
 		stale, err := isStale(t)
 		if err != nil || !stale {
 			return // an error of the engine stops the node by itself

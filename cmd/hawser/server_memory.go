@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/cluster/lead"
+	"github.com/hawserdb/hawser/internal/loop"
 )
 
 // leastMemoryLimit is the memory up to which Go's garbage collector works as usual.
@@ -28,7 +28,7 @@ func boundGarbage(ctx context.Context) (end func()) {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		lead.Every(ctx, 250*time.Millisecond, func() {
+		loop.Every(ctx, 250*time.Millisecond, func() {
 			metrics.Read(samples)
 			debug.SetMemoryLimit(memoryLimit(samples[0].Value.Uint64() + samples[1].Value.Uint64()))
 		})

@@ -1,0 +1,247 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/loop"
+	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/internal/poll"
+)
+
+const (
+	// askTime bounds a question of the roster to other nodes.
+	askTime = time.Second
+	// askMembersEvery is how often a node without a leader asks who the members are.
+	askMembersEvery = 2 * time.Second
+	// heardFor is how long an answer to that question shows that a node is there.
+	heardFor = 10 * time.Second
+)
+
+// roster is what this node knows of the other nodes beyond raft's configuration. It asks them
+// three questions, each in a loop:
+//
+//   - Who are the members now? Asked while no leader is known; this file.
+//   - Who is at this address? Asked while gossip misses a member; roster_addresses.go.
+//   - What do you remember of me? Asked once after each start; roster_marks.go.
+//
+// A complete cluster with a leader therefore sends no questions.
+type roster struct {
+	core  *core
+	loops loop.Group
+	// join has the peer addresses of the start line.
+	join []string
+	// marks has how far the other members have come.
+	marks *membership.Marks
+
+	// Each of these belongs to one loop. leftOut counts the rounds in a row in which every answer
+	// left this node out. foreign has the addresses that belonged to another cluster when they
+	// were last asked. unsaved says that the marks could not be written.
+	leftOut int
+	foreign map[string]bool
+	unsaved bool
+
+	mu sync.Mutex // guards all below
+	// own has the ids of the node's latest configuration.
+	own []string
+	// told is the newest configuration that another member has reported. It is a rumour, which
+	// may come to nothing, if that member had no leader.
+	told      []string
+	toldIndex uint64
+	rumour    bool
+	// led is when the node last knew a leader, zero if it has not since its start.
+	led time.Time
+	// heard has when each node last told who the members are.
+	heard map[string]time.Time
+	// recalled has the members that have told what they remember. refused has since when a member
+	// that cannot be asked has been refused.
+	recalled map[string]bool
+	refused  map[string]time.Time
+}
+
+func openRoster(c *core) (*roster, error) {
+	dir := c.node.dir
+	marks, err := membership.OpenMarks(dir.FS(), dir.Path())
+	if err != nil {
+		return nil, &halt.Error{Reason: halt.Directory, Where: dir.Path(), Err: err}
+	}
+	r := &roster{
+		core: c, marks: marks, foreign: map[string]bool{}, heard: map[string]time.Time{}, recalled: map[string]bool{}, refused: map[string]time.Time{},
+	}
+	for _, addr := range c.node.cfg.Join {
+		if canonical, err := membership.CanonicalAddress(addr); err == nil {
+			r.join = append(r.join, canonical)
+		}
+	}
+	return r, nil
+}
+
+// start begins to ask.
+func (r *roster) start() {
+	r.loops.Go(func(ctx context.Context) { loop.Every(ctx, askMembersEvery, func() { r.askMembers(ctx) }) })
+	r.loops.Every(findEvery, r.findMembers)
+	r.loops.Every(marksEvery, r.updateMarks)
+}
+
+func (r *roster) close() error {
+	r.loops.Close()
+	return r.marks.Close()
+}
+
+// allowsRaft reports whether node may speak raft with this node.
+func (r *roster) allowsRaft(node string) bool { return r.isMember(node) && r.hasRecalled(node) }
+
+// isMember reports whether node belongs to the cluster, as far as this node knows.
+//
+// The node's own configuration is the rule. But a node that was down while the others replaced
+// each other has an old configuration. Today's leader, or a candidate that needs this node's vote,
+// may not be in it, and could never bring the news. So the node also believes a newer configuration
+// that another node reports. Both sides have proved that they know the cluster secret, and raft
+// still checks terms and logs.
+func (r *roster) isMember(node string) bool {
+	unconfigured := len(r.core.replica.Configuration().Servers) == 0
+	return unconfigured && r.core.node.dir.Node().State().Founder(node) || slices.Contains(r.members(), node)
+}
+
+// members returns the ids of the node's own configuration, and of a newer one that was reported. A
+// node that was taken in a moment ago has no configuration yet, and goes by its address book.
+func (r *roster) members() (ids []string) {
+	configuration := r.core.replica.Configuration()
+	if len(configuration.Servers) == 0 {
+		if r.core.node.dir.Node().State().ClusterID.IsZero() {
+			return nil
+		}
+		return r.core.node.book.IDs()
+	}
+	for _, s := range configuration.Servers {
+		ids = append(ids, s.ID)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.toldIndex > configuration.Index {
+		ids = append(ids, poll.Except(r.told, ids...)...)
+	}
+	return ids
+}
+
+// others returns the members except this node.
+func (r *roster) others() []string { return poll.Except(r.members(), r.core.node.id) }
+
+// leaderless returns for how long the node has known no leader, 0 while it knows one. After
+// a start without one it is the age of the newest entry that the node's state reflects.
+func (r *roster) leaderless() time.Duration {
+	leader := r.core.replica.Leader()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if leader != "" {
+		r.led = time.Now()
+		return 0
+	}
+	since := r.led
+	if since.IsZero() {
+		since = r.core.node.machine.Info().Time
+	}
+	return max(time.Since(since), 1)
+}
+
+// hears reports whether node has answered of late. Members are asked only while the node
+// knows no leader.
+func (r *roster) hears(node string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.heard[node]) < heardFor
+}
+
+// replaced takes the node's new configuration, and returns the members that have left.
+func (r *roster) replaced(ids []string) (gone []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	gone, r.own = poll.Except(r.own, ids...), ids
+	for _, id := range gone {
+		delete(r.heard, id)
+	}
+	return gone
+}
+
+// askMembers asks every known node who the members are, unless this node knows a leader.
+//
+// This node was removed if every node that has a leader leaves it out, in two rounds in a row.
+// Those nodes are at least as far as this one, and a node that is being taken in is in the
+// configuration before it is told so.
+func (r *roster) askMembers(ctx context.Context) {
+	if r.leaderless() == 0 {
+		return
+	}
+	n := r.core.node
+	r.learnFromGossip()
+	withLeader, leaveOut := 0, 0
+	for a := range poll.Each(ctx, askTime, poll.Except(n.book.IDs(), n.id), func(ctx context.Context, node string) (*peerpb.BookResponse, error) {
+		return ask(ctx, r.core, node, peerpb.PeerClient.Book, &peerpb.BookRequest{})
+	}) {
+		if a.Err != nil {
+			continue
+		}
+		r.mu.Lock()
+		r.heard[a.Node] = time.Now()
+		r.mu.Unlock()
+		if a.Value.GetConfigurationIndex() < r.core.replica.Configuration().Index {
+			continue
+		}
+		if ids := r.learnMembers(a.Value); a.Value.GetLeader() != "" {
+			withLeader++
+			if !slices.Contains(ids, n.id) {
+				leaveOut++
+			}
+		}
+	}
+	if withLeader == 0 || leaveOut < withLeader {
+		r.leftOut = 0
+	} else if r.leftOut++; r.leftOut >= 2 {
+		n.removed()
+	}
+}
+
+// learnMembers takes up a reported configuration with its addresses, and returns its ids.
+func (r *roster) learnMembers(book *peerpb.BookResponse) (ids []string) {
+	var known []membership.Address
+	for _, m := range book.GetMembers() {
+		ids = append(ids, m.GetId())
+		known = append(known, membership.Address{ID: m.GetId(), Peer: m.GetPeerAddress()})
+	}
+	r.learn(known...)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	rumour := book.GetLeader() == ""
+	if book.GetConfigurationIndex() >= r.toldIndex || r.rumour && !rumour {
+		r.told, r.toldIndex, r.rumour = ids, book.GetConfigurationIndex(), rumour
+	}
+	return ids
+}
+
+// Book implements peerpb.PeerServer. A node that was started again learns what is
+// committed from a leader. Without one it tells what it has, for others to let it
+// and its candidates in.
+func (p *peerServer) Book(context.Context, *peerpb.BookRequest) (*peerpb.BookResponse, error) {
+	c, err := p.node.joined()
+	if err != nil {
+		return nil, err
+	}
+	configuration, leader := c.replica.Configuration(), c.replica.Leader()
+	if leader != "" && c.replica.CommitIndex() < configuration.Index {
+		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "book", Msg: "the newest configuration known here is not known to be committed"}
+	}
+	resp := &peerpb.BookResponse{Leader: leader, ConfigurationIndex: configuration.Index}
+	for _, s := range configuration.Servers {
+		addr, _ := p.node.book.Resolve(s.ID)
+		resp.Members = append(resp.Members, &peerpb.Node{Id: s.ID, PeerAddress: addr, Voter: s.Voter})
+	}
+	return resp, nil
+}

@@ -1,0 +1,178 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/gossip"
+	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/internal/poll"
+)
+
+// This file keeps a node that forgot what it had acknowledged from counting in a majority. That
+// happens when its data directory, or its whole machine, was put back from an old copy. Members
+// remember how far each other has come. After its start a node speaks raft with a member only once
+// that member has told what it remembers. If that is more than the node has, the node stops for
+// good, as after the loss of its disk.
+//
+// When no member is left that remembers, the cluster goes on without what was forgotten. A member
+// that has those entries and comes back learns so by the same question. It stops too, with the
+// last copy in its directory.
+
+const (
+	// marksEvery is how often the node notes how far the others are.
+	marksEvery = time.Second
+	// recallPatience is for how long a member is refused that can reach this node and
+	// cannot be asked.
+	recallPatience = 5 * time.Second
+)
+
+// updateMarks notes how far the others are, and asks those that have not told yet.
+func (r *roster) updateMarks(ctx context.Context) {
+	n, gossiped := r.core.node, r.core.members()
+	var ids []string
+	for _, s := range r.core.replica.Configuration().Servers {
+		ids = append(ids, s.ID)
+	}
+	others := poll.Except(ids, n.id)
+	for _, id := range others {
+		if m := gossiped[id]; m.Liveness == gossip.Alive && m.MetaKnown {
+			r.marks.Learn(id, membership.Mark{Index: m.Meta.AppliedIndex, Term: m.Meta.Term})
+		}
+		if f, told := r.core.tracker.Follower(id); told {
+			r.marks.Learn(id, membership.Mark{Index: f.AppliedIndex})
+		}
+	}
+	// Errors do not matter: raft asks again when it needs the member.
+	poll.All(ctx, askTime, others, func(ctx context.Context, id string) (struct{}, error) { return struct{}{}, r.recall(ctx, id) })
+	if len(ids) > 0 {
+		r.marks.Retain(ids)
+	}
+	err := r.marks.Save()
+	if err != nil && !r.unsaved {
+		n.part("membership").Warn("what other members have acknowledged is not kept", "error", err)
+	}
+	r.unsaved = err != nil
+}
+
+// hasRecalled reports whether member has told what it remembers, or cannot be asked for too long.
+func (r *roster) hasRecalled(member string) bool {
+	if r.recall(r.loops.Context(), member) == nil {
+		return true
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	since, known := r.refused[member]
+	if !known {
+		r.refused[member] = time.Now()
+	}
+	return known && time.Since(since) > recallPatience && r.core.node.Err() == nil
+}
+
+// recall returns nil once member has told what it remembers of this node, and that is
+// not more than the node has.
+func (r *roster) recall(ctx context.Context, member string) error {
+	r.mu.Lock()
+	recalled := r.recalled[member]
+	r.mu.Unlock()
+	if recalled {
+		return nil
+	}
+	raft := r.core.replica.now()
+	if raft == nil {
+		return errQuiesced
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	index, term := raft.Committed()
+	answer, err := ask(ctx, r.core, member, peerpb.PeerClient.Recall, &peerpb.RecallRequest{CommittedIndex: index, CommittedTerm: term}, grpc.WaitForReady(true))
+	if err != nil && hawser.CodeOf(err) != hawser.CodeUnimplemented { // a node of 4d792ae remembers nothing
+		return err
+	}
+	if err := r.checkRecalled(member, raft, answer); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.recalled[member] = true
+	delete(r.refused, member)
+	return nil
+}
+
+// checkRecalled compares what member said with what this node has, and stops the node if it
+// must not go on.
+func (r *roster) checkRecalled(member string, raft *consensus.Replica, answer *peerpb.RecallResponse) error {
+	known := membership.Mark{Index: answer.GetIndex(), Term: answer.GetTerm()}
+	applied, _ := r.core.node.machine.Applied()
+	own := membership.Mark{Index: max(raft.LastIndex(), applied), Term: raft.Term()}
+	dir := r.core.node.dir.Path()
+	var err error
+	switch {
+	case answer.GetOtherTerm() != 0:
+		index, term := raft.Committed()
+		err = consensus.Contradicted(dir, fmt.Sprintf("entry %d of term %d is committed here, and at %s entry %d of term %d is",
+			index, term, member, answer.GetOtherIndex(), answer.GetOtherTerm()))
+	case own.Behind(known):
+		err = rolledBack(dir, member, own, known)
+	default:
+		return nil
+	}
+	r.core.node.halt(errors.Join(err, consensus.Quarantine(r.core.node.dir.FS(), dir, err)))
+	return err
+}
+
+func rolledBack(dir, member string, own, known membership.Mark) error {
+	return &halt.Error{
+		Reason: halt.RolledBack, Where: dir,
+		Err: fmt.Errorf("%s knows that this node had log entry %d and was in term %d, and it has entry %d and is in term %d: the directory, or the whole machine, was put back from a copy",
+			member, known.Index, known.Term, own.Index, own.Term),
+		Hint: "the node must not vote with it, since it forgot what it had acknowledged: keep the directory, and start with an empty one and --join. " +
+			"If most nodes end so, replace none of them: stop the others too, and name all their directories to \"hawser cluster recover DIR...\"",
+	}
+}
+
+// Recall implements peerpb.PeerServer.
+func (p *peerServer) Recall(ctx context.Context, req *peerpb.RecallRequest) (*peerpb.RecallResponse, error) {
+	c, err := p.node.runningCore()
+	if err != nil {
+		return nil, err
+	}
+	raft := c.replica.now()
+	if raft == nil {
+		return nil, errQuiesced
+	}
+	caller, _ := peer.RemoteFrom(ctx)
+	known := c.roster.marks.Of(caller.NodeID)
+	resp := &peerpb.RecallResponse{Index: known.Index, Term: known.Term}
+	resp.OtherIndex, resp.OtherTerm = raft.Contradicts(req.GetCommittedIndex(), req.GetCommittedTerm())
+	return resp, nil
+}
+
+// recalling opens raft streams only to members that have told what they remember.
+type recalling struct {
+	*peer.RaftStreams
+	roster *roster
+}
+
+var _ consensus.Dialer = recalling{}
+
+// Dial implements consensus.Dialer.
+func (s recalling) Dial(member string, timeout time.Duration) (net.Conn, error) {
+	if err := s.roster.recall(s.roster.loops.Context(), member); err != nil {
+		return nil, &hawser.Error{Code: hawser.CodeUnavailable, Op: "ask what the member remembers of this node", Key: member, Err: err}
+	}
+	return s.RaftStreams.Dial(member, timeout)
+}
