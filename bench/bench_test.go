@@ -110,8 +110,8 @@ func TestLoad_CountsWaits(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if p50 := l.latencies.Quantile(0.5); (p50 > 100*time.Millisecond) != slow || l.latencies.Max() < time.Second {
-				t.Errorf("at a rate of %d: p50 %v, max %v", rate, p50, l.latencies.Max())
+			if p50 := l.Quantile(0.5); (p50 > 100*time.Millisecond) != slow || l.Max() < time.Second {
+				t.Errorf("at a rate of %d: p50 %v, max %v", rate, p50, l.Max())
 			}
 		})
 	}

@@ -7,13 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/histogram"
+	"github.com/hawserdb/hawser/internal/load"
 )
 
 const (
@@ -30,9 +29,7 @@ type result struct {
 	Failed    uint64  `json:"failed"`
 	Seconds   float64 `json:"seconds"`
 	PerSecond float64 `json:"per_second"`
-	P50       float64 `json:"p50_ms"`
-	P99       float64 `json:"p99_ms"`
-	Max       float64 `json:"max_ms"`
+	load.Times
 	// For each call: processor time of all nodes and of the load, and what the nodes wrote.
 	NodesCPU  float64 `json:"nodes_cpu_us"`
 	ClientCPU float64 `json:"client_cpu_us"`
@@ -48,11 +45,10 @@ func measure(ctx context.Context, st store, w work, o options) (result, error) {
 	defer cancel()
 	j := w.job(st, w.clients)
 	if j.prepare != nil {
-		errs := make([]error, w.clients)
-		together(w.clients, func(client int) {
-			errs[client] = until(ctx, "prepare", func(ctx context.Context) error { return j.prepare(ctx, client) })
+		err := load.Each(ctx, w.clients, w.clients, func(client int) error {
+			return until(ctx, "prepare", func(ctx context.Context) error { return j.prepare(ctx, client) })
 		})
-		if err := errors.Join(errs...); err != nil {
+		if err != nil {
 			return result{}, err
 		}
 	}
@@ -82,7 +78,7 @@ func measure(ctx context.Context, st store, w work, o options) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	return l.result(took, after.since(before)), nil
+	return resultOf(l, took, after.since(before)), nil
 }
 
 // together runs all clients at once, and returns when all are done.
@@ -94,16 +90,9 @@ func together(clients int, do func(client int)) {
 	group.Wait()
 }
 
-// load counts the calls of all clients: how long they took, and how many failed.
-type load struct {
-	latencies histogram.Histogram
-	failed    atomic.Uint64
-	last      atomic.Pointer[error]
-}
-
 // load runs all clients for a time, or until they have made their calls.
-func (w work) load(ctx context.Context, j job, duration time.Duration) (*load, error) {
-	l := &load{}
+func (w work) load(ctx context.Context, j job, duration time.Duration) (*load.Tally, error) {
+	l := &load.Tally{}
 	begin := time.Now()
 	due := w.schedule(begin, duration)
 	together(w.clients, func(client int) {
@@ -113,16 +102,11 @@ func (w work) load(ctx context.Context, j job, duration time.Duration) (*load, e
 				break
 			}
 			time.Sleep(time.Until(at))
-			if err := j.call(ctx, client, n); err != nil {
-				l.failed.Add(1)
-				l.last.Store(&err)
-				continue
-			}
-			l.latencies.Add(time.Since(at))
+			l.Note(at, j.call(ctx, client, n))
 		}
 	})
-	if err := l.last.Load(); err != nil && (l.latencies.Count() == 0 || errors.Is(*err, errNone)) {
-		return nil, fmt.Errorf("no call succeeded: %w", *err)
+	if err := l.Err(); err != nil && (l.Count() == 0 || errors.Is(err, errNone)) {
+		return nil, fmt.Errorf("no call succeeded: %w", err)
 	}
 	return l, ctx.Err()
 }
@@ -148,18 +132,13 @@ func (w work) schedule(begin time.Time, duration time.Duration) func() (time.Tim
 	}
 }
 
-func (l *load) result(took time.Duration, used usage) result {
-	ms := func(d time.Duration) float64 { return round(float64(d) / float64(time.Millisecond)) }
-	calls := float64(l.latencies.Count())
+func resultOf(l *load.Tally, took time.Duration, used usage) result {
+	calls := float64(l.Count())
 	return result{
-		Calls: l.latencies.Count(), Failed: l.failed.Load(), Seconds: round(took.Seconds()), PerSecond: round(calls / took.Seconds()),
-		P50: ms(l.latencies.Quantile(0.5)), P99: ms(l.latencies.Quantile(0.99)), Max: ms(l.latencies.Max()),
-		NodesCPU:  round(float64(used.nodes.Microseconds()) / calls),
-		ClientCPU: round(float64(used.client.Microseconds()) / calls),
-		Written:   round(float64(used.written) / calls),
-		Fsyncs:    round(float64(used.fsyncs) / calls),
+		Calls: l.Count(), Failed: l.Failed(), Seconds: load.Round(took.Seconds()), PerSecond: load.PerSecond(l.Count(), took), Times: l.Times(),
+		NodesCPU:  load.Round(float64(used.nodes.Microseconds()) / calls),
+		ClientCPU: load.Round(float64(used.client.Microseconds()) / calls),
+		Written:   load.Round(float64(used.written) / calls),
+		Fsyncs:    load.Round(float64(used.fsyncs) / calls),
 	}
 }
-
-// round keeps three decimals.
-func round(x float64) float64 { return math.Round(x*1000) / 1000 }

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hawserdb/hawser/internal/load"
 )
 
 // report is the result as JSON. Keys are stable: add, never rename.
@@ -104,7 +106,7 @@ func fsyncTime(dir string) (float64, error) {
 		times[i] = float64(time.Since(begin)) / float64(time.Millisecond)
 	}
 	slices.Sort(times)
-	return round(times[len(times)/2]), file.Close()
+	return load.Round(times[len(times)/2]), file.Close()
 }
 
 // median returns that round of a system and work whose rate is in the middle.

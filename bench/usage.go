@@ -38,70 +38,24 @@ func usageOf(roots []*procs.Process, t tracer) (u usage, err error) {
 	}
 	u.client = time.Duration(self.Utime.Nano() + self.Stime.Nano())
 	for _, root := range roots {
-		if !running(root) {
+		if !root.Running() {
 			return u, fmt.Errorf("a node has ended with code %d; the end of its log:\n%s", root.ExitCode(), root.Tail(2000))
 		}
 	}
-	children := map[int][]int{}
-	for p := range proctable.All() {
-		children[p.Parent] = append(children[p.Parent], p.ID)
-	}
-	var add func(pid int) error
-	add = func(pid int) error {
-		processor, err := processorTime(pid)
-		if err != nil {
-			return err
-		}
-		written, err := writtenBytes(pid)
-		if err != nil {
-			return err
-		}
-		u.nodes += processor
-		u.written += written
-		for _, child := range children[pid] {
-			if err := add(child); err != nil && !os.IsNotExist(err) { // it has ended: its parent has its figures
-				return err
-			}
-		}
-		return nil
-	}
 	for _, root := range roots {
-		if err := add(root.PID()); err != nil {
-			return u, err
+		for _, p := range proctable.Family(root.PID()) {
+			written, err := writtenBytes(p.ID)
+			if os.IsNotExist(err) && p.ID != root.PID() {
+				continue // the child has ended, and its parent has its figures
+			}
+			if err != nil {
+				return u, err
+			}
+			u.nodes += p.Computed
+			u.written += written
 		}
 	}
 	return u, nil
-}
-
-func running(p *procs.Process) bool {
-	select {
-	case <-p.Done():
-		return false
-	default:
-		return true
-	}
-}
-
-// tick is the unit of times in /proc/PID/stat, on all of Linux.
-const tick = 10 * time.Millisecond
-
-// processorTime returns what a process has used, with those of its children that have ended.
-func processorTime(pid int) (time.Duration, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
-	}
-	_, rest, _ := strings.Cut(string(text), ") ")
-	fields := strings.Fields(rest)
-	var ticks int64
-	for _, field := range fields[11:15] { // utime, stime, cutime, cstime
-		n, err := strconv.ParseInt(field, 10, 64)
-		if err != nil {
-			return 0, fmt.Errorf("/proc/%d/stat: %w", pid, err)
-		}
-		ticks += n
-	}
-	return time.Duration(ticks) * tick, nil
 }
 
 // writtenBytes returns what a process had written to disk, with its children that have ended.

@@ -4,20 +4,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"math"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/histogram"
+	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // Bounds of a benchmark.
@@ -27,12 +25,13 @@ const (
 	maxBenchDuration = time.Hour
 	// maxBenchMemory bounds the states of all clients together.
 	maxBenchMemory = 4 << 30
-	// benchWarmUp runs before the clock does: connections, caches, the first
-	// version of every agent.
+	// benchWarmUp is not measured. It covers connections, caches, and the first version of every agent.
 	benchWarmUp = time.Second
 	// clientsPerConnection is how many goroutines share one client, and so
 	// one connection to each node.
 	clientsPerConnection = 64
+	// benchAtOnce is how many claims or locks are taken or released at a time.
+	benchAtOnce = 128
 )
 
 func benchFlags() []cli.Flag {
@@ -50,12 +49,9 @@ type benchPlan struct {
 	duration              time.Duration
 }
 
-func benchPlanOf(c *cli.Context) (benchPlan, error) {
-	plan := benchPlan{clients: c.Int("clients"), agents: c.Int("agents"), size: c.Int("size"), duration: c.Duration("duration")}
-	if plan.agents == 0 {
-		plan.agents = plan.clients
-	}
-	return plan, plan.check()
+// benchPlanOf reads the flags, which [benchPlan.check] then checks.
+func benchPlanOf(c *cli.Context) benchPlan {
+	return benchPlan{clients: c.Int("clients"), agents: cmp.Or(c.Int("agents"), c.Int("clients")), size: c.Int("size"), duration: c.Duration("duration")}
 }
 
 func (plan benchPlan) check() error {
@@ -74,128 +70,53 @@ func (plan benchPlan) check() error {
 	return nil
 }
 
-// worker is one client of a benchmark: operate does one call, the nth, on one
-// of its own agents.
-type worker struct {
-	agents  []*client.Agent
-	state   []byte
-	operate func(ctx context.Context, w *worker, n int) error
-
-	latencies *histogram.Histogram // of all workers
-	errors    int
-	lastError error
+// connectionsFor returns how many connections so many clients share.
+func connectionsFor(clients int) int {
+	return (clients + clientsPerConnection - 1) / clientsPerConnection
 }
 
-// loop calls operate until ctx ends and counts from measureFrom on.
-func (w *worker) loop(ctx context.Context, measureFrom time.Time) {
-	for n := 0; ctx.Err() == nil; n++ {
-		start := time.Now()
-		err := w.operate(ctx, w, n)
-		if ctx.Err() != nil {
-			return // cut off by the end of the benchmark, not by the cluster
-		}
-		switch {
-		case start.Before(measureFrom):
-		case err != nil:
-			w.errors++
-			w.lastError = err
-		default:
-			w.latencies.Add(time.Since(start))
-		}
-	}
-}
-
-// runBench runs a benchmark and prints its result. prepare runs once an agent
-// before the clock does; it may be nil.
-func (p *program) runBench(c *cli.Context, prepare, operate func(context.Context, *worker, int) error) error {
-	plan, err := benchPlanOf(c)
+// withBench makes n connections, waits until the cluster is ready, and runs a benchmark. adjust
+// changes the configuration of the connections, and may be nil.
+func withBench(c *cli.Context, n int, adjust func(*client.Config), run func([]*client.Client) error) error {
+	cfg, err := clientConfig(c, endpoints(c))
 	if err != nil {
 		return err
 	}
-	connections, err := benchConnections(c, plan.clients)
-	if err != nil {
+	if adjust != nil {
+		adjust(&cfg)
+	}
+	conns := make([]*client.Client, n)
+	for i := range conns {
+		if conns[i], err = client.Dial(cfg); err != nil {
+			return err
+		}
+		defer func() { _ = conns[i].Close() }()
+	}
+	if err := timed(c, conns[0].Ready); err != nil {
 		return err
 	}
-	defer func() {
-		for _, conn := range connections {
-			_ = conn.Close()
-		}
-	}()
-	if err := benchReady(c, connections[0]); err != nil {
-		return err
-	}
-	var latencies histogram.Histogram
-	workers := newWorkers(plan, connections, &latencies, operate)
-	if prepare != nil {
-		if err := prepareAll(c.Context, workers, prepare); err != nil {
-			return explain(err, endpoints(c))
-		}
-	}
-	begin := time.Now().Add(benchWarmUp)
-	ctx, cancel := context.WithDeadline(c.Context, begin.Add(plan.duration))
-	defer cancel()
-	var group sync.WaitGroup
-	for _, w := range workers {
-		group.Go(func() { w.loop(ctx, begin) })
-	}
-	group.Wait()
-	return p.printBench(c, summarise(plan, workers, &latencies, time.Since(begin)), workers)
+	return explain(run(conns), endpoints(c))
 }
 
-func benchConnections(c *cli.Context, clients int) ([]*client.Client, error) {
-	connections := make([]*client.Client, (clients+clientsPerConnection-1)/clientsPerConnection)
-	for i := range connections {
-		conn, err := dial(c, endpoints(c))
-		if err != nil {
-			return nil, err
-		}
-		connections[i] = conn
-	}
-	return connections, nil
-}
-
-func benchReady(c *cli.Context, conn *client.Client) error {
-	ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout))
-	defer cancel()
-	return explain(conn.Ready(ctx), endpoints(c))
-}
-
-// newWorkers makes the workers with agents and a state of their own. Names
-// hold a random part, so that every run starts with agents that are not there.
-func newWorkers(plan benchPlan, connections []*client.Client, latencies *histogram.Histogram,
-	operate func(context.Context, *worker, int) error,
-) []*worker {
+// benchNames returns the names of n agents or locks that no earlier run has used.
+func benchNames(n int) (prefix string, names []string) {
 	nonce := hawser.NewNonce()
-	workers := make([]*worker, plan.clients)
-	for i := range workers {
-		w := &worker{state: make([]byte, plan.size), operate: operate, latencies: latencies}
-		_, _ = rand.Read(w.state) // documented never to fail
-		for a := i; a < plan.agents; a += plan.clients {
-			w.agents = append(w.agents, connections[i%len(connections)].Agent(fmt.Sprintf("bench/%x/%d", nonce[:4], a)))
-		}
-		workers[i] = w
+	prefix = fmt.Sprintf("bench/%x", nonce[:4])
+	for i := range n {
+		names = append(names, fmt.Sprintf("%s/%d", prefix, i))
 	}
-	return workers
+	return prefix, names
 }
 
-// prepareAll prepares every agent, all workers at a time.
-func prepareAll(ctx context.Context, workers []*worker, prepare func(context.Context, *worker, int) error) error {
-	errs := make([]error, len(workers))
-	var group sync.WaitGroup
-	for i, w := range workers {
-		group.Go(func() {
-			for n := range w.agents {
-				if errs[i] = prepare(ctx, w, n); errs[i] != nil {
-					return
-				}
-			}
-		})
-	}
-	group.Wait()
-	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
-		return errs[i]
-	}
-	return nil
+// measure has the plan's clients repeat a call during the warm-up and the plan's duration.
+func (plan benchPlan) measure(ctx context.Context, call load.Call) benchResult {
+	return plan.measureDuring(ctx, call, func() { sleep.For(ctx, plan.duration) })
+}
+
+// measureDuring has the plan's clients repeat a call during the warm-up, and then until during returns.
+func (plan benchPlan) measureDuring(ctx context.Context, call load.Call, during func()) benchResult {
+	var calls load.Tally
+	return summarise(plan, &calls, calls.Run(ctx, plan.clients, call, benchWarmUp, during))
 }
 
 // benchResult is the result as JSON. Keys are stable: add, never rename.
@@ -206,54 +127,36 @@ type benchResult struct {
 	DurationS float64 `json:"duration_s"`
 	Ops       uint64  `json:"ops"`
 	OpsS      float64 `json:"ops_s"`
-	P50       float64 `json:"p50_ms"`
-	P95       float64 `json:"p95_ms"`
-	P99       float64 `json:"p99_ms"`
-	Max       float64 `json:"max_ms"`
-	Errors    int     `json:"errors"`
+	load.Times
+	P95    float64 `json:"p95_ms"`
+	Errors uint64  `json:"errors"`
+	// failure is nil unless no operation succeeded.
+	failure error
 }
 
-func summarise(plan benchPlan, workers []*worker, latencies *histogram.Histogram, took time.Duration) benchResult {
-	ms := func(d time.Duration) float64 { return round(float64(d) / float64(time.Millisecond)) }
+func summarise(plan benchPlan, calls *load.Tally, took time.Duration) benchResult {
 	r := benchResult{
-		Clients: plan.clients, Agents: plan.agents, Size: plan.size, DurationS: round(max(0, took.Seconds())),
-		Ops: latencies.Count(),
-		P50: ms(latencies.Quantile(0.5)), P95: ms(latencies.Quantile(0.95)), P99: ms(latencies.Quantile(0.99)), Max: ms(latencies.Quantile(1)),
+		Clients: plan.clients, Agents: plan.agents, Size: plan.size, DurationS: load.Round(took.Seconds()),
+		Ops: calls.Count(), OpsS: load.PerSecond(calls.Count(), took),
+		Times: calls.Times(), P95: load.Millis(calls.Quantile(0.95)), Errors: calls.Failed(),
 	}
-	for _, w := range workers {
-		r.Errors += w.errors
-	}
-	if took > 0 {
-		r.OpsS = round(float64(r.Ops) / took.Seconds())
+	switch {
+	case r.Ops == 0 && r.Errors > 0:
+		r.failure = fmt.Errorf("no operation succeeded: %w", calls.Err())
+	case r.Ops == 0:
+		r.failure = errors.New("no operation ended within the duration")
 	}
 	return r
 }
 
-// round keeps three decimals.
-func round(x float64) float64 { return math.Round(x*1000) / 1000 }
+func millisText(ms float64) string { return fmt.Sprintf("%.3f ms", ms) }
 
-func (p *program) printBench(c *cli.Context, r benchResult, workers []*worker) error {
-	var err error
+func (p *program) printBench(c *cli.Context, r benchResult) error {
 	if wantsJSON(c) {
-		err = p.writeJSON(r)
-	} else {
-		ms := func(x float64) string { return fmt.Sprintf("%.3f ms", x) }
-		err = fields(p.stdout, "clients", fmt.Sprint(r.Clients), "agents", fmt.Sprint(r.Agents), "size", fmt.Sprint(r.Size),
-			"duration", fmt.Sprintf("%.1f s", r.DurationS), "operations", fmt.Sprint(r.Ops), "per second", fmt.Sprintf("%.0f", r.OpsS),
-			"p50", ms(r.P50), "p95", ms(r.P95), "p99", ms(r.P99), "max", ms(r.Max), "errors", fmt.Sprint(r.Errors))
+		return errors.Join(p.writeJSON(r), r.failure)
 	}
-	return withCause(err, r.Ops, workers, endpoints(c))
-}
-
-// withCause adds to err why no operation succeeded, if none did.
-func withCause(err error, succeeded uint64, workers []*worker, endpoints []string) error {
-	if succeeded > 0 {
-		return err
-	}
-	for _, w := range workers {
-		if w.lastError != nil {
-			return errors.Join(err, explain(fmt.Errorf("no operation succeeded: %w", w.lastError), endpoints))
-		}
-	}
-	return errors.Join(err, errors.New("no operation ended within the duration"))
+	err := fields(p.stdout, "clients", fmt.Sprint(r.Clients), "agents", fmt.Sprint(r.Agents), "size", fmt.Sprint(r.Size),
+		"duration", fmt.Sprintf("%.1f s", r.DurationS), "operations", fmt.Sprint(r.Ops), "per second", fmt.Sprintf("%.0f", r.OpsS),
+		"p50", millisText(r.P50), "p95", millisText(r.P95), "p99", millisText(r.P99), "max", millisText(r.Max), "errors", fmt.Sprint(r.Errors))
+	return errors.Join(err, r.failure)
 }

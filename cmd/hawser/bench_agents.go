@@ -6,13 +6,14 @@ package main
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 func (p *program) benchAgents() *cli.Command {
@@ -45,18 +46,12 @@ type agentsResult struct {
 	ClaimedPerS float64 `json:"claimed_per_s"`
 	ReportsPerS float64 `json:"reports_per_s"`
 	Lost        int     `json:"lost"`
-	// How the leader judges them in the end; Stale are those of which the newest report
-	// is older than 3 s.
+	// States counts the agents by their health at the end. Stale counts the agents whose newest
+	// report is older than 3 s.
 	States map[string]int `json:"states"`
 	Stale  int            `json:"stale"`
 	// Nodes is what the reports cost.
 	Nodes []nodeCores `json:"nodes"`
-}
-
-// reporting is one agent of the benchmark.
-type reporting struct {
-	claim    *client.Claim
-	reporter client.Reporter
 }
 
 func (p *program) runBenchAgents(c *cli.Context) error {
@@ -65,82 +60,49 @@ func (p *program) runBenchAgents(c *cli.Context) error {
 		return usageErrorf("--agents %d, --clients %d, --duration %s: up to %d agents, of as many clients at most, for up to %s",
 			n, clients, d, maxBenchAgents, maxBenchDuration)
 	}
-	connections, err := benchConnections(c, clients*clientsPerConnection)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		for _, conn := range connections {
-			_ = conn.Close()
+	return withBench(c, clients, nil, func(conns []*client.Client) error {
+		ttl, reporters := c.Duration(flagTTL), make([]client.Reporter, n)
+		prefix, names := benchNames(n)
+		claims, rate, err := acquireAll(c.Context, n, func(i int) (*client.Claim, error) {
+			return conns[i%clients].Agent(names[i]).Claim(c.Context, client.TTL(ttl), client.Reports(&reporters[i]))
+		})
+		if err != nil {
+			return err
 		}
-	}()
-	if err := benchReady(c, connections[0]); err != nil {
-		return err
-	}
-	agents := make([]reporting, n)
-	prefix := fmt.Sprintf("bench/%x", hawser.NewNonce())
-	begin := time.Now()
-	err = each(n, func(i int) (err error) {
-		a := &agents[i]
-		a.claim, err = connections[i%clients].Agent(prefix+"/"+strconv.Itoa(i)).Claim(c.Context, client.TTL(c.Duration(flagTTL)), client.Reports(&a.reporter))
+		r := agentsResult{Agents: n, Clients: clients, TTL: ttl.Seconds(), DurationS: d.Seconds(), ClaimedPerS: rate, States: map[string]int{}}
+		if r.Nodes, err = coresDuring(c.Context, conns[0], func() { r.ReportsPerS = report(c.Context, reporters, d) }); err != nil {
+			return err
+		}
+		if err := r.countStates(c.Context, conns[0], prefix); err != nil {
+			return err
+		}
+		if r.Lost, err = releaseAll(c.Context, claims); err != nil {
+			return err
+		}
+		if wantsJSON(c) {
+			return p.writeJSON(r)
+		}
+		_, err = fmt.Fprintf(p.stdout, "%d agents of %d clients, claimed %.0f a second, reported %.0f times a second for %g s, %d lost, %d stale, judged %v\ncores used: %s\n",
+			r.Agents, r.Clients, r.ClaimedPerS, r.ReportsPerS, r.DurationS, r.Lost, r.Stale, r.States, coresText(r.Nodes))
 		return err
 	})
-	if err != nil {
-		return explain(err, endpoints(c))
-	}
-	r := agentsResult{
-		Agents: n, Clients: clients, TTL: c.Duration(flagTTL).Seconds(), DurationS: d.Seconds(),
-		ClaimedPerS: round(float64(n) / time.Since(begin).Seconds()), States: map[string]int{},
-	}
-	processors, err := startProcessorClock(c.Context, connections[0])
-	if err != nil {
-		return explain(err, endpoints(c))
-	}
-	r.ReportsPerS = report(c.Context, agents, d)
-	if r.Nodes, err = processors.stop(c.Context, connections[0]); err != nil {
-		return explain(err, endpoints(c))
-	}
-	if err := r.judged(c.Context, connections[0], prefix); err != nil {
-		return explain(err, endpoints(c))
-	}
-	for i := range agents {
-		if agents[i].claim.Err() != nil {
-			r.Lost++
-		}
-	}
-	ctx := context.WithoutCancel(c.Context)
-	if err := each(n, func(i int) error { return agents[i].claim.Release(ctx) }); err != nil {
-		return explain(err, endpoints(c))
-	}
-	if wantsJSON(c) {
-		return p.writeJSON(r)
-	}
-	_, err = fmt.Fprintf(p.stdout, "%d agents of %d clients, claimed %.0f a second, reported %.0f times a second for %g s, %d lost, %d stale, judged %v\ncores used: %s\n",
-		r.Agents, r.Clients, r.ClaimedPerS, r.ReportsPerS, r.DurationS, r.Lost, r.Stale, r.States, coresText(r.Nodes))
-	return err
 }
 
-// report reports for all agents every second, and returns how many reports that were in
-// a second.
-func report(ctx context.Context, agents []reporting, d time.Duration) float64 {
-	begin, reports := time.Now(), 0
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
-	for step := uint64(1); time.Since(begin) < d && ctx.Err() == nil; step++ {
-		for i := range agents {
-			agents[i].reporter.Set(hawser.HealthReport{Steps: step, Limit: time.Minute})
+// report has every reporter report a step each second for the time d. It returns the reports per second.
+func report(ctx context.Context, reporters []client.Reporter, d time.Duration) float64 {
+	begin, steps := time.Now(), 0
+	for time.Since(begin) < d && ctx.Err() == nil {
+		steps++
+		for i := range reporters {
+			reporters[i].Set(hawser.HealthReport{Steps: uint64(steps), Limit: time.Minute})
 		}
-		reports += len(agents)
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, time.Duration(steps)*time.Second-time.Since(begin))
 	}
-	return round(float64(reports) / time.Since(begin).Seconds())
+	return load.PerSecond(steps*len(reporters), time.Since(begin))
 }
 
-// judged asks how the leader judges them.
-func (r *agentsResult) judged(ctx context.Context, conn *client.Client, prefix string) error {
+// countStates fills States and Stale from the leader's list of the agents below prefix.
+func (r *agentsResult) countStates(ctx context.Context, conn *client.Client, prefix string) error {
 	for h, err := range conn.Health(ctx, prefix) {
 		if err != nil {
 			return err

@@ -6,13 +6,13 @@ package main
 import (
 	"context"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 func (p *program) benchLeases() *cli.Command {
@@ -40,90 +40,56 @@ type leasesResult struct {
 	TTL       float64 `json:"ttl_s"`
 	DurationS float64 `json:"duration_s"`
 	TakenPerS float64 `json:"taken_per_s"`
-	Lost      int64   `json:"lost"`
+	Lost      int     `json:"lost"`
 	// Nodes is what the renewals cost.
 	Nodes []nodeCores `json:"nodes"`
 }
 
-// takers is how many locks are taken at a time.
-const takers = 128
-
 func (p *program) runBenchLeases(c *cli.Context) error {
-	n := c.Int("leases")
-	if n < 1 || c.Duration("duration") <= 0 {
-		return usageErrorf("--leases %d, --duration %s: must be positive", n, c.Duration("duration"))
+	n, ttl, d := c.Int("leases"), c.Duration(flagTTL), c.Duration("duration")
+	if n < 1 || d <= 0 {
+		return usageErrorf("--leases %d, --duration %s: must be positive", n, d)
 	}
-	conn, err := dial(c, endpoints(c))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }()
-	if err := benchReady(c, conn); err != nil {
-		return err
-	}
-	begin := time.Now()
-	locks := make([]*client.Lock, n)
-	err = each(n, func(i int) (err error) {
-		locks[i], err = conn.Lock(c.Context, fmt.Sprintf("bench/%d-%d", begin.UnixNano(), i), client.TTL(c.Duration(flagTTL)))
+	return withBench(c, 1, nil, func(conns []*client.Client) error {
+		r := leasesResult{Leases: n, TTL: ttl.Seconds(), DurationS: d.Seconds()}
+		_, names := benchNames(n)
+		locks, rate, err := acquireAll(c.Context, n, func(i int) (*client.Lock, error) { return conns[0].Lock(c.Context, names[i], client.TTL(ttl)) })
+		if err != nil {
+			return err
+		}
+		r.TakenPerS = rate
+		if r.Nodes, err = coresDuring(c.Context, conns[0], func() { sleep.For(c.Context, d) }); err != nil {
+			return err
+		}
+		if r.Lost, err = releaseAll(c.Context, locks); err != nil {
+			return err
+		}
+		if wantsJSON(c) {
+			return p.writeJSON(r)
+		}
+		_, err = fmt.Fprintf(p.stdout, "%d leases of %g s, taken %.0f a second, held for %g s, %d lost\ncores used: %s\n",
+			r.Leases, r.TTL, r.TakenPerS, r.DurationS, r.Lost, coresText(r.Nodes))
 		return err
 	})
-	if err != nil {
-		return explain(err, endpoints(c))
-	}
-	r := leasesResult{
-		Leases: n, TTL: c.Duration(flagTTL).Seconds(), DurationS: c.Duration("duration").Seconds(),
-		TakenPerS: round(float64(n) / time.Since(begin).Seconds()),
-	}
-	processors, err := startProcessorClock(c.Context, conn)
-	if err != nil {
-		return explain(err, endpoints(c))
-	}
-	select {
-	case <-c.Done():
-	case <-time.After(c.Duration("duration")):
-	}
-	ctx := context.WithoutCancel(c.Context)
-	if r.Nodes, err = processors.stop(ctx, conn); err != nil {
-		return explain(err, endpoints(c))
-	}
-	for _, l := range locks {
-		if l.Err() != nil {
-			r.Lost++
-		}
-	}
-	if err := each(n, func(i int) error { return locks[i].Release(ctx) }); err != nil {
-		return explain(err, endpoints(c))
-	}
-	if wantsJSON(c) {
-		return p.writeJSON(r)
-	}
-	_, err = fmt.Fprintf(p.stdout, "%d leases of %g s, taken %.0f a second, held for %g s, %d lost\ncores used: %s\n",
-		r.Leases, r.TTL, r.TakenPerS, r.DurationS, r.Lost, coresText(r.Nodes))
-	return err
 }
 
-// each calls f with the numbers below n, some at a time, and returns an error of
-// one.
-func each(n int, f func(int) error) error {
-	var next atomic.Int64
-	var failed atomic.Pointer[error]
-	var group sync.WaitGroup
-	for range min(n, takers) {
-		group.Go(func() {
-			for failed.Load() == nil {
-				i := int(next.Add(1)) - 1
-				if i >= n {
-					return
-				}
-				if err := f(i); err != nil {
-					failed.Store(&err)
-				}
-			}
-		})
+// acquireAll acquires n claims or locks, and also returns how many it got in a second.
+func acquireAll[H held](ctx context.Context, n int, acquire func(i int) (H, error)) (all []H, perSecond float64, err error) {
+	all, begin := make([]H, n), time.Now()
+	err = load.Each(ctx, n, benchAtOnce, func(i int) (err error) {
+		all[i], err = acquire(i)
+		return err
+	})
+	return all, load.PerSecond(n, time.Since(begin)), err
+}
+
+// releaseAll releases claims or locks, even after ctx has ended. It returns how many were lost before.
+func releaseAll[H held](ctx context.Context, all []H) (lost int, err error) {
+	for _, h := range all {
+		if h.Err() != nil {
+			lost++
+		}
 	}
-	group.Wait()
-	if err := failed.Load(); err != nil {
-		return *err
-	}
-	return nil
+	ctx = context.WithoutCancel(ctx)
+	return lost, load.Each(ctx, len(all), benchAtOnce, func(i int) error { return all[i].Release(ctx) })
 }

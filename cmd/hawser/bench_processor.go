@@ -4,18 +4,17 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/procs"
 )
 
 // nodeCores is how much processor time a node's process used during a measurement.
@@ -27,47 +26,29 @@ type nodeCores struct {
 	Cores *float64 `json:"cores"`
 }
 
-// processorClock knows what the nodes' processes had used at a moment.
-type processorClock struct {
-	at   time.Time
-	used map[string]float64 // seconds, by the node's ID
-}
+// metricsTime bounds a request for the metrics of one node.
+const metricsTime = 2 * time.Second
 
-// metricsTime bounds the question to one node, maxMetrics what is read of its answer.
-const (
-	metricsTime = 2 * time.Second
-	maxMetrics  = 4 << 20
-)
-
-// startProcessorClock asks the nodes what they have used up to now.
-func startProcessorClock(ctx context.Context, conn *client.Client) (processorClock, error) {
-	s, err := conn.Cluster().Status(ctx)
-	if err != nil {
-		return processorClock{}, err
-	}
-	c := processorClock{at: time.Now(), used: map[string]float64{}}
-	for _, m := range s.Members {
-		if used, err := processorSeconds(ctx, m.HTTPAddress); err == nil {
-			c.used[m.ID] = used
-		}
-	}
-	return c, nil
-}
-
-// stop returns what they have used since.
-func (c processorClock) stop(ctx context.Context, conn *client.Client) ([]nodeCores, error) {
+// coresDuring returns how many cores each node used while during ran. If ctx ends, during should
+// return early, and coresDuring still reports.
+func coresDuring(ctx context.Context, conn *client.Client, during func()) ([]nodeCores, error) {
 	s, err := conn.Cluster().Status(ctx)
 	if err != nil {
 		return nil, err
 	}
-	elapsed := time.Since(c.at).Seconds()
+	begin, before := time.Now(), processorSeconds(ctx, s.Members)
+	during()
+	ctx = context.WithoutCancel(ctx)
+	if s, err = conn.Cluster().Status(ctx); err != nil {
+		return nil, err
+	}
+	elapsed, after := time.Since(begin).Seconds(), processorSeconds(ctx, s.Members)
 	var nodes []nodeCores
 	for _, m := range s.Members {
 		n := nodeCores{Node: m.Name, Leader: m.ID == s.Leader}
-		before, known := c.used[m.ID]
-		if used, err := processorSeconds(ctx, m.HTTPAddress); err == nil && known && used >= before {
-			cores := round((used - before) / elapsed)
-			n.Cores = &cores
+		first, hasFirst := before[m.ID]
+		if last, hasLast := after[m.ID]; hasFirst && hasLast && last >= first {
+			n.Cores = new(load.Round((last - first) / elapsed))
 		}
 		nodes = append(nodes, n)
 	}
@@ -75,25 +56,16 @@ func (c processorClock) stop(ctx context.Context, conn *client.Client) ([]nodeCo
 	return nodes, nil
 }
 
-// processorSeconds returns what the process at an HTTP address has used since its start.
-func processorSeconds(ctx context.Context, address string) (float64, error) {
-	ctx, cancel := context.WithTimeout(ctx, metricsTime)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", http.NoBody)
-	if err != nil {
-		return 0, err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	for lines := bufio.NewScanner(io.LimitReader(resp.Body, maxMetrics)); lines.Scan(); {
-		if value, ok := strings.CutPrefix(lines.Text(), "process_cpu_seconds_total "); ok {
-			return strconv.ParseFloat(value, 64)
+// processorSeconds returns the processor time of each member's process, by the member's id. It
+// leaves out the members whose metrics it cannot read.
+func processorSeconds(ctx context.Context, members []client.Member) map[string]float64 {
+	used := map[string]float64{}
+	for _, m := range members {
+		if seconds, err := procs.Metric(ctx, &http.Client{Timeout: metricsTime}, m.HTTPAddress, "process_cpu_seconds_total"); err == nil {
+			used[m.ID] = seconds
 		}
 	}
-	return 0, fmt.Errorf("%s tells no processor time", address)
+	return used
 }
 
 // coresText is "n1 (leader) 0.14, n2 0.05, n3 not known".

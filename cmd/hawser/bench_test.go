@@ -4,24 +4,37 @@
 package main
 
 import (
+	"errors"
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/histogram"
+	"github.com/hawserdb/hawser/internal/load"
 )
 
 // Claim: the result has the documented keys' meaning: operations of the
 // measured time per second, errors summed.
 func TestSummarise(t *testing.T) {
-	var h histogram.Histogram
+	var calls load.Tally
 	for range 10 {
-		h.Add(2 * time.Millisecond)
+		calls.Add(2 * time.Millisecond)
 	}
-	workers := []*worker{{errors: 1}, {errors: 2}}
-	got := summarise(benchPlan{clients: 2, agents: 4, size: 8}, workers, &h, 5*time.Second)
-	want := benchResult{Clients: 2, Agents: 4, Size: 8, DurationS: 5, Ops: 10, OpsS: 2, P50: 2, P95: 2, P99: 2, Max: 2, Errors: 3}
+	for range 3 {
+		calls.Fail(errors.New("refused"))
+	}
+	got := summarise(benchPlan{clients: 2, agents: 4, size: 8}, &calls, 5*time.Second)
+	want := benchResult{Clients: 2, Agents: 4, Size: 8, DurationS: 5, Ops: 10, OpsS: 2, Times: load.Times{P50: 2, P99: 2, Max: 2}, P95: 2, Errors: 3}
 	if got != want {
 		t.Errorf("%+v, want %+v", got, want)
+	}
+}
+
+// Claim: "bench large" works with a large state of any size that it accepts, also below 4 KiB.
+func TestBench_LargeOfOneByte(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, 1)
+	out := f.want(t, codeOK, "", "bench", "large", "--large-size", "1", "--clients", "1", "--duration", "10ms", "-o", "json").stdout
+	if r := decode[largeResult](t, out); r.LargeSaves == 0 || r.Errors != 0 {
+		t.Errorf("%+v", r)
 	}
 }
 

@@ -5,22 +5,19 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/urfave/cli/v2"
 	"google.golang.org/grpc"
 
-	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/histogram"
+	"github.com/hawserdb/hawser/internal/load"
 	"github.com/hawserdb/hawser/internal/trace"
 )
 
@@ -68,15 +65,19 @@ func (p *program) runBenchTrace(c *cli.Context) error {
 		return err
 	}
 	t := &traceBench{histories: histories}
-	if err := t.dial(c); err != nil {
-		return err
-	}
-	defer func() { _ = t.conn.Close() }()
-	result, err := t.run(c, agents)
-	if err != nil {
-		return explain(err, endpoints(c))
-	}
-	return p.printTrace(wantsJSON(c), result)
+	return withBench(c, 1, func(cfg *client.Config) {
+		if c.Bool("keyframes") {
+			cfg.MaxCachedBytes = -1
+		}
+		cfg.DialOptions = []grpc.DialOption{grpc.WithContextDialer(t.connect)}
+	}, func(conns []*client.Client) error {
+		t.conn = conns[0]
+		result, err := t.run(c, agents)
+		if err != nil {
+			return err
+		}
+		return p.printTrace(wantsJSON(c), result)
+	})
 }
 
 // traceHistories loads or makes the histories, whole: making them must not
@@ -136,29 +137,17 @@ type traceBench struct {
 	conn      *client.Client
 	sent      atomic.Int64 // bytes written to connections
 
-	latencies    histogram.Histogram
-	saves        atomic.Int64
+	saves        load.Tally
 	contentBytes atomic.Int64
 }
 
-// dial connects in a way that counts what is sent.
-func (t *traceBench) dial(c *cli.Context) error {
-	cfg, err := clientConfig(c, endpoints(c))
+// connect opens a connection that counts the bytes sent.
+func (t *traceBench) connect(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if c.Bool("keyframes") {
-		cfg.MaxCachedBytes = -1
-	}
-	cfg.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
-		if err != nil {
-			return nil, err
-		}
-		return &countedConn{Conn: conn, sent: &t.sent}, nil
-	})}
-	t.conn, err = client.Dial(cfg)
-	return err
+	return &countedConn{Conn: conn, sent: &t.sent}, nil
 }
 
 // countedConn counts what is written to a connection.
@@ -175,28 +164,19 @@ func (c *countedConn) Write(b []byte) (int, error) {
 }
 
 func (t *traceBench) run(c *cli.Context, agents int) (traceResult, error) {
-	ctx := c.Context
-	if err := benchReady(c, t.conn); err != nil {
-		return traceResult{}, err
-	}
 	before, err := t.disks(c)
 	if err != nil {
 		return traceResult{}, err
 	}
-	nonce := hawser.NewNonce()
-	errs := make([]error, agents)
+	_, names := benchNames(agents)
 	begin, sentBefore := time.Now(), t.sent.Load()
-	var group sync.WaitGroup
-	for i := range agents {
-		group.Go(func() {
-			errs[i] = t.agent(ctx, t.conn.Agent(fmt.Sprintf("bench/trace-%x/%d", nonce[:4], i)), t.histories[i%len(t.histories)])
-		})
-	}
-	group.Wait()
-	took, sent := time.Since(begin), t.sent.Load()-sentBefore
-	if err := errors.Join(errs...); err != nil {
+	err = load.Each(c.Context, agents, agents, func(i int) error {
+		return t.agent(c.Context, t.conn.Agent(names[i]), t.histories[i%len(t.histories)])
+	})
+	if err != nil {
 		return traceResult{}, err
 	}
+	took, sent := time.Since(begin), t.sent.Load()-sentBefore
 	after, err := t.disks(c)
 	if err != nil {
 		return traceResult{}, err
@@ -204,7 +184,7 @@ func (t *traceBench) run(c *cli.Context, agents int) (traceResult, error) {
 	return t.summarise(agents, took, sent, before, after), nil
 }
 
-// agent saves a history step by step, then looks at what a stranger restores.
+// agent saves a history step by step, then restores the head with a new handle and compares it.
 func (t *traceBench) agent(ctx context.Context, a *client.Agent, history [][]byte) error {
 	for i, state := range history {
 		start := time.Now()
@@ -212,11 +192,10 @@ func (t *traceBench) agent(ctx context.Context, a *client.Agent, history [][]byt
 		if err != nil {
 			return fmt.Errorf("step %d: %w", i+1, err)
 		}
-		t.latencies.Add(time.Since(start))
+		t.saves.Note(start, nil)
 		if v.Number != uint64(i+1) {
 			return fmt.Errorf("step %d of %s was saved as version %d", i+1, a.ID(), v.Number)
 		}
-		t.saves.Add(1)
 		t.contentBytes.Add(int64(len(state)))
 	}
 	restored, err := t.conn.Agent(a.ID().Name).Restore(ctx)

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/load"
 )
 
 // compactBudget is what compacting one node may take.
@@ -53,12 +54,10 @@ func compactNode(c *cli.Context, address string) (client.Disk, error) {
 type traceResult struct {
 	Agents    int     `json:"agents"`
 	Histories int     `json:"histories"`
-	Saves     int64   `json:"saves"`
+	Saves     uint64  `json:"saves"`
 	DurationS float64 `json:"duration_s"`
 	SavesS    float64 `json:"saves_s"`
-	P50       float64 `json:"p50_ms"`
-	P99       float64 `json:"p99_ms"`
-	Max       float64 `json:"max_ms"`
+	load.Times
 	// ContentBytes is what the agents saved; SentBytes what the client wrote to
 	// its connections for it; EngineBytes and LogBytes what one node has more
 	// on disk, after compaction, and has appended to its log.
@@ -71,19 +70,17 @@ type traceResult struct {
 }
 
 func (t *traceBench) summarise(agents int, took time.Duration, sent int64, before, after client.Disk) traceResult {
-	ms := func(d time.Duration) float64 { return round(float64(d) / float64(time.Millisecond)) }
 	r := traceResult{
-		Agents: agents, Histories: len(t.histories), Saves: t.saves.Load(), DurationS: round(took.Seconds()),
-		SavesS: round(float64(t.saves.Load()) / took.Seconds()),
-		P50:    ms(t.latencies.Quantile(0.5)), P99: ms(t.latencies.Quantile(0.99)), Max: ms(t.latencies.Quantile(1)),
+		Agents: agents, Histories: len(t.histories), Saves: t.saves.Count(), DurationS: load.Round(took.Seconds()),
+		SavesS: load.PerSecond(t.saves.Count(), took), Times: t.saves.Times(),
 		ContentBytes: t.contentBytes.Load(), SentBytes: sent,
 		EngineBytes: after.Engine - before.Engine, LogBytes: after.LogAppended - before.LogAppended,
 	}
 	if r.SentBytes > 0 {
-		r.ContentPerSent = round(float64(r.ContentBytes) / float64(r.SentBytes))
+		r.ContentPerSent = load.Round(float64(r.ContentBytes) / float64(r.SentBytes))
 	}
 	if r.EngineBytes > 0 {
-		r.ContentPerEngine = round(float64(r.ContentBytes) / float64(r.EngineBytes))
+		r.ContentPerEngine = load.Round(float64(r.ContentBytes) / float64(r.EngineBytes))
 	}
 	return r
 }
@@ -92,13 +89,12 @@ func (p *program) printTrace(asJSON bool, r traceResult) error {
 	if asJSON {
 		return p.writeJSON(r)
 	}
-	ms := func(x float64) string { return fmt.Sprintf("%.3f ms", x) }
 	share := func(n int64, ratio float64) string {
 		return fmt.Sprintf("%.2f MB (1/%.0f of the content)", float64(n)/1e6, ratio)
 	}
 	return fields(p.stdout, "agents", fmt.Sprint(r.Agents), "histories", fmt.Sprint(r.Histories), "saves", fmt.Sprint(r.Saves),
 		"duration", fmt.Sprintf("%.1f s", r.DurationS), "per second", fmt.Sprintf("%.0f", r.SavesS),
-		"p50", ms(r.P50), "p99", ms(r.P99), "max", ms(r.Max),
+		"p50", millisText(r.P50), "p99", millisText(r.P99), "max", millisText(r.Max),
 		"content", fmt.Sprintf("%.1f MB", float64(r.ContentBytes)/1e6),
 		"sent", share(r.SentBytes, r.ContentPerSent), "engine", share(r.EngineBytes, r.ContentPerEngine),
 		"log", fmt.Sprintf("%.1f MB", float64(r.LogBytes)/1e6))

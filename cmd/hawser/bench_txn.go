@@ -6,16 +6,13 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
-	"sync"
-	"time"
 
 	"github.com/urfave/cli/v2"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/histogram"
 )
 
 func (p *program) benchTxn() *cli.Command {
@@ -28,69 +25,14 @@ random, and wait for the decision.
 Example:
    hawser bench txn --participants 2 --clients 4 --agents 8 \
       --duration 1s -o json`,
-		Flags: append(benchFlags(), &cli.IntFlag{Name: "participants", Value: 2, Usage: "let `N` agents take part in each"}),
-		Action: func(c *cli.Context) error {
-			return p.runBenchTxn(c)
-		},
+		Flags:  append(benchFlags(), &cli.IntFlag{Name: "participants", Value: 2, Usage: "let `N` agents take part in each"}),
+		Action: p.runBenchTxn,
 	}
-}
-
-// cast are agents that this process owns, and that take part in transactions.
-type cast struct {
-	conn     *client.Client
-	names    []string
-	attended sync.WaitGroup
-	failures chan error // capacity 1: the first counts
-}
-
-// newCast claims so many agents and has them vote yes.
-func newCast(ctx context.Context, connections []*client.Client, agents, size int) (*cast, error) {
-	w := &cast{conn: connections[0], failures: make(chan error, 1)}
-	nonce := hawser.NewNonce()
-	for i := range agents {
-		w.names = append(w.names, fmt.Sprintf("bench/%x/%d", nonce[:4], i))
-	}
-	err := each(agents, func(i int) error {
-		own, err := connections[i%len(connections)].Agent(w.names[i]).Claim(ctx)
-		if err != nil {
-			return err
-		}
-		state := make([]byte, size)
-		rng := rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)})
-		w.attended.Go(func() {
-			err := own.Participate(ctx, client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) {
-				_, _ = rng.Read(state) // documented never to fail
-				return state, nil
-			}})
-			if ctx.Err() == nil {
-				select {
-				case w.failures <- err:
-				default:
-				}
-			}
-		})
-		return nil
-	})
-	return w, err
-}
-
-// pick returns n agents, none twice.
-func (w *cast) pick(n int) []client.TxnTask {
-	tasks := make([]client.TxnTask, 0, n)
-	chosen := make(map[int]bool, n)
-	for len(tasks) < n {
-		if i := rand.IntN(len(w.names)); !chosen[i] {
-			chosen[i] = true
-			tasks = append(tasks, client.TxnTask{Agent: w.names[i]})
-		}
-	}
-	return tasks
 }
 
 func (p *program) runBenchTxn(c *cli.Context) error {
-	plan := benchPlan{clients: c.Int("clients"), agents: c.Int("agents"), size: c.Int("size"), duration: c.Duration("duration")}
-	participants := c.Int("participants")
-	if plan.agents == 0 {
+	plan, participants := benchPlanOf(c), c.Int("participants")
+	if c.Int("agents") == 0 {
 		plan.agents = max(plan.clients, participants)
 	}
 	check := plan
@@ -101,46 +43,51 @@ func (p *program) runBenchTxn(c *cli.Context) error {
 	if participants < 1 || participants > min(plan.agents, hawser.MaxParticipants) {
 		return usageErrorf("--participants %d: from 1 to %d", participants, min(plan.agents, hawser.MaxParticipants))
 	}
-	connections, err := benchConnections(c, max(plan.clients, plan.agents))
-	if err != nil {
-		return err
-	}
-	defer func() {
-		for _, conn := range connections {
-			_ = conn.Close()
-		}
-	}()
-	if err := benchReady(c, connections[0]); err != nil {
-		return err
-	}
-	attending, dismiss := context.WithCancel(c.Context)
-	w, err := newCast(attending, connections, plan.agents, plan.size)
-	defer w.attended.Wait()
-	defer dismiss()
-	if err != nil {
-		return explain(err, endpoints(c))
-	}
-	var latencies histogram.Histogram
-	workers := make([]*worker, plan.clients)
-	for i := range workers {
-		conn := connections[i%len(connections)]
-		workers[i] = &worker{latencies: &latencies, operate: func(ctx context.Context, _ *worker, _ int) error {
-			_, err := conn.Transact(ctx, client.Txn{Participants: w.pick(participants)})
+	return withBench(c, connectionsFor(check.agents), nil, func(conns []*client.Client) error {
+		_, names := benchNames(plan.agents)
+		claims, _, err := acquireAll(c.Context, len(names), func(i int) (*client.Claim, error) { return conns[i%len(conns)].Agent(names[i]).Claim(c.Context) })
+		if err != nil {
 			return err
-		}}
+		}
+		voting, stop := context.WithCancel(c.Context)
+		var voters errgroup.Group
+		for i, claim := range claims {
+			voters.Go(func() error { return voteYes(voting, claim, i, plan.size) })
+		}
+		r := plan.measure(c.Context, func(ctx context.Context, i, _ int) error {
+			_, err := conns[i%len(conns)].Transact(ctx, client.Txn{Participants: pickTasks(names, participants)})
+			return err
+		})
+		stop()
+		if err := voters.Wait(); err != nil {
+			return err
+		}
+		return p.printBench(c, r)
+	})
+}
+
+// voteYes has an agent vote yes with a new random state in every transaction, until ctx ends.
+func voteYes(ctx context.Context, claim *client.Claim, seed, size int) error {
+	state, rng := make([]byte, size), rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)})
+	err := claim.Participate(ctx, client.Participant{Prepare: func(context.Context, client.TxnRequest) ([]byte, error) {
+		_, _ = rng.Read(state) // documented never to fail
+		return state, nil
+	}})
+	if ctx.Err() != nil {
+		return nil
 	}
-	begin := time.Now().Add(benchWarmUp)
-	ctx, cancel := context.WithDeadline(c.Context, begin.Add(plan.duration))
-	defer cancel()
-	var group sync.WaitGroup
-	for _, w := range workers {
-		group.Go(func() { w.loop(ctx, begin) })
+	return errors.Join(errors.New("an agent does not take part any more"), err)
+}
+
+// pickTasks returns tasks for n different agents, which it chooses at random.
+func pickTasks(names []string, n int) []client.TxnTask {
+	tasks := make([]client.TxnTask, 0, n)
+	chosen := make(map[int]bool, n)
+	for len(tasks) < n {
+		if i := rand.IntN(len(names)); !chosen[i] {
+			chosen[i] = true
+			tasks = append(tasks, client.TxnTask{Agent: names[i]})
+		}
 	}
-	group.Wait()
-	select {
-	case err := <-w.failures:
-		return explain(errors.Join(errors.New("an agent does not take part any more"), err), endpoints(c))
-	default:
-	}
-	return p.printBench(c, summarise(plan, workers, &latencies, time.Since(begin)), workers)
+	return tasks
 }

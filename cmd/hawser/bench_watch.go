@@ -7,16 +7,16 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/urfave/cli/v2"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/histogram"
+	"github.com/hawserdb/hawser/internal/load"
 )
 
 func (p *program) benchWatch() *cli.Command {
@@ -41,11 +41,9 @@ type watchResult struct {
 	Watchers  int     `json:"watchers"`
 	DurationS float64 `json:"duration_s"`
 	Saves     uint64  `json:"saves"`
-	Errors    int64   `json:"errors"`
+	Errors    uint64  `json:"errors"`
 	Delivered uint64  `json:"delivered"`
-	P50       float64 `json:"p50_ms"`
-	P99       float64 `json:"p99_ms"`
-	Max       float64 `json:"max_ms"`
+	load.Times
 }
 
 // watchersPerConn is how many watch on one connection.
@@ -53,14 +51,13 @@ const watchersPerConn = 500
 
 // watchBench is what savers and watchers share.
 type watchBench struct {
-	agents    []*client.Agent
-	sent      []atomic.Int64 // when the newest save of an agent was sent, 0 once it was told of
-	saving    []sync.Mutex
-	latencies histogram.Histogram
+	agents []*client.Agent
+	sent   []atomic.Int64 // when the newest save of an agent was sent; 0 after its event
+	saving []sync.Mutex
+	// events has the times from saves to their events, and the failures of saves and watches.
+	events    load.Tally
 	saves     atomic.Uint64
 	delivered atomic.Uint64
-	errors    atomic.Int64
-	failed    atomic.Pointer[error] // why the first watch ended
 	ready     sync.WaitGroup
 }
 
@@ -69,20 +66,19 @@ func (p *program) runBenchWatch(c *cli.Context) error {
 	if n < 1 || rate < 1 || c.Duration("duration") <= 0 {
 		return usageErrorf("--watchers, --rate and --duration must be positive")
 	}
-	conn, err := dial(c, endpoints(c))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }()
-	if err := benchReady(c, conn); err != nil {
-		return err
-	}
-	b := &watchBench{agents: make([]*client.Agent, n), sent: make([]atomic.Int64, n), saving: make([]sync.Mutex, n)}
-	for i := range b.agents {
-		b.agents[i] = conn.Agent(fmt.Sprintf("bench/%d-%d", time.Now().UnixNano(), i))
-	}
+	return withBench(c, 1, nil, func(conns []*client.Client) error {
+		b := &watchBench{sent: make([]atomic.Int64, n), saving: make([]sync.Mutex, n)}
+		_, names := benchNames(n)
+		for _, name := range names {
+			b.agents = append(b.agents, conns[0].Agent(name))
+		}
+		return p.measureWatches(c, b, rate)
+	})
+}
+
+func (p *program) measureWatches(c *cli.Context, b *watchBench, rate int) error {
+	n := len(b.agents)
 	ctx, cancel := context.WithCancel(c.Context)
-	defer cancel()
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	defer cancel()
@@ -98,8 +94,8 @@ func (p *program) runBenchWatch(c *cli.Context) error {
 		}
 	}
 	b.ready.Wait()
-	if err := b.failed.Load(); err != nil {
-		return explain(*err, endpoints(c))
+	if err := b.events.Err(); err != nil {
+		return err
 	}
 	begin := time.Now()
 	b.saveAll(ctx, rate, begin.Add(c.Duration("duration")))
@@ -111,10 +107,9 @@ func (p *program) runBenchWatch(c *cli.Context) error {
 }
 
 func (p *program) printWatch(c *cli.Context, b *watchBench, took time.Duration) error {
-	ms := func(d time.Duration) float64 { return round(float64(d) / float64(time.Millisecond)) }
 	r := watchResult{
-		Watchers: len(b.agents), DurationS: round(took.Seconds()), Saves: b.saves.Load(), Errors: b.errors.Load(), Delivered: b.delivered.Load(),
-		P50: ms(b.latencies.Quantile(0.5)), P99: ms(b.latencies.Quantile(0.99)), Max: ms(b.latencies.Max()),
+		Watchers: len(b.agents), DurationS: load.Round(took.Seconds()), Saves: b.saves.Load(), Errors: b.events.Failed(), Delivered: b.delivered.Load(),
+		Times: b.events.Times(),
 	}
 	if wantsJSON(c) {
 		return p.writeJSON(r)
@@ -127,22 +122,20 @@ func (p *program) printWatch(c *cli.Context, b *watchBench, took time.Duration) 
 // watch follows one agent.
 func (b *watchBench) watch(ctx context.Context, conn *client.Client, i int) {
 	begun := false
-	name := strings.TrimPrefix(b.agents[i].ID().String(), b.agents[i].ID().Namespace+"/")
-	for batch, err := range conn.Watch(ctx, client.Name(name), client.Kinds(hawser.EventVersionSaved)) {
+	for batch, err := range conn.Watch(ctx, client.Name(b.agents[i].ID().Name), client.Kinds(hawser.EventVersionSaved)) {
 		if !begun {
 			begun = true
 			b.ready.Done()
 		}
 		if err != nil {
 			if ctx.Err() == nil {
-				b.errors.Add(1)
-				b.failed.CompareAndSwap(nil, &err)
+				b.events.Fail(err)
 			}
 			return
 		}
 		for range batch.Events {
 			if at := b.sent[i].Swap(0); at != 0 {
-				b.latencies.Add(time.Since(time.Unix(0, at)))
+				b.events.Note(time.Unix(0, at), nil)
 			}
 			b.delivered.Add(1)
 		}
@@ -151,18 +144,14 @@ func (b *watchBench) watch(ctx context.Context, conn *client.Client, i int) {
 
 // saveAll saves at a rate until a time.
 func (b *watchBench) saveAll(ctx context.Context, rate int, until time.Time) {
-	var saving sync.WaitGroup
-	slots := make(chan struct{}, 256)
+	var saving errgroup.Group
+	saving.SetLimit(256)
 	interval := time.Second / time.Duration(rate)
 	for at := time.Now(); at.Before(until) && ctx.Err() == nil; at = at.Add(interval) {
 		time.Sleep(time.Until(at))
-		slots <- struct{}{}
-		saving.Go(func() {
-			defer func() { <-slots }()
-			b.save(ctx, rand.IntN(len(b.agents)))
-		})
+		saving.Go(func() error { b.save(ctx, rand.IntN(len(b.agents))); return nil })
 	}
-	saving.Wait()
+	_ = saving.Wait() // save counts its errors
 }
 
 func (b *watchBench) save(ctx context.Context, i int) {
@@ -170,7 +159,7 @@ func (b *watchBench) save(ctx context.Context, i int) {
 	defer b.saving[i].Unlock()
 	b.sent[i].Store(time.Now().UnixNano())
 	if _, err := b.agents[i].Save(ctx, fmt.Append(nil, rand.Uint64())); err != nil {
-		b.errors.Add(1)
+		b.events.Fail(err)
 		return
 	}
 	b.saves.Add(1)

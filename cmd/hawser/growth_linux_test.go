@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/histogram"
+	"github.com/hawserdb/hawser/internal/load"
 	"github.com/hawserdb/hawser/internal/long"
 )
 
@@ -59,12 +59,14 @@ func TestGrowth(t *testing.T) {
 	}
 	for n := first; ; n = min(10*n, *growthAgents) {
 		g.grow(t, n)
-		saves := g.measure(t, func(ctx context.Context, w *worker, _ int) error {
-			_, _ = rand.Read(w.state) // documented never to fail
-			_, err := g.any().Save(ctx, w.state, client.Overwrite())
+		states := make([]byte, *growthClients**growthSize)
+		saves := g.measure(t, func(ctx context.Context, i, _ int) error {
+			state := states[i**growthSize:][:*growthSize]
+			_, _ = rand.Read(state) // documented never to fail
+			_, err := g.any().Save(ctx, state, client.Overwrite())
 			return err
 		})
-		restores := g.measure(t, func(ctx context.Context, _ *worker, _ int) error {
+		restores := g.measure(t, func(ctx context.Context, _, _ int) error {
 			checkpoint, err := g.any().Restore(ctx)
 			if err == nil && len(checkpoint.State) != *growthSize {
 				err = fmt.Errorf("%d bytes, saved were %d", len(checkpoint.State), *growthSize)
@@ -90,7 +92,7 @@ func TestGrowth(t *testing.T) {
 	g.verify(t)
 }
 
-func perSecond(h *histogram.Histogram) float64 { return float64(h.Count()) / growthTime.Seconds() }
+func perSecond(h *load.Tally) float64 { return float64(h.Count()) / growthTime.Seconds() }
 
 func growthName(agent int) string { return fmt.Sprintf("growth/%d", agent) }
 
@@ -138,26 +140,14 @@ func (g *growing) grow(t *testing.T, n int) {
 }
 
 // measure has all clients do a call again and again.
-func (g *growing) measure(t *testing.T, call func(context.Context, *worker, int) error) *histogram.Histogram {
+func (g *growing) measure(t *testing.T, call load.Call) *load.Tally {
 	t.Helper()
-	latencies := &histogram.Histogram{}
-	begin := time.Now().Add(min(*growthTime, benchWarmUp))
-	ctx, cancel := context.WithDeadline(t.Context(), begin.Add(*growthTime))
-	defer cancel()
-	workers := make([]*worker, *growthClients)
-	var group sync.WaitGroup
-	for i := range workers {
-		w := &worker{state: make([]byte, *growthSize), operate: call, latencies: latencies}
-		workers[i] = w
-		group.Go(func() { w.loop(ctx, begin) })
+	var calls load.Tally
+	calls.Run(t.Context(), *growthClients, call, min(*growthTime, benchWarmUp), func() { time.Sleep(*growthTime) })
+	if calls.Failed() > 0 {
+		t.Errorf("%d calls failed: %v", calls.Failed(), calls.Err())
 	}
-	group.Wait()
-	for _, w := range workers {
-		if w.errors > 0 {
-			t.Errorf("%d calls failed: %v", w.errors, w.lastError)
-		}
-	}
-	return latencies
+	return &calls
 }
 
 // size returns the memory of the largest node and the disk space of all, in MiB.

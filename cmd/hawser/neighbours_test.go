@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/histogram"
+	"github.com/hawserdb/hawser/internal/load"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
 )
@@ -78,8 +78,8 @@ var works = []work{
 func TestNeighbours(t *testing.T) {
 	long.Trial(t)
 	n := startNeighbourhood(t)
-	usual := &histogram.Histogram{}
-	beside := make([]histogram.Histogram, len(works))
+	usual := &load.Tally{}
+	beside := make([]load.Tally, len(works))
 	for range *neighboursRounds {
 		for i, w := range works {
 			if i == 0 || !strings.Contains(w.name, *neighboursOnly) {
@@ -123,7 +123,7 @@ func startNeighbourhood(t *testing.T) *neighbourhood {
 			t.Error(err)
 		}
 	})
-	for range (*neighboursClients + clientsPerConnection - 1) / clientsPerConnection {
+	for range connectionsFor(*neighboursClients) {
 		n.conns = append(n.conns, n.dial(t, "neighbours"))
 	}
 	n.large = filepath.Join(n.dir, "large")
@@ -146,33 +146,22 @@ func (n *neighbourhood) hawser(t *testing.T, args ...string) {
 }
 
 // measure adds to latencies how long small saves take while w is done.
-func (n *neighbourhood) measure(t *testing.T, w work, latencies *histogram.Histogram) {
+func (n *neighbourhood) measure(t *testing.T, w work, latencies *load.Tally) {
 	t.Helper()
 	plan := benchPlan{clients: *neighboursClients, agents: *neighboursClients, size: 1024}
-	workers := newWorkers(plan, n.conns, latencies, saveRandom)
-	begin := time.Now().Add(min(*neighboursTime, benchWarmUp))
-	saving, stop := context.WithCancel(t.Context())
-	defer stop()
-	var group sync.WaitGroup
-	for _, worker := range workers {
-		group.Go(func() { worker.loop(saving, begin) })
-	}
-	time.Sleep(time.Until(begin))
-	working, end := context.WithTimeout(t.Context(), *neighboursTime)
-	defer end()
 	before := latencies.Count()
-	for working.Err() == nil {
-		w.run(working, t, n)
-	}
-	for late := time.Now().Add(commandLimit); latencies.Count() == before && time.Now().Before(late); {
-		time.Sleep(time.Millisecond)
-	}
-	stop()
-	group.Wait()
-	for _, worker := range workers {
-		if worker.errors > 0 {
-			t.Errorf("%d saves failed while %s: %v", worker.errors, w.name, worker.lastError)
+	latencies.Run(t.Context(), plan.clients, newWorkers(plan, n.conns).save, min(*neighboursTime, benchWarmUp), func() {
+		working, end := context.WithTimeout(t.Context(), *neighboursTime)
+		defer end()
+		for working.Err() == nil {
+			w.run(working, t, n)
 		}
+		for late := time.Now().Add(commandLimit); latencies.Count() == before && time.Now().Before(late); {
+			time.Sleep(time.Millisecond)
+		}
+	})
+	if latencies.Failed() > 0 {
+		t.Errorf("%d saves failed while %s: %v", latencies.Failed(), w.name, latencies.Err())
 	}
 	if latencies.Count() == before {
 		t.Errorf("nothing was saved while %s", w.name)
@@ -189,9 +178,9 @@ func makeOld(ctx context.Context, t *testing.T, n *neighbourhood) {
 	var group sync.WaitGroup
 	for i := range max(1, *neighboursOld/oldVersions) {
 		group.Go(func() {
-			w := &worker{agents: []*client.Agent{n.conns[0].Agent(fmt.Sprintf("old-%d/%d", n.old, i))}, state: make([]byte, 1024)}
+			w := workers{{agents: []*client.Agent{n.conns[0].Agent(fmt.Sprintf("old-%d/%d", n.old, i))}, state: make([]byte, 1024)}}
 			for v := range oldVersions {
-				if err := saveRandom(ctx, w, v); err != nil {
+				if err := w.save(ctx, 0, v); err != nil {
 					t.Error(err)
 					return
 				}

@@ -78,26 +78,35 @@ func (p *Process) PID() int { return p.cmd.Process.Pid }
 // Done is closed when the child has ended.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
+// Running reports whether the child has not ended. A nil Process does not run.
+func (p *Process) Running() bool {
+	if p == nil {
+		return false
+	}
+	select {
+	case <-p.done:
+		return false
+	default:
+		return true
+	}
+}
+
 // Err returns how the child ended: nil while it runs and after exit code 0,
 // else an *exec.ExitError.
 func (p *Process) Err() error {
-	select {
-	case <-p.done:
-		return p.err
-	default:
+	if p.Running() {
 		return nil
 	}
+	return p.err
 }
 
 // ExitCode returns the child's exit code, -1 while it runs or when a signal
 // ended it.
 func (p *Process) ExitCode() int {
-	select {
-	case <-p.done:
-		return p.cmd.ProcessState.ExitCode()
-	default:
+	if p.Running() {
 		return -1
 	}
+	return p.cmd.ProcessState.ExitCode()
 }
 
 // AskedToStop and AskedToEnd report whether the child was asked to end, gracefully or at

@@ -50,7 +50,7 @@ func All() iter.Seq[Process] {
 
 // Computed returns the processor time of a process and its descendants.
 func Computed(id int) (sum time.Duration) {
-	for _, p := range family(id) {
+	for _, p := range Family(id) {
 		sum += p.Computed
 	}
 	return sum
@@ -68,7 +68,7 @@ func Listens(id int) bool {
 			}
 		}
 	}
-	for _, p := range family(id) {
+	for _, p := range Family(id) {
 		links, _ := filepath.Glob(file(p.ID, "fd/*")) // fails for a bad pattern only
 		for _, link := range links {
 			if target, err := os.Readlink(link); err == nil && listening[target] {
@@ -79,8 +79,8 @@ func Listens(id int) bool {
 	return false
 }
 
-// family returns a process and its descendants.
-func family(id int) (all []Process) {
+// Family returns a process and its descendants.
+func Family(id int) (all []Process) {
 	root, _ := Find(id)
 	children := map[int][]Process{}
 	for p := range All() {
