@@ -182,7 +182,7 @@ func (h *holding) live(ctx context.Context, r *rig.Rig, f nemesis.Lasting, rng *
 	begin := h.recorder.Now()
 	l.what = injury.What
 	sleep.For(ctx, max(h.hold, l.within+time.Second))
-	l.saves, l.first, l.gap = p.judge(begin, h.recorder.Now())
+	l.saves, l.first, l.gap = p.gaps(begin, h.recorder.Now())
 	cancel()
 	if injury.Proof != nil {
 		l.err = injury.Proof()
@@ -230,10 +230,10 @@ func (p *probing) run(ctx context.Context, id int, agent *client.Agent) {
 	}
 }
 
-// judge returns how many saves were begun and answered between two times, and what
+// gaps returns how many saves were begun and answered between two times, and what
 // the client that fared worst has seen: how long its first one took to come, and
 // the longest time without one.
-func (p *probing) judge(from, to time.Duration) (saves int, first, gap time.Duration) {
+func (p *probing) gaps(from, to time.Duration) (saves int, first, gap time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, list := range p.saves {
@@ -260,17 +260,11 @@ func steady(ctx context.Context, r *rig.Rig) error {
 	ctx, cancel := context.WithTimeout(ctx, trial.RecoverTime)
 	defer cancel()
 	for {
-		if err := r.Revive(); err != nil {
-			return err
+		if err := (rigged{r}).Ready(ctx); err != nil {
+			return fmt.Errorf("the cluster does not recover: %w", err)
 		}
-		waiting, cancel := context.WithTimeout(ctx, 2*time.Second)
-		err := r.ReadyAll(waiting)
-		cancel()
-		if err == nil && r.Leader(ctx) >= 0 {
+		if r.Leader(ctx) >= 0 {
 			return nil
-		}
-		if ctx.Err() != nil {
-			return fmt.Errorf("the cluster does not recover: %w", errors.Join(err, ctx.Err()))
 		}
 	}
 }

@@ -25,7 +25,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/jepsen/crew"
-	"github.com/hawserdb/hawser/jepsen/judge"
+	"github.com/hawserdb/hawser/jepsen/guarded"
 	"github.com/hawserdb/hawser/jepsen/nemesis"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
@@ -52,19 +52,12 @@ const (
 
 // processes are what the executable also is, when a run starts it.
 var processes = map[string]func(ctx context.Context, task string, in io.Reader, out io.Writer) error{
-	crew.Command: crew.Main, judge.Command: judge.Main,
-}
-
-func firstOf(args []string) string {
-	if len(args) == 0 {
-		return ""
-	}
-	return args[0]
+	crew.Command: crew.Main, guarded.Command: guarded.Main,
 }
 
 func command(ctx context.Context, args []string) (code int, err error) {
-	if process := processes[firstOf(args)]; process != nil && len(args) == 2 {
-		if err := process(ctx, args[1], os.Stdin, os.Stdout); err != nil {
+	if len(args) == 2 && processes[args[0]] != nil {
+		if err := processes[args[0]](ctx, args[1], os.Stdin, os.Stdout); err != nil {
 			return codeFailed, err
 		}
 		return codeOK, nil

@@ -28,12 +28,12 @@ func (r rigged) Nodes() (nodes []trial.Node) {
 }
 
 // Metric implements trial.Cluster.
-func (r rigged) Metric(ctx context.Context, i int, name string) (string, error) {
-	text, err := r.rig.Metric(ctx, i, name)
+func (r rigged) Metric(ctx context.Context, i int, name string) (float64, error) {
+	value, err := r.rig.Metric(ctx, i, name)
 	if err != nil && !r.rig.Running(i) {
 		err = cmp.Or(r.rig.Explain(i), err)
 	}
-	return text, err
+	return value, err
 }
 
 // Ready implements trial.Cluster. Nodes that end themselves meanwhile,

@@ -80,7 +80,7 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	run := &run{Plan: p, rig: r, recorder: recorder, report: report, trial: &trial.Trial{
 		Seed: p.Seed, Cluster: rigged{r}, Recorder: recorder, Log: p.Log, Clients: p.Clients, Crewed: true, Token: r.Token, Stranger: r.Stranger(),
 	}}
-	if r.Judge, err = crew.StartJudge(ctx, p.Dir, recorder); err == nil {
+	if r.Resource, err = crew.StartResource(ctx, p.Dir, recorder); err == nil {
 		err = run.all(ctx)
 	}
 	err = errors.Join(err, end()) // before the checks, which take all of the machine
@@ -141,7 +141,7 @@ type run struct {
 func (r *run) all(ctx context.Context) error {
 	n, err := r.choose()
 	if err != nil {
-		return errors.Join(err, r.rig.Judge.Close(ctx))
+		return errors.Join(err, r.rig.Resource.Close(ctx))
 	}
 	stop, err := r.trial.Watch(ctx)
 	defer stop()
@@ -150,7 +150,7 @@ func (r *run) all(ctx context.Context) error {
 	}
 	r.report.Events = n.Events()
 	r.noteBegun()
-	if err = errors.Join(err, r.rig.Judge.Close(ctx)); err != nil {
+	if err = errors.Join(err, r.rig.Resource.Close(ctx)); err != nil {
 		return err
 	}
 	if err := r.trial.Inspect(ctx); err != nil {
@@ -189,7 +189,7 @@ func (r *run) damaged() (spans []check.Span) {
 // choose makes the workloads, and the nemesis of the faults that can be injected
 // here.
 func (r *run) choose() (*nemesis.Nemesis, error) {
-	r.trial.Site = workload.Site{Judge: r.rig.Judge.Socket, Files: r.rig.Files, AuthorityKey: r.rig.AuthorityKey, Nodes: r.rig.Endpoints()}
+	r.trial.Site = workload.Site{Resource: r.rig.Resource.Socket, Files: r.rig.Files, AuthorityKey: r.rig.AuthorityKey, Nodes: r.rig.Endpoints()}
 	for _, w := range workload.All(r.recorder, r.trial.Site) {
 		switch {
 		case len(r.Workloads) > 0 && !slices.Contains(r.Workloads, w.Name()):

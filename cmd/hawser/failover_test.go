@@ -20,6 +20,7 @@ import (
 
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/jepsen/lan"
 )
 
 var failoverTrials = flag.Int("failover.trials", 1, "kills of the leader in TestFailover_Trials, and as many freezes")
@@ -71,19 +72,8 @@ func TestFailover_Trials(t *testing.T) {
 // anybody that it is gone. Method: as above, each node in a network namespace.
 func TestFailover_Cut(t *testing.T) {
 	long.Test(t)
-	network := newNetwork(t, 3)
-	dir := t.TempDir()
-	f := startFleetOf(t, dir, procs.PlanHosts(dir, network.Hosts()), network.Within, "--insecure")
-	f.judgeFailover(t, 4500*time.Millisecond, 1300*time.Millisecond, 2500*time.Millisecond, network.Cut, network.Mend)
-}
-
-// newNetwork makes a network of namespaces or skips the test.
-func newNetwork(t *testing.T, hosts int) *procs.Network {
-	t.Helper()
-	if _, err := exec.LookPath("ip"); err != nil || os.Getuid() != 0 {
-		t.Skip("SKIPPED: network namespaces need root and the program ip")
-	}
-	network, err := procs.NewNetwork(hosts)
+	const nodes = 3
+	network, err := lan.New(nodes, 1)
 	if err != nil {
 		t.Skip("SKIPPED: no network namespaces here: ", err)
 	}
@@ -92,7 +82,24 @@ func newNetwork(t *testing.T, hosts int) *procs.Network {
 			t.Error(err)
 		}
 	})
-	return network
+	var hosts []string
+	for i := range nodes {
+		hosts = append(hosts, network.Address(i))
+	}
+	var mend func()
+	cut := func(i int) error {
+		var links [][2]int
+		for other := range nodes + 1 { // this process is the last host
+			if other != i {
+				links = append(links, [2]int{i, other}, [2]int{other, i})
+			}
+		}
+		mend = network.Spoil(links, lan.Quality{Cut: true})
+		return nil
+	}
+	dir := t.TempDir()
+	f := startFleetOf(t, dir, procs.PlanHosts(dir, hosts), network.Within, "--insecure")
+	f.judgeFailover(t, 4500*time.Millisecond, 1300*time.Millisecond, 2500*time.Millisecond, cut, func(int) error { mend(); return nil })
 }
 
 // judgeFailover runs the trials of one fault and compares the gaps with the

@@ -33,7 +33,7 @@ type Config struct {
 	// Env is the environment of the nodes; nil inherits.
 	Env []string
 	// Within returns the command that runs node i as its last arguments, such as
-	// [Network.Within]; nil runs it directly. The command must become the node:
+	// nsenter; nil runs it directly. The command must become the node:
 	// whatever signals the process signals the node.
 	Within func(i int) []string
 }

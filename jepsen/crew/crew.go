@@ -81,7 +81,7 @@ func New(name, dir string, task Task, recorder *history.Recorder) *Crew {
 func (c *Crew) Start() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.runningLocked() {
+	if c.process.Running() {
 		return nil
 	}
 	c.starts++
@@ -129,23 +129,7 @@ func launch(command string, task any, log string, recorder *history.Recorder) (*
 }
 
 // Running reports whether the newest process has not ended.
-func (c *Crew) Running() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.runningLocked()
-}
-
-func (c *Crew) runningLocked() bool {
-	if c.process == nil {
-		return false
-	}
-	select {
-	case <-c.process.Done():
-		return false
-	default:
-		return true
-	}
-}
+func (c *Crew) Running() bool { return c.Process().Running() }
 
 // Process returns the newest process, nil before the first.
 func (c *Crew) Process() *procs.Process {
@@ -159,7 +143,7 @@ func (c *Crew) Process() *procs.Process {
 func (c *Crew) Kill() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.runningLocked() {
+	if !c.process.Running() {
 		return errors.New("the clients do not run")
 	}
 	err := c.process.Kill()
@@ -173,7 +157,7 @@ func (c *Crew) Close(ctx context.Context) error {
 	if c.process == nil {
 		return nil
 	}
-	alone := !c.runningLocked()
+	alone := !c.process.Running()
 	err := errors.Join(c.process.Signal(syscall.SIGCONT), stop(ctx, c.process))
 	if code := c.process.ExitCode(); err == nil && (code != 0 || alone) {
 		err = fmt.Errorf("it ended with code %d: %s", code, c.process.Tail(1000))

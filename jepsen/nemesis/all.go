@@ -13,7 +13,7 @@ func All() []Fault {
 		power(exposed), power(all), lostWrites(), putBack(), syncError("sync-error", 1, one), syncError("sync-errors", -1, leader),
 		hungDisk(leader), fullDisk(all), narrowDisks(),
 		clockJump(one), clockJump(leader), transfers(), addRemove(), upgrade(),
-		killClient(), pauseClient(), pauseJudge(),
+		killClient(), pauseClient(), pauseResource(),
 	}
 	return append(faults, rots()...)
 }

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"syscall"
 
+	"github.com/hawserdb/hawser/internal/procs"
 	"github.com/hawserdb/hawser/jepsen/crew"
 	"github.com/hawserdb/hawser/jepsen/rig"
 )
@@ -24,46 +25,45 @@ func anyCrew(r *rig.Rig, rng *rand.Rand) (*crew.Crew, error) {
 	return nil, errors.New("no client runs in a process of its own")
 }
 
-func noClients(err error) Injury {
-	return Injury{What: "nothing", Heal: func(context.Context) error { return nil }, Proof: func() error { return err }}
-}
-
 // killClient ends a process of clients as kill -9 does, and starts another one.
 func killClient() Fault {
 	return Fault{Name: "kill-client", Clients: true, Inject: func(_ context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
 		c, err := anyCrew(r, rng)
 		if err != nil {
-			return noClients(err), nil
+			return nothing("%w", err)
 		}
 		process := c.Process()
 		if err := c.Kill(); err != nil {
 			return Injury{}, err
 		}
-		proof := func() error {
-			if process == c.Process() {
-				return errors.New("no other process has come after it")
-			}
-			return nil
-		}
+		proof := evidence(func() bool { return process != c.Process() }, "no other process has come after it")
 		return Injury{What: fmt.Sprintf("kill -9 of the clients %s", c.Name), Heal: func(context.Context) error { return c.Start() }, Proof: proof}, nil
 	}}
 }
 
-// pauseClient stops a process of clients with SIGSTOP. Freeze has seen that it
-// stands still.
+// pauseClient stops a process of clients with SIGSTOP.
 func pauseClient() Fault {
 	return Fault{Name: "pause-client", Clients: true, Inject: func(_ context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
 		c, err := anyCrew(r, rng)
 		if err != nil {
-			return noClients(err), nil
+			return nothing("%w", err)
 		}
-		process := c.Process()
-		if err := rig.Freeze(process); err != nil {
-			return Injury{}, err
-		}
-		return Injury{
-			What: fmt.Sprintf("SIGSTOP of the clients %s", c.Name),
-			Heal: func(context.Context) error { return process.Signal(syscall.SIGCONT) },
-		}, nil
+		return freeze(c.Process(), "the clients "+c.Name)
 	}}
+}
+
+// pauseResource stops the process of the guarded resource with SIGSTOP. Writes wait in its sockets
+// meanwhile. The resource checks them after the writer has given up, and may have lost the lock.
+func pauseResource() Fault {
+	return Fault{Name: "pause-judge", Inject: func(_ context.Context, r *rig.Rig, _ *rand.Rand) (Injury, error) {
+		if r.Resource == nil {
+			return nothing("no resource is guarded")
+		}
+		return freeze(r.Resource.Process(), "the resource that locks guard")
+	}}
+}
+
+// freeze stops a process with SIGSTOP. The injury needs no proof, because Freeze sees the process stop.
+func freeze(p *procs.Process, name string) (Injury, error) {
+	return Injury{What: "SIGSTOP of " + name, Heal: func(context.Context) error { return p.Signal(syscall.SIGCONT) }}, rig.Freeze(p)
 }

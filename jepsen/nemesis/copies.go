@@ -34,20 +34,13 @@ func putBack() Fault {
 		var err error
 		if c.files, err = r.Copy(i); errors.Is(err, fs.ErrNotExist) {
 			r.Safe(i)
-			injury, _ := nothing("%s has no files yet", names([]int{i}))
-			injury.Heal = func(context.Context) error { return startAgain(r, []int{i}) }
-			return injury, nil
+			return onlyRestart(r, "the node has no files yet", i)
 		} else if err != nil {
 			return Injury{}, err
 		}
-		proof := func() error {
-			if !c.done {
-				return errors.New("the copy was not put back")
-			}
-			return nil
-		}
+		proof := evidence(func() bool { return c.done }, "the copy was not put back")
 		return Injury{
-			What: fmt.Sprintf("%s gets back its files of now", names([]int{i})), Heal: func(context.Context) error { return startAgain(r, []int{i}) },
+			What: fmt.Sprintf("%s gets back its files of now", names([]int{i})), Heal: restart(r, i),
 			Finish: c.finish, Proof: proof, Outcome: func() string { return c.outcome },
 		}, nil
 	}}

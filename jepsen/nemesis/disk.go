@@ -5,7 +5,6 @@ package nemesis
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"syscall"
@@ -40,12 +39,7 @@ func power(who chooser) Fault {
 			r.Safe(nodes...)
 			return startAgain(r, nodes)
 		}
-		proof := func() error {
-			if lost == 0 {
-				return errors.New("nothing was lost: it was no more than a kill")
-			}
-			return nil
-		}
+		proof := evidence(func() bool { return lost != 0 }, "nothing was lost: it was no more than a kill")
 		return Injury{What: what, Heal: heal, Proof: proof}, nil
 	}}
 }
@@ -76,52 +70,64 @@ func syncError(name string, times int, who chooser) Fault {
 			d.Change(func(f *faultfs.Faults) { f.SyncErrors = 0 })
 			return startAgain(r, []int{i})
 		}
-		proof := func() error {
-			if d.Counts().SyncErrors == before {
-				return errors.New("nothing was synced")
-			}
-			return nil
-		}
+		proof := evidence(func() bool { return d.Counts().SyncErrors != before }, "nothing was synced")
 		return Injury{What: fmt.Sprintf("syncs of %s fail: %d (-1: all)", names([]int{i}), times), Heal: heal, Proof: proof}, nil
 	}}
 }
 
+// diskSwitch switches one fault of a disk on or off.
+type diskSwitch func(f *faultfs.Faults, on bool)
+
+func hungSyncs(f *faultfs.Faults, on bool) { f.SyncHangs = on }
+func noSpace(f *faultfs.Faults, on bool)   { f.Full = on }
+
+func slowSyncs(f *faultfs.Faults, on bool) {
+	if f.SyncDelay = 0; on {
+		f.SyncDelay = 2 * time.Second
+	}
+}
+
+// spoilDisks switches a fault on for the disks of nodes. heal switches the fault off, and starts
+// the nodes that have stopped themselves. used counts the disks for which seen has risen.
+func spoilDisks(r *rig.Rig, nodes []int, set diskSwitch, seen func(faultfs.Counts) uint64) (heal func(context.Context) error, used func() int) {
+	before := make([]uint64, len(nodes))
+	for k, i := range nodes {
+		before[k] = seen(r.Disks[i].Counts())
+		r.Disks[i].Change(func(f *faultfs.Faults) { set(f, true) })
+	}
+	heal = func(context.Context) error {
+		for _, i := range nodes {
+			r.Disks[i].Change(func(f *faultfs.Faults) { set(f, false) })
+		}
+		return startAgain(r, nodes)
+	}
+	return heal, func() (n int) {
+		for k, i := range nodes {
+			if seen(r.Disks[i].Counts()) > before[k] {
+				n++
+			}
+		}
+		return n
+	}
+}
+
 // disk is a fault of disks that the node may survive.
-func disk(name, what string, set func(f *faultfs.Faults, on bool), seen func(faultfs.Counts) uint64, who chooser) Fault {
+func disk(name, what string, set diskSwitch, seen func(faultfs.Counts) uint64, who chooser) Fault {
 	return Fault{Name: name + "-" + who.name, Disks: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
 		nodes := who.choose(ctx, r, rng)
 		if len(nodes) == 0 {
 			return nothing("%w", errNobody)
 		}
-		before := make([]uint64, len(nodes))
-		for k, i := range nodes {
-			before[k] = seen(r.Disks[i].Counts())
-			r.Disks[i].Change(func(f *faultfs.Faults) { set(f, true) })
-		}
-		heal := func(context.Context) error {
-			for _, i := range nodes {
-				r.Disks[i].Change(func(f *faultfs.Faults) { set(f, false) })
-			}
-			return startAgain(r, nodes) // one that has stopped itself, as it may
-		}
-		proof := func() error {
-			for k, i := range nodes {
-				if seen(r.Disks[i].Counts()) > before[k] {
-					return nil
-				}
-			}
-			return errors.New("the disks were not used")
-		}
+		heal, used := spoilDisks(r, nodes, set, seen)
+		proof := evidence(func() bool { return used() > 0 }, "the disks were not used")
 		return Injury{What: fmt.Sprintf(what, names(nodes)), Heal: heal, Proof: proof}, nil
 	}}
 }
 
 func hungDisk(who chooser) Fault {
-	return disk("hung-disk", "no sync of %s ends", func(f *faultfs.Faults, on bool) { f.SyncHangs = on },
-		func(c faultfs.Counts) uint64 { return c.HungSyncs }, who)
+	return disk("hung-disk", "no sync of %s ends", hungSyncs, func(c faultfs.Counts) uint64 { return c.HungSyncs }, who)
 }
 
 func fullDisk(who chooser) Fault {
-	return disk("full-disk", "the disk of %s is full", func(f *faultfs.Faults, on bool) { f.Full = on },
-		func(c faultfs.Counts) uint64 { return c.Refused }, who)
+	return disk("full-disk", "the disk of %s is full", noSpace, func(c faultfs.Counts) uint64 { return c.Refused }, who)
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 	"github.com/hawserdb/hawser/jepsen/lan"
 	"github.com/hawserdb/hawser/jepsen/rig"
@@ -63,9 +64,9 @@ func AllLasting() (all []Lasting) {
 			spoilt("poor-links", leader, lan.Quality{Loss: 0.4}, everyWay(true, true, true)),
 			spoilt("slow-links", leader, lan.Quality{Delay: time.Second}, everyWay(true, true, true)),
 			flapping(leader),
-			spoiltDisk("slow-disk", leader, func(f *faultfs.Faults) { f.SyncDelay = 2 * time.Second }),
+			spoiltDisk("slow-disk", leader, slowSyncs),
 			hung(leader),
-			spoiltDisk("full-disk", leader, func(f *faultfs.Faults) { f.Full = true }),
+			spoiltDisk("full-disk", leader, noSpace),
 		)
 	}
 	return append(all, spoilt("no-clients", true, cut, clientsOnly))
@@ -81,26 +82,13 @@ func title(name string, leaderOutside bool) string {
 
 func paused(leaderOutside bool) Lasting {
 	return Lasting{Name: title("paused", leaderOutside), leaderOutside: leaderOutside, begin: func(r *rig.Rig, _, outside []int) (Injury, error) {
-		heal := func(context.Context) error {
-			var errs []error
-			for _, i := range outside {
-				errs = append(errs, r.Resume(i))
-			}
-			return errors.Join(errs...)
-		}
-		for _, i := range outside {
-			if err := r.Pause(i); err != nil {
-				return Injury{}, err
-			}
-		}
-		return Injury{What: names(outside) + " stands still", Heal: heal}, nil
+		return pauseAll(r, outside)
 	}}
 }
 
 func dead(leaderOutside bool) Lasting {
 	return Lasting{Name: title("dead", leaderOutside), leaderOutside: leaderOutside, begin: func(r *rig.Rig, _, outside []int) (Injury, error) {
-		heal := func(context.Context) error { return startAgain(r, outside) }
-		return Injury{What: names(outside) + " is dead", Heal: heal}, killAll(r, outside)
+		return Injury{What: names(outside) + " is dead", Heal: restart(r, outside...)}, killAll(r, outside)
 	}}
 }
 
@@ -110,20 +98,7 @@ type linksOf func(r *rig.Rig, core, outside []int) [][2]int
 func spoilt(name string, leaderOutside bool, how lan.Quality, which linksOf) Lasting {
 	name = title(name, leaderOutside)
 	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *rig.Rig, core, outside []int) (Injury, error) {
-		links := which(r, core, outside)
-		before := r.Network.Lost(links...) + r.Network.Delayed(links...)
-		mend := r.Network.Spoil(links, how)
-		heal := func(context.Context) error {
-			mend()
-			return nil
-		}
-		proof := func() error {
-			if r.Network.Lost(links...)+r.Network.Delayed(links...) == before {
-				return errors.New("no packet was lost or held back")
-			}
-			return nil
-		}
-		return Injury{What: fmt.Sprintf("%s: %s, the core is %s", name, names(outside), names(core)), Heal: heal, Proof: proof}, nil
+		return spoilLinks(r, fmt.Sprintf("%s: %s, the core is %s", name, names(outside), names(core)), which(r, core, outside), how), nil
 	}}
 }
 
@@ -167,44 +142,34 @@ func flapping(leaderOutside bool) Lasting {
 	name := title("flapping", leaderOutside)
 	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *rig.Rig, core, outside []int) (Injury, error) {
 		what := fmt.Sprintf("%s: %s, the core is %s", name, names(outside), names(core))
-		return flaps(r, what, across(outside, core, true, true), time.Second/3), nil
+		links := across(outside, core, true, true)
+		proof := packetsHurt(r, links)
+		heal := inBackground(context.Background(), func(ctx context.Context) error {
+			for going := true; going; going = sleep.For(ctx, time.Second/3) {
+				mend := r.Network.Spoil(links, cut)
+				sleep.For(ctx, time.Second/3)
+				mend()
+			}
+			return nil
+		})
+		return Injury{What: what, Heal: heal, Proof: proof}, nil
 	}}
 }
 
 // hung disks are given up by their nodes after ten seconds, see docs/operations.md.
 func hung(leaderOutside bool) Lasting {
-	l := spoiltDisk("hung-disk", leaderOutside, func(f *faultfs.Faults) { f.SyncHangs = true })
+	l := spoiltDisk("hung-disk", leaderOutside, hungSyncs)
 	if leaderOutside {
 		l.Within = 15 * time.Second
 	}
 	return l
 }
 
-func spoiltDisk(name string, leaderOutside bool, set func(*faultfs.Faults)) Lasting {
+func spoiltDisk(name string, leaderOutside bool, set diskSwitch) Lasting {
 	return Lasting{Name: title(name, leaderOutside), Disks: true, leaderOutside: leaderOutside, begin: func(r *rig.Rig, _, outside []int) (Injury, error) {
-		heal := func(context.Context) error {
-			for _, i := range outside {
-				r.Disks[i].Set(faultfs.Faults{})
-			}
-			return startAgain(r, outside)
-		}
-		wrongs := func(i int) uint64 {
-			c := r.Disks[i].Counts()
-			return c.SlowSyncs + c.HungSyncs + c.Refused
-		}
-		before := make([]uint64, r.Size())
-		for _, i := range outside {
-			before[i] = wrongs(i)
-			r.Disks[i].Change(set)
-		}
-		proof := func() error {
-			for _, i := range outside {
-				if wrongs(i) == before[i] {
-					return fmt.Errorf("the disk of %s was not used", names([]int{i}))
-				}
-			}
-			return nil
-		}
+		wrongs := func(c faultfs.Counts) uint64 { return c.SlowSyncs + c.HungSyncs + c.Refused }
+		heal, used := spoilDisks(r, outside, set, wrongs)
+		proof := evidence(func() bool { return used() == len(outside) }, "a disk was not used")
 		return Injury{What: fmt.Sprintf("%s of %s", name, names(outside)), Heal: heal, Proof: proof}, nil
 	}}
 }

@@ -43,14 +43,9 @@ func lostWrites() Fault {
 		}
 		r.Disks[i].Change(func(f *faultfs.Faults) { f.SyncLies = l.files })
 		l.first = lastIndex(ctx, l.rig, l.node)
-		proof := func() error {
-			if l.lost == 0 {
-				return errors.New("nothing was lost")
-			}
-			return nil
-		}
+		proof := evidence(func() bool { return l.lost != 0 }, "nothing was lost")
 		return Injury{
-			What: what, Heal: func(context.Context) error { return startAgain(r, []int{i}) }, Finish: l.finish, Proof: proof,
+			What: what, Heal: restart(r, i), Finish: l.finish, Proof: proof,
 			Outcome: func() string { return l.outcome },
 		}, nil
 	}}

@@ -5,7 +5,6 @@ package nemesis
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -23,29 +22,18 @@ func transfers() Fault {
 		if err != nil {
 			return Injury{}, err
 		}
-		over, done := make(chan struct{}), make(chan struct{})
 		made := 0
-		go func() {
-			defer close(done)
-			for !waits(over, 300*time.Millisecond) {
+		heal := inBackground(ctx, func(ctx context.Context) error {
+			for sleep.For(ctx, 300*time.Millisecond) {
 				calling, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 				if err := conn.Cluster().TransferLeadership(calling, ""); err == nil {
 					made++
 				}
 				cancel()
 			}
-		}()
-		heal := func(context.Context) error {
-			close(over)
-			<-done
 			return conn.Close()
-		}
-		proof := func() error {
-			if made == 0 {
-				return errors.New("no transfer succeeded")
-			}
-			return nil
-		}
+		})
+		proof := evidence(func() bool { return made != 0 }, "no transfer succeeded")
 		return Injury{What: "the leadership is handed on every 300 ms", Heal: heal, Proof: proof}, nil
 	}}
 }
@@ -82,7 +70,7 @@ func addRemove() Fault {
 			r.Removing(goes)
 			done = repeat(ctx, func() error { return cluster.Remove(ctx, gone, false) })
 		}
-		stop := all.begin(ctx, r)
+		stop := inBackground(ctx, func(ctx context.Context) error { return all.take(ctx, r) })
 		finish := func(ctx context.Context) error {
 			if leads >= 0 {
 				defer r.Safe(leads)
@@ -96,12 +84,7 @@ func addRemove() Fault {
 			}
 			return r.Whole(ctx)
 		}
-		proof := func() error {
-			if !voted {
-				return errors.New("it did not become a voter in time")
-			}
-			return nil
-		}
+		proof := evidence(func() bool { return voted }, "it did not become a voter in time")
 		return Injury{What: what, Heal: stop, Finish: finish, Proof: proof}, nil
 	}}
 }
@@ -117,17 +100,6 @@ func (s steps) take(ctx context.Context, r *rig.Rig) error {
 	}
 	s(ctx, conn.Cluster())
 	return conn.Close()
-}
-
-// begin takes them while there are other faults, until stop is called.
-func (s steps) begin(ctx context.Context, r *rig.Rig) (stop func(context.Context) error) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	done := make(chan error, 1)
-	go func() { done <- s.take(ctx, r) }()
-	return func(context.Context) error {
-		cancel()
-		return <-done
-	}
 }
 
 // repeat repeats a step until it succeeds, and reports whether it did before ctx

@@ -19,14 +19,11 @@ func move(who chooser) Fault {
 		if err := killAll(r, nodes); err != nil {
 			return Injury{}, err
 		}
-		heal := func(context.Context) error { return startAgain(r, nodes) }
 		for _, i := range nodes {
 			if !r.Move(i) {
-				injury, err := nothing("each node has one address here")
-				injury.Heal = heal
-				return injury, err
+				return onlyRestart(r, "each node has one address here", nodes...)
 			}
 		}
-		return Injury{What: fmt.Sprintf("%s begin again at other addresses", names(nodes)), Heal: heal}, nil
+		return Injury{What: fmt.Sprintf("%s begin again at other addresses", names(nodes)), Heal: restart(r, nodes...)}, nil
 	}}
 }

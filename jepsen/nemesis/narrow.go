@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strconv"
 	"time"
 
 	"github.com/hawserdb/hawser/internal/sleep"
@@ -108,13 +107,6 @@ func follows(ctx context.Context, r *rig.Rig, i int) error {
 
 // lastIndex returns where the log of a node ends, 0 if it has not opened it.
 func lastIndex(ctx context.Context, r *rig.Rig, i int) uint64 {
-	text, err := r.Metric(ctx, i, "hawser_last_index")
-	if err != nil {
-		return 0
-	}
-	last, err := strconv.ParseFloat(text, 64)
-	if err != nil {
-		return 0
-	}
+	last, _ := r.Metric(ctx, i, "hawser_last_index") // 0 after an error
 	return uint64(last)
 }

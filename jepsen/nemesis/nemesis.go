@@ -207,6 +207,27 @@ func nothing(format string, args ...any) (Injury, error) {
 	}, nil
 }
 
+// evidence returns a Proof that fails with the text missing unless seen reports an effect.
+func evidence(seen func() bool, missing string) func() error {
+	return func() error {
+		if !seen() {
+			return errors.New(missing)
+		}
+		return nil
+	}
+}
+
+// inBackground runs work until heal is called. heal ends the context of work, and returns its error.
+func inBackground(ctx context.Context, work func(context.Context) error) (heal func(context.Context) error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	done := make(chan error, 1)
+	go func() { done <- work(ctx) }()
+	return func(context.Context) error {
+		cancel()
+		return <-done
+	}
+}
+
 func errorText(err error) string {
 	if err == nil {
 		return ""

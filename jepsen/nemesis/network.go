@@ -5,7 +5,6 @@ package nemesis
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -22,32 +21,37 @@ func spoil(name string, how lan.Quality, which func(ctx context.Context, r *rig.
 		if len(links) == 0 {
 			return nothing("%s", what)
 		}
-		before := r.Network.Lost(links...) + r.Network.Delayed(links...)
-		mend := r.Network.Spoil(links, how)
-		heal := func(context.Context) error {
-			mend()
-			return nil
-		}
-		proof := func() error {
-			if r.Network.Lost(links...)+r.Network.Delayed(links...) == before {
-				return errors.New("no packet was lost or held back")
-			}
-			return nil
-		}
-		return Injury{What: what, Heal: heal, Proof: proof}, nil
+		return spoilLinks(r, what, links, how), nil
 	}}
+}
+
+// spoilLinks gives links a quality until the injury is healed.
+func spoilLinks(r *rig.Rig, what string, links [][2]int, how lan.Quality) Injury {
+	proof := packetsHurt(r, links)
+	mend := r.Network.Spoil(links, how)
+	return Injury{What: what, Heal: func(context.Context) error { mend(); return nil }, Proof: proof}
+}
+
+// packetsHurt returns a Proof that links have lost or delayed a packet since this call.
+func packetsHurt(r *rig.Rig, links [][2]int) func() error {
+	hurt := func() uint64 { return r.Network.Lost(links...) + r.Network.Delayed(links...) }
+	before := hurt()
+	return evidence(func() bool { return hurt() != before }, "no packet was lost or held back")
 }
 
 var cut = lan.Quality{Cut: true}
 
 // around returns the links of a host to and from the first hosts.
-func around(i, hosts int) (links [][2]int) {
+func around(i, hosts int) [][2]int { return across([]int{i}, hostsExcept(i, hosts), true, true) }
+
+// hostsExcept returns the first hosts, without the host i.
+func hostsExcept(i, hosts int) (others []int) {
 	for other := range hosts {
 		if other != i {
-			links = append(links, [2]int{i, other}, [2]int{other, i})
+			others = append(others, other)
 		}
 	}
-	return links
+	return others
 }
 
 // isolate cuts a node off from the others, both ways; not from the clients.
@@ -80,16 +84,7 @@ func oneWay(who chooser) Fault {
 			return nil, err.Error()
 		}
 		mute := rng.IntN(2) == 0
-		var links [][2]int
-		for other := range r.Hosts() {
-			switch {
-			case other == i:
-			case mute:
-				links = append(links, [2]int{i, other})
-			default:
-				links = append(links, [2]int{other, i})
-			}
-		}
+		links := across([]int{i}, hostsExcept(i, r.Hosts()), mute, !mute)
 		if mute {
 			return links, fmt.Sprintf("nothing that %s sends arrives at the others", names([]int{i}))
 		}
@@ -109,51 +104,8 @@ func poor() Fault {
 func everyLink(what string) func(context.Context, *rig.Rig, *rand.Rand) ([][2]int, string) {
 	return func(_ context.Context, r *rig.Rig, _ *rand.Rand) (links [][2]int, _ string) {
 		for i := range r.Hosts() + 1 {
-			for j := range r.Hosts() + 1 {
-				if i != j {
-					links = append(links, [2]int{i, j})
-				}
-			}
+			links = append(links, across([]int{i}, hostsExcept(i, r.Hosts()+1), true, false)...)
 		}
 		return links, what
-	}
-}
-
-// flaps cuts links and mends them, again and again.
-func flaps(r *rig.Rig, what string, links [][2]int, every time.Duration) Injury {
-	before := r.Network.Lost(links...)
-	over, done := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		for {
-			mend := r.Network.Spoil(links, cut)
-			ended := waits(over, every)
-			mend()
-			if ended || waits(over, every) {
-				return
-			}
-		}
-	}()
-	heal := func(context.Context) error {
-		close(over)
-		<-done
-		return nil
-	}
-	proof := func() error {
-		if r.Network.Lost(links...) == before {
-			return errors.New("no packet was lost")
-		}
-		return nil
-	}
-	return Injury{What: what, Heal: heal, Proof: proof}
-}
-
-// waits waits for a while, and reports whether over was closed meanwhile.
-func waits(over <-chan struct{}, while time.Duration) bool {
-	select {
-	case <-over:
-		return true
-	case <-time.After(while):
-		return false
 	}
 }

@@ -89,7 +89,7 @@ func kill(who chooser) Fault {
 		if err := killAll(r, nodes); err != nil {
 			return Injury{}, err
 		}
-		return Injury{What: fmt.Sprintf("kill -9 of %s", names(nodes)), Heal: func(context.Context) error { return startAgain(r, nodes) }}, nil
+		return Injury{What: fmt.Sprintf("kill -9 of %s", names(nodes)), Heal: restart(r, nodes...)}, nil
 	}}
 }
 
@@ -115,12 +115,7 @@ func rolling() Fault {
 			}
 			return nil
 		}
-		proof := func() error {
-			if stopped == 0 {
-				return errors.New("no node ran that could be stopped")
-			}
-			return nil
-		}
+		proof := evidence(func() bool { return stopped != 0 }, "no node ran that could be stopped")
 		return Injury{What: "every node is stopped and started again", Heal: heal, Proof: proof}, nil
 	}}
 }
@@ -128,28 +123,28 @@ func rolling() Fault {
 // pause stops processes with SIGSTOP.
 func pause(who chooser) Fault {
 	return Fault{Name: "pause-" + who.name, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
-		var paused []int
-		resume := func(context.Context) error {
-			var errs []error
-			for _, i := range paused {
-				errs = append(errs, r.Resume(i))
-			}
-			return errors.Join(errs...)
-		}
-		for _, i := range who.choose(ctx, r, rng) {
-			if !r.Running(i) {
-				continue
-			}
-			if err := r.Pause(i); err != nil {
-				return Injury{}, errors.Join(err, resume(ctx))
-			}
-			paused = append(paused, i)
-		}
-		if len(paused) == 0 {
+		nodes := slices.DeleteFunc(who.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
+		if len(nodes) == 0 {
 			return nothing("no node runs that can be paused")
 		}
-		return Injury{What: fmt.Sprintf("SIGSTOP of %s", names(paused)), Heal: resume}, nil
+		return pauseAll(r, nodes)
 	}}
+}
+
+// pauseAll stops the processes of nodes. After an error, none of them stays stopped.
+func pauseAll(r *rig.Rig, nodes []int) (Injury, error) {
+	resume := func(paused []int) (err error) {
+		for _, i := range paused {
+			err = errors.Join(err, r.Resume(i))
+		}
+		return err
+	}
+	for k, i := range nodes {
+		if err := r.Pause(i); err != nil {
+			return Injury{}, errors.Join(err, resume(nodes[:k]))
+		}
+	}
+	return Injury{What: "SIGSTOP of " + names(nodes), Heal: func(context.Context) error { return resume(nodes) }}, nil
 }
 
 // starve lets a process run for a fifth of the time.
@@ -160,16 +155,9 @@ func starve(who chooser) Fault {
 		if err != nil {
 			return nothing("%w", err)
 		}
-		over, done := make(chan struct{}), make(chan error, 1)
 		cycles := 0
-		go func() {
-			for {
-				select {
-				case <-over:
-					done <- nil
-					return
-				case <-time.After(share):
-				}
+		heal := inBackground(ctx, func(ctx context.Context) error {
+			for sleep.For(ctx, share) {
 				if !r.Running(i) { // another fault has it
 					continue
 				}
@@ -179,22 +167,13 @@ func starve(who chooser) Fault {
 					err = r.Resume(i)
 				}
 				if err != nil && !errors.Is(err, fs.ErrNotExist) && r.Running(i) { // it may just have ended
-					done <- err
-					return
+					return err
 				}
 				cycles++
 			}
-		}()
-		heal := func(context.Context) error {
-			close(over)
-			return <-done
-		}
-		proof := func() error {
-			if cycles == 0 {
-				return errors.New("it was never stopped")
-			}
 			return nil
-		}
+		})
+		proof := evidence(func() bool { return cycles != 0 }, "it was never stopped")
 		return Injury{What: fmt.Sprintf("%s runs for a fifth of the time", names([]int{i})), Heal: heal, Proof: proof}, nil
 	}}
 }
@@ -223,6 +202,18 @@ func startAgain(r *rig.Rig, nodes []int) error {
 		}
 	}
 	return nil
+}
+
+// restart returns a Heal that starts nodes again.
+func restart(r *rig.Rig, nodes ...int) func(context.Context) error {
+	return func(context.Context) error { return startAgain(r, nodes) }
+}
+
+// onlyRestart is [nothing] for a fault that has already killed nodes.
+func onlyRestart(r *rig.Rig, why string, nodes ...int) (Injury, error) {
+	injury, err := nothing("%s", why)
+	injury.Heal = restart(r, nodes...)
+	return injury, err
 }
 
 func names(nodes []int) string {

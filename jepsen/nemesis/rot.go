@@ -157,9 +157,7 @@ func rot(name string, spoil func(path string, rng *rand.Rand) (damage, error), o
 		if errors.Is(err, errEmpty) || errors.Is(err, os.ErrNotExist) {
 			p.sound()
 			r.Safe(i)
-			injury, _ := nothing("%s: %v", path, err)
-			injury.Heal = func(context.Context) error { return startAgain(r, []int{i}) }
-			return injury, nil
+			return onlyRestart(r, fmt.Sprintf("%s: %v", path, err), i)
 		}
 		if err != nil {
 			return Injury{}, err
@@ -267,7 +265,7 @@ func (p *patient) examine(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case repaired != "0":
+	case repaired != 0:
 		p.outcome = "repaired"
 	case p.there():
 		p.outcome = "unnoticed"

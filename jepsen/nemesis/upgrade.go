@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/rig"
 )
 
@@ -68,7 +69,7 @@ func upgrade() Fault {
 			return nil
 		}
 		what := fmt.Sprintf("%s go on with %s, then back, then all", names(first), program)
-		return Injury{What: what, Heal: func(context.Context) error { return startAgain(r, order) }, Finish: finish, Proof: proof}, nil
+		return Injury{What: what, Heal: restart(r, order...), Finish: finish, Proof: proof}, nil
 	}}
 }
 
@@ -92,9 +93,7 @@ func levelled(ctx context.Context, r *rig.Rig) error {
 		if err == nil && known > 0 && s.FeatureLevel >= known {
 			return nil
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if !sleep.For(ctx, 200*time.Millisecond) {
 			return &rig.ShownError{What: fmt.Sprintf("all nodes know feature level %d, and the cluster stays at %d", known, s.FeatureLevel), Err: errors.Join(err, ctx.Err())}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -133,9 +134,7 @@ func (r *Rig) Whole(ctx context.Context) error {
 		if open == nil {
 			break
 		}
-		select {
-		case <-time.After(changePause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, changePause) {
 			return &ShownError{What: "the cluster is not whole again", Err: open}
 		}
 	}

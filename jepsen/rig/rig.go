@@ -63,9 +63,9 @@ type Rig struct {
 	WithoutDisks string
 	// Crews are the processes of clients; who starts them sets and ends them.
 	Crews []*crew.Crew
-	// Judge is the process of the resource that locks guard; who starts it sets and
+	// Resource is the process of the resource that locks guard; who starts it sets and
 	// ends it.
-	Judge *crew.Judge
+	Resource *crew.Resource
 	// WithoutClocks is why the clock of a node cannot be set; "" when it can.
 	WithoutClocks string
 
@@ -102,8 +102,8 @@ func (r *Rig) start(ctx context.Context, cfg Config) error {
 	r.dir, r.program, r.Previous = cfg.Dir, cfg.Program, cfg.Previous
 	sweep(cfg.Log)
 	secret := filepath.Join(cfg.Dir, "secret")
-	if out, err := exec.CommandContext(ctx, cfg.Program, "secret", "generate", "-f", secret).CombinedOutput(); err != nil {
-		return fmt.Errorf("make a secret: %w: %s", err, out)
+	if err := r.command(ctx, "secret", "generate", "-f", secret); err != nil {
+		return err
 	}
 	plan := procs.Config{Path: cmp.Or(cfg.Previous, cfg.Program), Founders: cfg.Nodes, SecretFile: secret, Args: []string{"--insecure", "--log-level", "debug"}}
 	if err := r.join(cfg, &plan); err != nil {
@@ -140,6 +140,14 @@ func (r *Rig) start(ctx context.Context, cfg Config) error {
 	}
 	if _, err := clock.Take(r.Process(0).PID()); err != nil {
 		r.WithoutClocks = err.Error()
+	}
+	return nil
+}
+
+// command runs a command of the program under test.
+func (r *Rig) command(ctx context.Context, args ...string) error {
+	if out, err := exec.CommandContext(ctx, r.program, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("hawser %s: %w: %s", strings.Join(args, " "), err, out)
 	}
 	return nil
 }
@@ -194,7 +202,7 @@ func (r *Rig) Hosts() int { return len(r.Nodes()) }
 // Leader returns the node that says it leads, -1 when none that answers does.
 func (r *Rig) Leader(ctx context.Context) int {
 	for i := range r.Nodes() {
-		if value, err := r.Metric(ctx, i, "hawser_leader"); err == nil && value == "1" {
+		if value, err := r.Metric(ctx, i, "hawser_leader"); err == nil && value == 1 {
 			return i
 		}
 	}
@@ -202,23 +210,12 @@ func (r *Rig) Leader(ctx context.Context) int {
 }
 
 // Metric asks a node for one of its metrics.
-func (r *Rig) Metric(ctx context.Context, i int, name string) (string, error) {
+func (r *Rig) Metric(ctx context.Context, i int, name string) (float64, error) {
 	return trial.Metric(ctx, http.DefaultClient, r.Nodes()[i].HTTP, name)
 }
 
 // Running reports whether the newest process of a node has not ended.
-func (r *Rig) Running(i int) bool {
-	p := r.Process(i)
-	if p == nil {
-		return false
-	}
-	select {
-	case <-p.Done():
-		return false
-	default:
-		return true
-	}
-}
+func (r *Rig) Running(i int) bool { return r.Process(i).Running() }
 
 // Start starts a node, unless its place is empty.
 func (r *Rig) Start(i int) error {

@@ -9,13 +9,12 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // administrator is the identity of the harness.
@@ -30,15 +29,11 @@ func (r *Rig) certify(ctx context.Context, nodes []procs.Node) (args []string, e
 		hosts[i], _, _ = net.SplitHostPort(n.Client)
 	}
 	r.Files.CA, r.AuthorityKey = in("ca.pem"), in("ca-key.pem")
-	for _, line := range [][]string{
-		{"create-ca", "--dir", r.dir},
-		{"create-node", "nodes", "--dir", r.dir, "--ca", r.Files.CA, "--ca-key", r.AuthorityKey, "--host", strings.Join(hosts, ",")},
-	} {
-		if out, err := exec.CommandContext(ctx, r.program, append([]string{"cert"}, line...)...).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("make certificates: %w: %s", err, out)
-		}
+	if err := r.command(ctx, "cert", "create-ca", "--dir", r.dir); err != nil {
+		return nil, err
 	}
-	return []string{"--tls-cert", in("nodes.pem"), "--tls-key", in("nodes-key.pem"), "--tls-client-ca", r.Files.CA}, nil
+	err = r.command(ctx, "cert", "create-node", "nodes", "--dir", r.dir, "--ca", r.Files.CA, "--ca-key", r.AuthorityKey, "--host", strings.Join(hosts, ","))
+	return []string{"--tls-cert", in("nodes.pem"), "--tls-key", in("nodes-key.pem"), "--tls-client-ca", r.Files.CA}, err
 }
 
 // enforce makes the harness an administrator, and switches access control on.
@@ -53,9 +48,7 @@ func (r *Rig) enforce(ctx context.Context) error {
 		if err == nil {
 			break
 		}
-		select { // a cluster that has just begun does not know tokens yet
-		case <-time.After(changePause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, changePause) { // a cluster that has just begun does not know tokens yet
 			return fmt.Errorf("make an administrator: %w", err)
 		}
 	}

@@ -6,8 +6,6 @@ package rig
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/hawserdb/hawser/internal/procs"
@@ -22,8 +20,8 @@ func (r *Rig) startStranger(ctx context.Context, cfg Config, args []string) erro
 		return err
 	}
 	secret := filepath.Join(cfg.Dir, "stranger-secret")
-	if out, err := exec.CommandContext(ctx, cfg.Program, "secret", "generate", "-f", secret).CombinedOutput(); err != nil {
-		return fmt.Errorf("make a secret: %w: %s", err, out)
+	if err := r.command(ctx, "secret", "generate", "-f", secret); err != nil {
+		return err
 	}
 	r.stranger = procs.NewCluster(procs.Config{Path: cfg.Program, Nodes: nodes, SecretFile: secret, Args: args})
 	return r.stranger.StartAll()
@@ -38,10 +36,8 @@ func (r *Rig) closeStranger(ctx context.Context) error {
 		return nil
 	}
 	var ended error
-	select {
-	case <-r.stranger.Process(0).Done():
+	if !r.stranger.Process(0).Running() {
 		ended = errors.New("the node of the other cluster has ended by itself; see " + r.stranger.Nodes()[0].Log)
-	default:
 	}
 	return errors.Join(ended, r.stranger.StopAll(ctx))
 }

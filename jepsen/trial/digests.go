@@ -4,16 +4,14 @@
 package trial
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/check"
 )
 
@@ -49,7 +47,7 @@ func (t *Trial) digests(ctx context.Context) (check.Verdict, error) {
 		switch differs, err := t.Cluster.Metric(ctx, i, "hawser_replicas_differ"); {
 		case err != nil:
 			return v, err
-		case differs != "0":
+		case differs != 0:
 			v.Violations = append(v.Violations, fmt.Sprintf("node %s has found that replicas differ; see its log", node.Name))
 		}
 	}
@@ -65,21 +63,19 @@ func (t *Trial) audited(ctx context.Context, conn *client.Client, index uint64) 
 		}
 		behind := ""
 		for i, node := range t.Cluster.Nodes() {
-			at, err := t.index(ctx, i, "hawser_audited_index")
+			at, err := t.Cluster.Metric(ctx, i, "hawser_audited_index")
 			if err != nil {
 				return err
 			}
-			if at < index {
-				behind = fmt.Sprintf("node %s has compared its state up to entry %d, and not yet up to %d", node.Name, at, index)
+			if uint64(at) < index {
+				behind = fmt.Sprintf("node %s has compared its state up to entry %d, and not yet up to %d", node.Name, uint64(at), index)
 				break
 			}
 		}
 		if behind == "" {
 			return nil
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if !sleep.For(ctx, 200*time.Millisecond) {
 			return fmt.Errorf("%s: %w", behind, ctx.Err())
 		}
 	}
@@ -88,42 +84,18 @@ func (t *Trial) audited(ctx context.Context, conn *client.Client, index uint64) 
 // highest returns the highest log index that a node says of itself under a name.
 func (t *Trial) highest(ctx context.Context, metric string) (newest uint64, err error) {
 	for i := range t.Cluster.Nodes() {
-		at, err := t.index(ctx, i, metric)
+		at, err := t.Cluster.Metric(ctx, i, metric)
 		if err != nil {
 			return 0, err
 		}
-		newest = max(newest, at)
+		newest = max(newest, uint64(at))
 	}
 	return newest, nil
 }
 
-func (t *Trial) index(ctx context.Context, i int, metric string) (uint64, error) {
-	text, err := t.Cluster.Metric(ctx, i, metric)
-	if err != nil {
-		return 0, err
-	}
-	value, err := strconv.ParseFloat(text, 64) // as Prometheus has it
-	return uint64(value), err
-}
-
 // Metric asks the node at an HTTP address for one of its metrics.
-func Metric(ctx context.Context, c *http.Client, address, name string) (string, error) {
+func Metric(ctx context.Context, c *http.Client, address, name string) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", http.NoBody)
-	if err != nil {
-		return "", err
-	}
-	resp, err := c.Do(req)
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	lines := bufio.NewScanner(resp.Body)
-	for lines.Scan() {
-		if value, ok := strings.CutPrefix(lines.Text(), name+" "); ok {
-			return value, nil
-		}
-	}
-	return "", errors.Join(fmt.Errorf("the node at %s has no metric %s", address, name), lines.Err())
+	return procs.Metric(ctx, c, address, name)
 }

@@ -113,9 +113,7 @@ func (t *Trial) recovered(ctx context.Context) (hawser.Revision, error) {
 		if open == 0 {
 			break
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if !sleep.For(ctx, 50*time.Millisecond) {
 			return 0, fmt.Errorf("%d transactions are not decided: %w", open, ctx.Err())
 		}
 	}

@@ -30,7 +30,7 @@ type Cluster interface {
 	// Ready waits until all nodes are ready, and starts those that have ended.
 	Ready(ctx context.Context) error
 	// Metric asks node i for one of its metrics.
-	Metric(ctx context.Context, i int, name string) (string, error)
+	Metric(ctx context.Context, i int, name string) (float64, error)
 }
 
 // Node is a node's name and its addresses for clients. API is "" if the node has no HTTP API.

@@ -55,7 +55,7 @@ func (*Archives) Together() {}
 func (a *Archives) Prepare(ctx context.Context, conn *client.Client) error {
 	a.values, a.made = map[hawser.Hash]string{}, map[string]map[string]check.Chain{}
 	for i := range archived {
-		name := fmt.Sprintf("%s/%d", a.Name(), i)
+		name := nameIn(a, i)
 		if made := a.save(ctx, 0, conn.Agent(name)); made.Outcome != history.OK {
 			return fmt.Errorf("save the first state of %s: %s", name, made.Error)
 		}
@@ -116,16 +116,7 @@ func (a *Archives) fork(ctx context.Context, id int, source *client.Agent) {
 	if a.forks.Add(1) > maxForks {
 		return
 	}
-	op := a.recorder.Begin(history.Op{
-		Client: id, Kind: history.Fork, Agent: fmt.Sprintf("%s/fork-%d", a.Name(), a.recorder.Next()), Agents: []string{source.ID().Name},
-	})
-	defer a.recorder.End(op)
-	ctx, cancel := context.WithTimeout(ctx, callTime)
-	defer cancel()
-	made, err := source.Fork(ctx, op.Agent)
-	op.Outcome, op.Error = outcome(err)
-	op.Version, op.Revision = made.Number, uint64(made.Revision)
-	if err == nil {
+	if op := fork(ctx, a.recorder, a, id, source); op.Outcome == history.OK {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.agents = append(a.agents, op.Agent)
@@ -243,7 +234,7 @@ func (a *Archives) chain(archive *snapshot.Archive, entry snapshot.Entry) (chain
 		}
 		value, known := a.values[version.SHA256]
 		if !known {
-			value = "content with the hash " + version.SHA256.String()
+			value = unknownContent(version.SHA256)
 		}
 		if version.Number == 0 || version.Number > uint64(len(chain)) {
 			return nil, fmt.Errorf("it has %d versions, and one with the number %d", len(chain), version.Number)

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hawserdb/hawser"
@@ -45,7 +46,7 @@ type balance struct {
 	Read    uint64 `json:",omitempty"`
 }
 
-func (b *Bank) account(i int) string { return fmt.Sprintf("%s/%d", b.Name(), i) }
+func (b *Bank) account(i int) string { return nameIn(b, i) }
 
 // Name implements Workload.
 func (*Bank) Name() string { return "bank" }
@@ -82,18 +83,15 @@ func (b *Bank) Run(ctx context.Context, id int, conn *client.Client, rng *rand.R
 
 // own takes part for whatever account it gets.
 func (b *Bank) own(ctx context.Context, id int, conn *client.Client) {
-	done := make(chan struct{}, accounts)
+	var owners sync.WaitGroup
 	for i := range accounts {
-		go func() {
+		owners.Go(func() {
 			for ctx.Err() == nil {
 				b.serve(ctx, id, conn.Agent(b.account(i)))
 			}
-			done <- struct{}{}
-		}()
+		})
 	}
-	for range accounts {
-		<-done
-	}
+	owners.Wait()
 }
 
 // serve owns an account until the claim is lost.

@@ -34,7 +34,7 @@ func (*Claims) Prepare(context.Context, *client.Client) error { return nil }
 // Run implements Workload.
 func (c *Claims) Run(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	for ctx.Err() == nil {
-		a := conn.Agent(fmt.Sprintf("%s/%d", c.Name(), rng.IntN(claimed)))
+		a := conn.Agent(nameIn(c, rng.IntN(claimed)))
 		if rng.IntN(3) == 0 {
 			c.take(ctx, id, a, rng)
 		} else {
@@ -62,18 +62,14 @@ func (c *Claims) tenure(ctx context.Context, id int, a *client.Agent, rng *rand.
 		case dice < 10:
 			restore(ctx, r, id, a, 0)
 		default:
-			save(ctx, r, history.Op{Client: id, Agent: name, Epoch: epoch}, func(ctx context.Context, state []byte) (hawser.Version, error) {
-				return claim.Save(ctx, state, client.Overwrite())
-			})
+			overwrite(ctx, r, history.Op{Client: id, Agent: name, Epoch: epoch}, claim)
 		}
 		pause(ctx, rng, 50*time.Millisecond)
 	}
 	end()                     // before anybody else can own it
 	err = release(ctx, claim) // if it fails, the claim ends with its TTL
 	if err == nil && rng.IntN(3) == 0 {
-		save(ctx, r, history.Op{Client: id, Agent: name, Epoch: epoch, Deposed: true}, func(ctx context.Context, state []byte) (hawser.Version, error) {
-			return a.Save(ctx, state, client.Overwrite(), client.WithFence(claim.Fence().Token))
-		})
+		overwrite(ctx, r, history.Op{Client: id, Agent: name, Epoch: epoch, Deposed: true}, a, client.WithFence(claim.Fence().Token))
 	}
 }
 
@@ -131,9 +127,7 @@ func (c *Claims) unclaim(ctx context.Context, id int, a *client.Agent, rng *rand
 	op.Outcome, op.Error = outcome(err)
 	c.recorder.End(op)
 	for range 1 + rng.IntN(5) {
-		save(ctx, c.recorder, history.Op{Client: id, Agent: name}, func(ctx context.Context, state []byte) (hawser.Version, error) {
-			return a.Save(ctx, state, client.Overwrite())
-		})
+		overwrite(ctx, c.recorder, history.Op{Client: id, Agent: name}, a)
 		pause(ctx, rng, 50*time.Millisecond)
 	}
 }

@@ -81,38 +81,31 @@ func (c *Cuts) Run(ctx context.Context, id int, conn *client.Client, rng *rand.R
 
 // save saves one value for all agents of a group.
 func (c *Cuts) save(ctx context.Context, id int, conn *client.Client, group int) history.Op {
-	op := c.recorder.Begin(history.Op{
-		Client: id, Kind: history.SaveAll, Agent: c.group(group), Agents: c.members(group), Value: fmt.Sprintf("c%d-%d", id, c.recorder.Next()),
+	of := history.Op{Client: id, Kind: history.SaveAll, Agent: c.group(group), Agents: c.members(group), Value: fmt.Sprintf("c%d-%d", id, c.recorder.Next())}
+	return record(ctx, c.recorder, of, func(ctx context.Context, op *history.Op) error {
+		var saves []client.Saving
+		for _, name := range op.Agents {
+			saves = append(saves, client.SaveOf(conn.Agent(name), content(name, op.Value), client.Overwrite()))
+		}
+		made, err := conn.SaveAll(ctx, saves...)
+		for _, version := range made {
+			op.Numbers, op.Revision = append(op.Numbers, version.Number), uint64(version.Revision)
+		}
+		return err
 	})
-	defer c.recorder.End(op)
-	ctx, cancel := context.WithTimeout(ctx, callTime)
-	defer cancel()
-	var saves []client.Saving
-	for _, name := range op.Agents {
-		saves = append(saves, client.SaveOf(conn.Agent(name), content(name, op.Value), client.Overwrite()))
-	}
-	made, err := conn.SaveAll(ctx, saves...)
-	op.Outcome, op.Error = outcome(err)
-	for _, version := range made {
-		op.Numbers, op.Revision = append(op.Numbers, version.Number), uint64(version.Revision)
-	}
-	return *op
 }
 
 // heads reads which versions the agents of a group have; a list is of one revision.
 func (c *Cuts) heads(ctx context.Context, id int, conn *client.Client, group int) {
-	op := c.recorder.Begin(history.Op{Client: id, Kind: history.Heads, Agent: c.group(group)})
-	defer c.recorder.End(op)
-	ctx, cancel := context.WithTimeout(ctx, callTime)
-	defer cancel()
-	for a, err := range conn.Agents(ctx, c.group(group)) {
-		if err != nil {
-			op.Outcome, op.Error = outcome(err)
-			return
+	record(ctx, c.recorder, history.Op{Client: id, Kind: history.Heads, Agent: c.group(group)}, func(ctx context.Context, op *history.Op) error {
+		for a, err := range conn.Agents(ctx, c.group(group)) {
+			if err != nil {
+				return err
+			}
+			op.Agents, op.Numbers = append(op.Agents, a.ID.Name), append(op.Numbers, a.Version.Number)
 		}
-		op.Agents, op.Numbers = append(op.Agents, a.ID.Name), append(op.Numbers, a.Version.Number)
-	}
-	op.Outcome = history.OK
+		return nil
+	})
 }
 
 // cut makes a cut of a group, by its names or by its prefix, and removes an old one.

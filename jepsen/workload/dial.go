@@ -16,6 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
@@ -38,9 +39,7 @@ func Dial(
 			return conn, nil
 		}
 		_ = conn.Close()
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if !sleep.For(ctx, 100*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}

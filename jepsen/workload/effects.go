@@ -82,19 +82,10 @@ func (*Effects) Name() string { return "effects" }
 func (*Effects) Together() {}
 
 // Prepare implements Workload.
-func (e *Effects) Prepare(ctx context.Context, conn *client.Client) error {
+func (e *Effects) Prepare(ctx context.Context, conn *client.Client) (err error) {
 	e.used, e.receipts = map[string]map[string]bool{}, map[string]string{}
-	for i := range payers {
-		a := conn.Agent(fmt.Sprintf("%s/%d", e.Name(), i))
-		made := save(ctx, e.recorder, history.Op{Agent: a.ID().Name}, func(ctx context.Context, state []byte) (hawser.Version, error) {
-			return a.Save(ctx, state)
-		})
-		if made.Outcome != history.OK {
-			return fmt.Errorf("save the first state of %s: %s", made.Agent, made.Error)
-		}
-		e.agents = append(e.agents, made.Agent)
-	}
-	return keepAll(ctx, conn, e.Name())
+	e.agents, err = create(ctx, e.recorder, conn, e, payers, func(i int) string { return nameIn(e, i) })
+	return err
 }
 
 // Run implements Workload.
@@ -183,9 +174,7 @@ func (e *Effects) act(ctx context.Context, id int, a *client.Agent, by payer, rn
 	case dice < 75:
 		e.runAndSave(ctx, id, name, by, rng)
 	case dice < 88:
-		save(ctx, e.recorder, history.Op{Client: id, Agent: name}, func(ctx context.Context, state []byte) (hawser.Version, error) {
-			return by.Save(ctx, state, client.Overwrite())
-		})
+		overwrite(ctx, e.recorder, history.Op{Client: id, Agent: name}, by)
 	default:
 		e.goBack(ctx, id, name, by, rng)
 	}
@@ -248,9 +237,7 @@ func (e *Effects) runAndSave(ctx context.Context, id int, name string, by payer,
 		return
 	}
 	op := history.Op{Client: id, Agent: name, Effect: receipt.Effect, Values: []string{receipt.Value}}
-	save(ctx, e.recorder, op, func(ctx context.Context, state []byte) (hawser.Version, error) {
-		return by.Save(ctx, state, client.Overwrite(), client.EffectDone(receipt.Effect, []byte(receipt.Value)))
-	})
+	overwrite(ctx, e.recorder, op, by, client.EffectDone(receipt.Effect, []byte(receipt.Value)))
 }
 
 // beginAndPay returns the receipt if it was told to pay, and did.
@@ -339,30 +326,23 @@ func (e *Effects) goBack(ctx context.Context, id int, name string, by payer, rng
 }
 
 func (e *Effects) rollback(ctx context.Context, id int, name string, by payer, to uint64) {
-	op := e.recorder.Begin(history.Op{Client: id, Kind: history.Rollback, Agent: name, Number: to})
-	defer e.recorder.End(op)
-	ctx, cancel := context.WithTimeout(ctx, callTime)
-	defer cancel()
-	made, err := by.Rollback(ctx, to, client.Overwrite())
-	op.Outcome, op.Error = outcome(err)
-	op.Version, op.Revision = made.Number, uint64(made.Revision)
+	record(ctx, e.recorder, history.Op{Client: id, Kind: history.Rollback, Agent: name, Number: to}, func(ctx context.Context, op *history.Op) error {
+		made, err := by.Rollback(ctx, to, client.Overwrite())
+		op.Version, op.Revision = made.Number, uint64(made.Revision)
+		return err
+	})
 }
 
 // restore reads a version, the head for 0, and what it tells of effects.
 func (e *Effects) restore(ctx context.Context, id int, name string, by payer, number uint64) history.Op {
-	op := e.recorder.Begin(history.Op{Client: id, Kind: history.Restore, Agent: name, Number: number})
-	defer e.recorder.End(op)
-	ctx, cancel := context.WithTimeout(ctx, callTime)
-	defer cancel()
-	cp, err := by.Restore(ctx, client.AtVersion(number))
-	if op.Outcome, op.Error = outcome(err); err != nil {
-		return *op
-	}
-	op.Version, op.Revision = cp.Version.Number, uint64(cp.Revision)
-	for _, is := range cp.Effects {
-		op.Values = append(op.Values, is.ID, endOf(is))
-	}
-	return *op
+	return record(ctx, e.recorder, history.Op{Client: id, Kind: history.Restore, Agent: name, Number: number}, func(ctx context.Context, op *history.Op) error {
+		cp, err := by.Restore(ctx, client.AtVersion(number))
+		op.Version, op.Revision = cp.Version.Number, uint64(cp.Revision)
+		for _, is := range cp.Effects {
+			op.Values = append(op.Values, is.ID, endOf(is))
+		}
+		return err
+	})
 }
 
 // fork makes an agent of another one. Nobody uses one of which it is unknown
@@ -372,16 +352,7 @@ func (e *Effects) fork(ctx context.Context, id int, conn *client.Client, rng *ra
 		return
 	}
 	source, _ := e.choose(rng)
-	op := e.recorder.Begin(history.Op{
-		Client: id, Kind: history.Fork, Agent: fmt.Sprintf("%s/fork-%d", e.Name(), e.recorder.Next()), Agents: []string{source},
-	})
-	defer e.recorder.End(op)
-	ctx, cancel := context.WithTimeout(ctx, callTime)
-	defer cancel()
-	made, err := conn.Agent(source).Fork(ctx, op.Agent)
-	op.Outcome, op.Error = outcome(err)
-	op.Version, op.Revision = made.Number, uint64(made.Revision)
-	if err == nil {
+	if op := fork(ctx, e.recorder, e, id, conn.Agent(source)); op.Outcome == history.OK {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		e.agents = append(e.agents, op.Agent)

@@ -122,7 +122,7 @@ func claimHTTP(ctx context.Context, r *history.Recorder, w Workload, id int, api
 // RunHTTP implements OverHTTP.
 func (c *Claims) RunHTTP(ctx context.Context, id int, api *rest.Client, rng *rand.Rand) {
 	for ctx.Err() == nil {
-		agent := fmt.Sprintf("%s/%d", c.Name(), rng.IntN(claimed))
+		agent := nameIn(c, rng.IntN(claimed))
 		if rng.IntN(4) == 0 {
 			c.takeHTTP(ctx, id, api.Agent(agent), rng)
 		} else if claim, err := claimHTTP(ctx, c.recorder, c, id, api, agent); err == nil {

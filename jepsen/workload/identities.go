@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/authority"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
@@ -194,9 +195,7 @@ func (p *person) call(ctx context.Context, node string, rng *rand.Rand) {
 		op := history.Op{Client: p.id, Agent: p.agent, As: p.name, Node: node}
 		switch rng.IntN(4) {
 		case 0:
-			save(calling, p.recorder, op, func(ctx context.Context, state []byte) (hawser.Version, error) {
-				return a.Save(ctx, state, client.Overwrite())
-			})
+			overwrite(calling, p.recorder, op, a)
 		case 1:
 			p.read(calling, op, a)
 		default: // what the node can do alone
@@ -239,10 +238,7 @@ func (p *person) watch(ctx context.Context, node string) {
 				})
 			}
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, 100*time.Millisecond)
 	}
 }
 

@@ -5,7 +5,6 @@ package workload
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -35,7 +34,7 @@ func (*Leases) Prepare(context.Context, *client.Client) error { return nil }
 // Run implements Workload.
 func (l *Leases) Run(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	for ctx.Err() == nil {
-		l.tenure(ctx, id, conn.Agent(fmt.Sprintf("%s/%d", l.Name(), rng.IntN(leased))), rng)
+		l.tenure(ctx, id, conn.Agent(nameIn(l, rng.IntN(leased))), rng)
 		pause(ctx, rng, 100*time.Millisecond)
 	}
 }
@@ -50,9 +49,7 @@ func (l *Leases) tenure(ctx context.Context, id int, a *client.Agent, rng *rand.
 	name, r, epoch := a.ID().Name, l.recorder, number(claim)
 	end := own(ctx, r, id, name, claim)
 	for until := r.Now() + time.Duration(rng.Int64N(int64(longest))); r.Now() < until && claim.Err() == nil && ctx.Err() == nil; {
-		save(ctx, r, history.Op{Client: id, Agent: name, Epoch: epoch}, func(ctx context.Context, state []byte) (hawser.Version, error) {
-			return claim.Save(ctx, state, client.Overwrite())
-		})
+		overwrite(ctx, r, history.Op{Client: id, Agent: name, Epoch: epoch}, claim)
 		pause(ctx, rng, 400*time.Millisecond)
 	}
 	end()                   // before anybody else can own it

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/guarded"
 	"github.com/hawserdb/hawser/jepsen/history"
-	"github.com/hawserdb/hawser/jepsen/judge"
 )
 
 // Locks has clients write to a resource outside of the cluster, each while it
@@ -22,7 +22,7 @@ import (
 // not noticed that it holds it no longer.
 type Locks struct {
 	recorder *history.Recorder
-	judge    *judge.Client
+	resource *guarded.Client
 }
 
 const (
@@ -39,7 +39,7 @@ func (*Locks) Prepare(context.Context, *client.Client) error { return nil }
 // Run implements Workload.
 func (l *Locks) Run(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	for ctx.Err() == nil {
-		l.tenure(ctx, id, conn, fmt.Sprintf("%s/%d", l.Name(), rng.IntN(locks)), rng)
+		l.tenure(ctx, id, conn, nameIn(l, rng.IntN(locks)), rng)
 		pause(ctx, rng, 200*time.Millisecond)
 	}
 }
@@ -51,16 +51,7 @@ func (l *Locks) tenure(ctx context.Context, id int, conn *client.Client, name st
 	if err != nil {
 		return
 	}
-	end := own(ctx, l.recorder, id, name, lock)
-	for range rng.IntN(20) {
-		if lock.Err() != nil || ctx.Err() != nil {
-			break
-		}
-		pause(ctx, rng, 50*time.Millisecond)
-		l.write(ctx, id, name, lock.Fence())
-	}
-	end()
-	_ = release(ctx, lock) // if it fails, it ends with its TTL
+	keep(ctx, l.recorder, id, name, lock, rng, func() { l.write(ctx, id, name, lock.Fence()) })
 	if rng.IntN(4) == 0 {
 		pause(ctx, rng, 100*time.Millisecond)
 		l.write(ctx, id, name, lock.Fence())
@@ -75,7 +66,7 @@ func (l *Locks) write(ctx context.Context, id int, name string, fence hawser.Fen
 	defer l.recorder.End(op)
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
-	switch err := l.judge.Write(ctx, judge.Writing{Client: id, Lock: name, Value: op.Value, Fence: fence}); {
+	switch err := l.resource.Write(ctx, guarded.Writing{Client: id, Lock: name, Value: op.Value, Fence: fence}); {
 	case err == nil:
 		op.Outcome = history.OK
 	case errors.Is(err, hawser.ErrFenced):
@@ -88,4 +79,19 @@ func (l *Locks) write(ctx context.Context, id int, name string, fence hawser.Fen
 // Check implements Workload.
 func (*Locks) Check(ops []history.Op, _ check.Final) []check.Verdict {
 	return []check.Verdict{check.Locks(ops)}
+}
+
+// keep holds a lock for some rounds, or until the lock is lost, and then releases it. Each round
+// is a pause and a call of use.
+func keep(ctx context.Context, r *history.Recorder, id int, name string, lock *client.Lock, rng *rand.Rand, use func()) {
+	end := own(ctx, r, id, name, lock)
+	for range rng.IntN(20) {
+		if lock.Err() != nil || ctx.Err() != nil {
+			break
+		}
+		pause(ctx, rng, 50*time.Millisecond)
+		use()
+	}
+	end()                  // before anybody else can hold it
+	_ = release(ctx, lock) // if it fails, it ends with its TTL
 }

@@ -57,16 +57,8 @@ func (*Messages) Together() {}
 
 // Prepare implements Workload. Only an agent that is there gets messages.
 func (m *Messages) Prepare(ctx context.Context, conn *client.Client) error {
-	for i := range 2 * stageAgents {
-		a := conn.Agent(m.agent(i%2, i/2))
-		made := save(ctx, m.recorder, history.Op{Agent: a.ID().Name}, func(ctx context.Context, state []byte) (hawser.Version, error) {
-			return a.Save(ctx, state)
-		})
-		if made.Outcome != history.OK {
-			return fmt.Errorf("save the first state of %s: %s", made.Agent, made.Error)
-		}
-	}
-	return keepAll(ctx, conn, m.Name())
+	_, err := create(ctx, m.recorder, conn, m, 2*stageAgents, func(i int) string { return m.agent(i%2, i/2) })
+	return err
 }
 
 // Run implements Workload.

@@ -5,7 +5,6 @@ package workload
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -32,16 +31,8 @@ func (*Pools) Name() string { return "pools" }
 
 // Prepare implements Workload.
 func (p *Pools) Prepare(ctx context.Context, conn *client.Client) error {
-	for i := range pooled {
-		a := conn.Agent(fmt.Sprintf("%s/%d", p.Name(), i))
-		made := save(ctx, p.recorder, history.Op{Agent: a.ID().Name}, func(ctx context.Context, state []byte) (hawser.Version, error) {
-			return a.Save(ctx, state)
-		})
-		if made.Outcome != history.OK {
-			return fmt.Errorf("save the first state of %s: %s", made.Agent, made.Error)
-		}
-	}
-	return keepAll(ctx, conn, p.Name())
+	_, err := create(ctx, p.recorder, conn, p, pooled, func(i int) string { return nameIn(p, i) })
+	return err
 }
 
 // Run implements Workload.
@@ -87,7 +78,7 @@ func (p *Pools) claim(ctx context.Context, conn *client.Client, lease *client.Le
 		claims, _, _ := lease.ClaimAny(ctx, p.Name(), 1+rng.IntN(poolWant)) // what it has claimed all the same comes with the next call
 		return claims
 	}
-	claim, err := conn.Agent(fmt.Sprintf("%s/%d", p.Name(), rng.IntN(pooled))).Claim(ctx, client.Under(lease))
+	claim, err := conn.Agent(nameIn(p, rng.IntN(pooled))).Claim(ctx, client.Under(lease))
 	if err != nil {
 		return nil
 	}
@@ -104,9 +95,7 @@ func (p *Pools) tenure(ctx context.Context, id int, claim *client.Claim, rng *ra
 		if claim.Err() != nil || ctx.Err() != nil {
 			return
 		}
-		save(ctx, p.recorder, history.Op{Client: id, Agent: name, Epoch: epoch}, func(ctx context.Context, state []byte) (hawser.Version, error) {
-			return claim.Save(ctx, state, client.Overwrite())
-		})
+		overwrite(ctx, p.recorder, history.Op{Client: id, Agent: name, Epoch: epoch}, claim)
 		pause(ctx, rng, 100*time.Millisecond)
 	}
 	if rng.IntN(3) == 0 {

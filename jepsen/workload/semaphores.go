@@ -5,7 +5,6 @@ package workload
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -30,36 +29,20 @@ func (*Semaphores) Name() string { return "semaphores" }
 // Prepare implements Workload: it records how many places there are.
 func (s *Semaphores) Prepare(context.Context, *client.Client) error {
 	for i := range semaphores {
-		s.recorder.Record(history.Op{Kind: history.Semaphore, Agent: s.semaphore(i), Number: places, Outcome: history.OK})
+		s.recorder.Record(history.Op{Kind: history.Semaphore, Agent: nameIn(s, i), Number: places, Outcome: history.OK})
 	}
 	return nil
 }
 
-func (s *Semaphores) semaphore(i int) string { return fmt.Sprintf("%s/%d", s.Name(), i) }
-
 // Run implements Workload.
 func (s *Semaphores) Run(ctx context.Context, id int, conn *client.Client, rng *rand.Rand) {
 	for ctx.Err() == nil {
-		s.tenure(ctx, id, conn, s.semaphore(rng.IntN(semaphores)), rng)
+		name := nameIn(s, rng.IntN(semaphores))
+		if lock, err := conn.Lock(ctx, name, client.TTL(lockTTL), client.Capacity(places)); err == nil {
+			keep(ctx, s.recorder, id, name, lock, rng, func() {})
+		}
 		pause(ctx, rng, 100*time.Millisecond)
 	}
-}
-
-// tenure holds a place for a while, or until it is lost.
-func (s *Semaphores) tenure(ctx context.Context, id int, conn *client.Client, name string, rng *rand.Rand) {
-	lock, err := conn.Lock(ctx, name, client.TTL(lockTTL), client.Capacity(places))
-	if err != nil {
-		return
-	}
-	end := own(ctx, s.recorder, id, name, lock)
-	for range rng.IntN(20) {
-		if lock.Err() != nil || ctx.Err() != nil {
-			break
-		}
-		pause(ctx, rng, 50*time.Millisecond)
-	}
-	end()                  // before anybody else can hold it
-	_ = release(ctx, lock) // if it fails, it ends with its TTL
 }
 
 // Check implements Workload.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
@@ -50,10 +51,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 			}
 			w.take(batch)
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, 50*time.Millisecond)
 	}
 	return nil
 }
@@ -98,9 +96,7 @@ func (w *Watcher) Told(ctx context.Context, upTo hawser.Revision) ([]check.Told,
 		if !at.IsZero() && at.Revision >= upTo {
 			return told, nil
 		}
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
+		if !sleep.For(ctx, 20*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}

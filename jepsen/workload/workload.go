@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/guarded"
 	"github.com/hawserdb/hawser/jepsen/history"
-	"github.com/hawserdb/hawser/jepsen/judge"
 )
 
 // Workload is a way to use a cluster. Its methods are safe for concurrent use.
@@ -57,8 +57,8 @@ type Finisher interface {
 
 // Site is what clients know of a cluster, whichever nodes they use.
 type Site struct {
-	// Judge is where the resource listens that is guarded by locks.
-	Judge string `json:"judge,omitempty"`
+	// Resource is the socket of the resource that locks guard.
+	Resource string `json:"resource,omitempty"`
 	// Files are by which clients prove to be administrators; none are for a cluster that is open to all.
 	Files client.Files `json:"files"`
 	// AuthorityKey is the file with the key of the authority Files.CA, "" for none.
@@ -73,9 +73,9 @@ type Site struct {
 
 // All returns every workload.
 func All(r *history.Recorder, site Site) []Workload {
-	toJudge := func(ctx context.Context) (net.Conn, error) { return site.connect(ctx, Harness, "unix", site.Judge) }
+	toResource := func(ctx context.Context) (net.Conn, error) { return site.connect(ctx, Harness, "unix", site.Resource) }
 	return []Workload{
-		&Register{recorder: r}, &Claims{recorder: r}, &Bank{recorder: r, site: site}, &Locks{recorder: r, judge: judge.Dial(toJudge)},
+		&Register{recorder: r}, &Claims{recorder: r}, &Bank{recorder: r, site: site}, &Locks{recorder: r, resource: guarded.Dial(toResource)},
 		&Leases{recorder: r}, &Messages{recorder: r}, &Effects{recorder: r}, &Cuts{recorder: r}, &Archives{recorder: r},
 		&Semaphores{recorder: r}, &Pools{recorder: r}, &Identities{recorder: r, site: site},
 	}
@@ -95,8 +95,52 @@ func save(
 
 // Save saves a new state of an agent, whatever it has, and records what came of it.
 func Save(ctx context.Context, r *history.Recorder, id int, a *client.Agent) history.Op {
-	return save(ctx, r, history.Op{Client: id, Agent: a.ID().Name}, func(ctx context.Context, state []byte) (hawser.Version, error) {
-		return a.Save(ctx, state, client.Overwrite())
+	return overwrite(ctx, r, history.Op{Client: id, Agent: a.ID().Name}, a)
+}
+
+// overwrite saves a new state without a condition, and records what came of it.
+func overwrite(ctx context.Context, r *history.Recorder, op history.Op, by worker, opts ...client.SaveOption) history.Op {
+	return save(ctx, r, op, func(ctx context.Context, state []byte) (hawser.Version, error) {
+		return by.Save(ctx, state, append(opts, client.Overwrite())...)
+	})
+}
+
+// create saves the first states of n agents of a workload, and has the cluster keep all their versions.
+// It returns their names.
+func create(ctx context.Context, r *history.Recorder, conn *client.Client, w Workload, n int, name func(i int) string) (names []string, err error) {
+	for i := range n {
+		made := save(ctx, r, history.Op{Agent: name(i)}, func(ctx context.Context, state []byte) (hawser.Version, error) {
+			return conn.Agent(name(i)).Save(ctx, state)
+		})
+		if made.Outcome != history.OK {
+			return nil, fmt.Errorf("save the first state of %s: %s", made.Agent, made.Error)
+		}
+		names = append(names, made.Agent)
+	}
+	return names, keepAll(ctx, conn, w.Name())
+}
+
+// nameIn returns the name of the agent or lock i of a workload.
+func nameIn(w Workload, i int) string { return fmt.Sprintf("%s/%d", w.Name(), i) }
+
+// record records an operation that do carries out within callTime. do fills in what it has seen,
+// and its error gives the outcome.
+func record(ctx context.Context, r *history.Recorder, of history.Op, do func(context.Context, *history.Op) error) history.Op {
+	op := r.Begin(of)
+	defer r.End(op)
+	ctx, cancel := context.WithTimeout(ctx, callTime)
+	defer cancel()
+	op.Outcome, op.Error = outcome(do(ctx, op))
+	return *op
+}
+
+// fork makes a new agent of a workload from source, and records what came of it.
+func fork(ctx context.Context, r *history.Recorder, w Workload, id int, source *client.Agent) history.Op {
+	of := history.Op{Client: id, Kind: history.Fork, Agent: fmt.Sprintf("%s/fork-%d", w.Name(), r.Next()), Agents: []string{source.ID().Name}}
+	return record(ctx, r, of, func(ctx context.Context, op *history.Op) error {
+		made, err := source.Fork(ctx, op.Agent)
+		op.Version, op.Revision = made.Number, uint64(made.Revision)
+		return err
 	})
 }
 

@@ -24,8 +24,8 @@ import (
 	"github.com/hawserdb/hawser/internal/simnet"
 	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/guarded"
 	"github.com/hawserdb/hawser/jepsen/history"
-	"github.com/hawserdb/hawser/jepsen/judge"
 	"github.com/hawserdb/hawser/jepsen/trial"
 	"github.com/hawserdb/hawser/jepsen/workload"
 	"github.com/hawserdb/hawser/sim/goruntime"
@@ -40,8 +40,8 @@ const (
 	// later would change the nodes while the trial compares them.
 	lastPieces = 2 * time.Second
 
-	secretFile = "secret"
-	judgeAddr  = "127.77.0.100:80"
+	secretFile   = "secret"
+	resourceAddr = "127.77.0.100:80"
 )
 
 // world is a cluster with its clients. It is a trial.Cluster.
@@ -105,7 +105,7 @@ func strictClock() func() time.Duration {
 	}
 }
 
-// start starts the nodes and the judge, and makes the trial.
+// start starts the nodes and the resource, and makes the trial.
 func (w *world) start(ctx context.Context) error {
 	rng := rand.New(rand.NewPCG(w.Seed, 0))
 	tuning := drawTuning(rng)
@@ -120,16 +120,16 @@ func (w *world) start(ctx context.Context) error {
 	for _, n := range w.nodes {
 		go n.supervise(ctx)
 	}
-	listener, err := w.net.Host(netip.MustParseAddrPort(judgeAddr).Addr()).Listen(ctx, "tcp", judgeAddr)
+	listener, err := w.net.Host(netip.MustParseAddrPort(resourceAddr).Addr()).Listen(ctx, "tcp", resourceAddr)
 	if err != nil {
 		return err
 	}
 	fences := map[string]uint64{}
 	load := func(lock string) (uint64, error) { return fences[lock], nil }
 	store := func(lock string, fence uint64) error { fences[lock] = fence; return nil }
-	go judge.Server(w.recorder, load, store).Serve(listener) //nolint:errcheck // until the process ends
+	go guarded.Server(w.recorder, load, store).Serve(listener) //nolint:errcheck // until the process ends
 
-	site := workload.Site{Judge: judgeAddr, Connect: w.connect}
+	site := workload.Site{Resource: resourceAddr, Connect: w.connect}
 	w.trial = &trial.Trial{
 		Seed: w.Seed, Cluster: w, Recorder: w.recorder, Log: w.log, Site: site, Clients: clients, Crewed: true, Samples: 30,
 		Workloads: w.workloads(site),
@@ -220,7 +220,7 @@ func (w *world) Ready(ctx context.Context) error {
 }
 
 // Metric implements trial.Cluster.
-func (w *world) Metric(ctx context.Context, i int, name string) (string, error) {
+func (w *world) Metric(ctx context.Context, i int, name string) (float64, error) {
 	transport := &http.Transport{DialContext: w.net.Host(clientIP(workload.Harness)).DialContext, DisableKeepAlives: true, DisableCompression: true}
 	return trial.Metric(ctx, &http.Client{Transport: transport}, w.nodes[i].cfg.HTTPAddr, name)
 }

@@ -1,13 +1,13 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package judge is a resource that locks guard: something outside of the cluster
+// Package guarded is a resource that locks guard: something outside of the cluster
 // that accepts what is written to it if the writer's fence is good, and remembers
 // what it accepted and refused, in order.
 //
 // It runs in a process of its own with a file of its own, as a bucket or a database does, so that
 // the order of writes is an independent fact.
-package judge
+package guarded
 
 import (
 	"bytes"
@@ -27,10 +27,10 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Command is the argument that makes the harness's executable a judge.
-const Command = "judge"
+// Command is the argument that makes the harness's executable a resource.
+const Command = "resource"
 
-// Task is what a judge needs.
+// Task is what a resource needs.
 type Task struct {
 	// Dir is its own: the socket and the file are there.
 	Dir string `json:"dir"`
@@ -38,7 +38,7 @@ type Task struct {
 	Begin time.Duration `json:"begin"`
 }
 
-// Socket is where a judge with that directory listens.
+// Socket is where a resource with that directory listens.
 func Socket(dir string) string { return filepath.Join(dir, "socket") }
 
 // Writing is a write with a fence.
@@ -49,16 +49,16 @@ type Writing struct {
 	Fence  hawser.Fence `json:"fence"`
 }
 
-// Main is the judge's process; it ends when in does. What it accepts and refuses
+// Main is the resource's process; it ends when in does. What it accepts and refuses
 // it tells to out, in that order.
 func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 	var task Task
 	if err := json.Unmarshal([]byte(text), &task); err != nil {
-		return fmt.Errorf("the task of a judge: %w", err)
+		return fmt.Errorf("the task of a resource: %w", err)
 	}
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "unix", Socket(task.Dir))
 	if err != nil {
-		return fmt.Errorf("judge: %w", err)
+		return fmt.Errorf("resource: %w", err)
 	}
 	f := &file{path: filepath.Join(task.Dir, "newest"), newest: map[string]uint64{}}
 	server := Server(history.Told(out, task.Begin, 0), f.load, f.store)
@@ -67,19 +67,19 @@ func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
 		_ = server.Close()
 	}()
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("judge: %w", err)
+		return fmt.Errorf("resource: %w", err)
 	}
 	return nil
 }
 
-// Server returns a judge that records what it accepts and refuses. Load and store keep the newest
-// fences, as those of [hawser.Guard] do; the judge makes one call at a time.
+// Server returns a resource that records what it accepts and refuses. Load and store keep the newest
+// fences, as those of [hawser.Guard] do; the resource makes one call at a time.
 func Server(r *history.Recorder, load func(string) (uint64, error), store func(string, uint64) error) *http.Server {
-	return &http.Server{Handler: &judge{guard: hawser.Guard{Load: load, Store: store}, recorder: r}, ReadHeaderTimeout: time.Minute}
+	return &http.Server{Handler: &resource{guard: hawser.Guard{Load: load, Store: store}, recorder: r}, ReadHeaderTimeout: time.Minute}
 }
 
-// judge takes writes, one at a time.
-type judge struct {
+// resource takes writes, one at a time.
+type resource struct {
 	recorder *history.Recorder
 
 	mu    sync.Mutex
@@ -87,13 +87,13 @@ type judge struct {
 }
 
 // ServeHTTP implements http.Handler.
-func (j *judge) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+func (r *resource) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	var wr Writing
 	if err := json.NewDecoder(req.Body).Decode(&wr); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	switch err := j.take(wr); {
+	switch err := r.take(wr); {
 	case errors.Is(err, hawser.ErrFenced):
 		http.Error(w, err.Error(), http.StatusConflict)
 	case err != nil:
@@ -102,16 +102,16 @@ func (j *judge) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 }
 
 // take accepts a write or refuses it, and tells so before the next one.
-func (j *judge) take(wr Writing) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	err := j.guard.Check(wr.Fence)
+func (r *resource) take(wr Writing) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	err := r.guard.Check(wr.Fence)
 	_, number := hawser.SplitToken(wr.Fence.Token)
 	op := history.Op{Client: wr.Client, Kind: history.Judged, Agent: wr.Lock, Epoch: number, Value: wr.Value, Outcome: history.OK}
 	if err != nil {
 		op.Outcome, op.Error = history.Failed, err.Error()
 	}
-	j.recorder.Record(op)
+	r.recorder.Record(op)
 	return err
 }
 
@@ -145,10 +145,10 @@ func (f *file) store(resource string, token uint64) error {
 	return os.Rename(f.path+".new", f.path)
 }
 
-// Client writes to a judge. It is safe for concurrent use.
+// Client writes to a resource. It is safe for concurrent use.
 type Client struct{ http *http.Client }
 
-// Dial returns a client of the judge to which connect leads.
+// Dial returns a client of the resource to which connect leads.
 func Dial(connect func(context.Context) (net.Conn, error)) *Client {
 	return &Client{&http.Client{Transport: &http.Transport{
 		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return connect(ctx) },
@@ -156,30 +156,30 @@ func Dial(connect func(context.Context) (net.Conn, error)) *Client {
 	}}}
 }
 
-// Write writes. The error matches hawser.ErrFenced if the judge has refused it;
+// Write writes. The error matches hawser.ErrFenced if the resource has refused it;
 // after any other it may have been accepted.
 func (c *Client) Write(ctx context.Context, wr Writing) error {
 	text, err := json.Marshal(wr)
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://judge/", bytes.NewReader(text))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://resource/", bytes.NewReader(text))
 	if err != nil {
 		return err
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return fmt.Errorf("write to the judge: %w", err)
+		return fmt.Errorf("write to the resource: %w", err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	why, err := io.ReadAll(resp.Body)
 	switch {
 	case err != nil:
-		return fmt.Errorf("write to the judge: %w", err)
+		return fmt.Errorf("write to the resource: %w", err)
 	case resp.StatusCode == http.StatusOK:
 		return nil
 	case resp.StatusCode == http.StatusConflict:
-		return fmt.Errorf("write to the judge: %w: %s", hawser.ErrFenced, bytes.TrimSpace(why))
+		return fmt.Errorf("write to the resource: %w: %s", hawser.ErrFenced, bytes.TrimSpace(why))
 	}
-	return fmt.Errorf("write to the judge: %s: %s", resp.Status, bytes.TrimSpace(why))
+	return fmt.Errorf("write to the resource: %s: %s", resp.Status, bytes.TrimSpace(why))
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package judge
+package guarded
 
 import (
 	"bytes"
@@ -20,11 +20,11 @@ import (
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
-// Claim: a judge refuses older fences than it has seen, also one that begins anew
+// Claim: a resource refuses older fences than it has seen, also one that begins anew
 // with the same file, and tells all that it did, in order.
 func TestMain_RefusesOldFencesAndTellsAll(t *testing.T) {
 	t.Parallel()
-	dir, err := os.MkdirTemp("", "judge") //nolint:usetesting // the name of a socket must be short
+	dir, err := os.MkdirTemp("", "resource") //nolint:usetesting // the name of a socket must be short
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func TestMain_RefusesOldFencesAndTellsAll(t *testing.T) {
 	}
 }
 
-// serve runs a judge and writes to it with some fences, the higher one of which it
+// serve runs a resource and writes to it with some fences, the higher one of which it
 // must know from then on.
 func serve(t *testing.T, dir string, begin time.Duration, told io.Writer, writes []uint64) error {
 	t.Helper()
@@ -82,7 +82,7 @@ func serve(t *testing.T, dir string, begin time.Duration, told io.Writer, writes
 	return errors.Join(end.Close(), <-done)
 }
 
-// write repeats a write until the judge listens.
+// write repeats a write until the resource listens.
 func write(ctx context.Context, conn *Client, w Writing) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
