@@ -346,6 +346,15 @@ func TestClient_Impact(t *testing.T) {
 		}
 		_, err = c.Impact(ctx, hawser.VersionRef{Agent: c.Agent("nobody").ID(), Number: 1})
 		wantError(t, err, hawser.ErrNotFound)
+		future := hawser.VersionRef{Agent: source.ID(), Number: 2}
+		_, err = c.Impact(ctx, future)
+		wantError(t, err, hawser.ErrNotFound)
+		if _, err := c.Agent("early").Save(ctx, nil, client.DerivedFrom(future)); err != nil {
+			t.Fatal(err)
+		}
+		if impact, err = c.Impact(ctx, future); err != nil || len(impact.Affected) != 1 {
+			t.Errorf("of a version that only a save has named: %+v, %v", impact, err)
+		}
 		_, err = c.Impact(ctx, hawser.VersionRef{})
 		wantError(t, err, hawser.ErrInvalid)
 		var calls atomic.Int64

@@ -34,8 +34,9 @@ type Affected struct {
 // Impact returns what was computed from a version, directly or not: by
 // [DerivedFrom], by messages that it sent, by a fork or rollback, or by saving on after it.
 // Messages count once all nodes run a version that knows of that. [Limit] bounds
-// the agents, 1,000 by default and 10,000 at most. Errors: hawser.ErrNotFound,
-// hawser.ErrVersionGone.
+// the agents, 1,000 by default and 10,000 at most. A version that was removed can still be asked about.
+// The error matches hawser.ErrNotFound if the agent does not exist. It also does if the agent never had
+// the version, unless a save has named that version.
 func (c *Client) Impact(ctx context.Context, ref hawser.VersionRef, opts ...ListOption) (Impact, error) {
 	if err := checkNumber("impact", ref.Agent, ref.Number); err != nil {
 		return Impact{}, err

@@ -6,6 +6,7 @@ package history
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/hawserdb/hawser"
@@ -33,13 +34,15 @@ const maxImpactReads = 200_000
 //
 // The version itself may be gone. A version that is gone is taken to have rested
 // on the one before it; what else it rested on is forgotten with it, and so is
-// what rests on ref only through it. Errors are those of Agent and of ctx.
+// what rests on ref only through it. Errors are those of Agent and of ctx, and
+// hawser.ErrNotFound for a version that the agent never had and that no save has named.
 func (v *View) Impact(ctx context.Context, ref hawser.VersionRef, limit int) (affected []Affected, truncated bool, err error) {
 	return v.impact(ctx, ref, limit, maxImpactReads)
 }
 
 func (v *View) impact(ctx context.Context, ref hawser.VersionRef, limit, reads int) (affected []Affected, truncated bool, err error) {
-	if _, err := v.agent(ref.Agent); err != nil {
+	rec, err := v.agent(ref.Agent)
+	if err != nil {
 		return nil, false, err
 	}
 	if limit <= 0 {
@@ -63,6 +66,9 @@ func (v *View) impact(ctx context.Context, ref hawser.VersionRef, limit, reads i
 			return affected, true, nil
 		}
 		affected = append(affected, Affected{Agent: r.id, Versions: r.there, Via: r.via})
+	}
+	if ref.Number > rec.Head && len(affected) == 0 && !im.truncated { // an empty list would read as an all-clear
+		return nil, false, table.NotFound("impact", ref.Agent, fmt.Sprintf("it has no version %d; its newest number is %d", ref.Number, rec.Head))
 	}
 	return affected, im.truncated, nil
 }
