@@ -13,27 +13,28 @@ import (
 )
 
 const (
-	// baseAttempt is the time for what an endpoint says about itself.
+	// baseAttempt is how long an endpoint may take to report its own status.
 	baseAttempt = 500 * time.Millisecond
-	// answerTime is how long before the end of an attempt a node says at the latest what it knows.
+	// answerTime is the margin by which a node answers before the deadline of an attempt.
 	answerTime = 60 * time.Millisecond
-	// bytesPerSecond is the least rate at which a client or a node is expected to work on a state.
+	// bytesPerSecond is the slowest rate at which a client or a node is expected to process a state.
 	bytesPerSecond = 10 << 20
-	// forever is a limit that is never reached, and to which more can be added.
+	// forever is a time limit that is never reached. Adding to it does not overflow.
 	forever time.Duration = math.MaxInt64 / 4
 )
 
-// transferTime is the time that so many bytes may take without a sign of movement.
+// transferTime returns how long so many bytes may take while no progress is visible.
 func transferTime(bytes int) time.Duration {
 	return time.Duration(bytes) * time.Second / bytesPerSecond
 }
 
-// budget returns the context of an operation on so many bytes, which all its calls and attempts share.
+// budget returns the context of an operation on so many bytes. All calls and attempts of the
+// operation share its time limit.
 func (c *conn) budget(ctx context.Context, bytes int) (context.Context, context.CancelFunc) {
 	return budgetOf(ctx, c.timeout(bytes))
 }
 
-// budgetOf returns ctx if it is the budget of an operation already, and else a new budget.
+// budgetOf returns a new budget, unless ctx already is the budget of an operation.
 func budgetOf(ctx context.Context, limit time.Duration) (*countdown, context.CancelFunc) {
 	if outer, ok := ctx.(*countdown); ok {
 		return outer, func() {}
@@ -42,8 +43,8 @@ func budgetOf(ctx context.Context, limit time.Duration) (*countdown, context.Can
 	return budget, budget.stop
 }
 
-// timeout is the request timeout. A state of several messages gets the time to send it twice on
-// top, because an attempt may break.
+// timeout returns the request timeout. A state that travels in parts gets extra time to be sent
+// twice, because an attempt may break.
 func (c *conn) timeout(bytes int) time.Duration {
 	if bytes > record.MaxInline {
 		return c.cfg.RequestTimeout + 2*transferTime(bytes)
@@ -51,8 +52,8 @@ func (c *conn) timeout(bytes int) time.Duration {
 	return c.cfg.RequestTimeout
 }
 
-// attemptContext returns the context of the attempt under way, which ends with the budget at the
-// latest. Each round through the endpoints gives its attempts twice the time.
+// attemptContext returns the context of the current attempt. The attempt never outlasts the budget.
+// The time limit of attempts doubles with each round through the endpoints.
 func (cl *call) attemptContext(budget *countdown) (context.Context, context.CancelFunc) {
 	at, left := cl.at, budget.left()
 	limit := (cl.tour.patience + cl.slow + transferTime(cl.bytes)) << min(cl.tour.rounds, 6)
@@ -60,8 +61,8 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 	case at.alone:
 		limit = left
 	case cl.stalled:
-		// A node acknowledges an upload once in 128 KiB. On a slow line every node seems to stand
-		// still, and each attempt that is given up leaves 512 KiB in the way of the next.
+		// A node acknowledges an upload only every 128 KiB, so on a slow connection every node seems
+		// to stall. Each abandoned attempt also leaves 512 KiB in buffers, which delays the next attempt.
 		limit = max(limit, left/2)
 	}
 	limit = min(limit, left)
@@ -72,7 +73,7 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 	at.patience = min(limit, time.Until(deadline))
 	at.countdown = newCountdown(budget.Context, limit, &at.to.traffic)
 	at.countdown.unseen, at.countdown.spare = cl.conn.cfg.RequestTimeout, left-limit
-	budget.extend(forever) // the attempt's countdown stands in for it
+	budget.extend(forever) // pause the budget; the attempt's countdown limits the time meanwhile
 	if cl.shape == transfers {
 		cl.conn.router.transfers.Add(1)
 	}
@@ -80,14 +81,15 @@ func (cl *call) attemptContext(budget *countdown) (context.Context, context.Canc
 		if cl.shape == transfers {
 			cl.conn.router.transfers.Add(-1)
 		}
-		// Part of the time in motion counts, so that a call ends although each attempt moves before it fails.
+		// Resume the budget, and refund the time of the transfer except a quarter of the timeout.
+		// With a full refund, a call whose attempts all make progress and then fail would never end.
 		budget.extend(max(at.countdown.moved()-cl.conn.cfg.RequestTimeout/4, 0) - forever)
 		at.countdown.stop()
 	}
 }
 
-// receiving notes that a state of this size has begun to arrive. The call leaves the window, however
-// long the rest takes.
+// receiving notes that a state of this size has begun to arrive, and extends the attempt for it.
+// The call gives up its place in the window now, because the rest may take long.
 func (cl *call) receiving(size int64) {
 	cl.place.answered = true
 	cl.place.end()
@@ -95,8 +97,8 @@ func (cl *call) receiving(size int64) {
 	c.extend(min(transferTime(max(int(size)-cl.bytes, 0)), c.spare))
 }
 
-// listening notes that a stream of any length has begun. From then on the attempt ends only with
-// the caller's context, or when the node falls silent and there is another.
+// listening notes that a stream without a time limit has begun. The attempt then ends with the
+// caller's context. It also ends if the node falls silent and the client has another endpoint.
 func (cl *call) listening() {
 	at := cl.at
 	at.countdown.extend(forever)
@@ -105,25 +107,26 @@ func (cl *call) listening() {
 	}
 }
 
-// countdown is a context whose time limit can move: the budget of an operation, or the limit of an
-// attempt that streams. It starts a timer only when somebody waits for it, which a budget mostly is spared.
+// countdown is a context whose time limit can be extended. It is either the budget of an operation
+// or the limit of a streaming attempt. It starts a timer only when Done is called, so most budgets
+// need no timer.
 type countdown struct {
-	context.Context //nolint:containedctx // it is one
+	context.Context //nolint:containedctx // a countdown is a context
 	began           time.Time
-	// node is the traffic at the endpoint of an attempt; nil for a budget. A stream does not show when
-	// the last parts of a save leave the buffers, or that a long message is arriving. So all bytes from
-	// the node count as movement too, for the time unseen after a message.
+	// node is the traffic at the endpoint of an attempt; nil for a budget. A stream does not show
+	// that the last parts of a save are leaving the buffers, or that a long message is arriving.
+	// So any bytes from the node count as progress too, for the time unseen after each message.
 	node   *traffic
 	unseen time.Duration
-	// spare is how much longer than an attempt its budget lasts.
+	// spare is how much of the budget is left beyond the limit of the attempt.
 	spare time.Duration
 
 	mu    sync.Mutex // guards all below
 	limit time.Duration
-	// stepped is how long after began the newest message moved, plus 1; 0 before the first.
+	// stepped is the time from began to the newest message, plus 1 ns. It is 0 before the first message.
 	stepped time.Duration
 	err     error
-	// The first Done makes these: inner ends with the parent, or by cancel.
+	// The first call of Done sets the fields below. inner ends when the parent ends or cancel is called.
 	inner  context.Context //nolint:containedctx // it is the countdown's own end
 	cancel context.CancelFunc
 	timer  *time.Timer
@@ -134,8 +137,8 @@ func newCountdown(parent context.Context, limit time.Duration, node *traffic) *c
 	return &countdown{Context: parent, began: time.Now(), limit: min(limit, forever), node: node}
 }
 
-// Deadline implements context.Context. An attempt has only its parent's deadline: gRPC sends the
-// deadline to the node, which would end a stream that still moves.
+// Deadline implements context.Context. An attempt reports only its parent's deadline, because gRPC
+// sends the deadline to the node, and the node would end a stream that still makes progress.
 func (c *countdown) Deadline() (time.Time, bool) {
 	deadline, ok := c.Context.Deadline()
 	c.mu.Lock()
@@ -172,7 +175,7 @@ func (c *countdown) AfterFunc(f func()) (stop func() bool) {
 	return context.AfterFunc(c.inner, f)
 }
 
-// extend moves the end by d, unless c has ended.
+// extend adds d to the time limit. A countdown that has ended stays ended.
 func (c *countdown) extend(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -208,7 +211,7 @@ func (c *countdown) updateLocked() {
 	}
 }
 
-// left returns the time that remains if nothing moves any more.
+// left returns the time that remains if the stream makes no further progress.
 func (c *countdown) left() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -217,7 +220,7 @@ func (c *countdown) left() time.Duration {
 
 func (c *countdown) leftLocked() time.Duration {
 	moved := c.movedLocked()
-	return c.limit - time.Since(c.began) + moved + min(moved/2, maxSilence) // a slow line is also an uneven one
+	return c.limit - time.Since(c.began) + moved + min(moved/2, maxSilence) // a slow connection also has longer pauses
 }
 
 // step notes that a message of a state was sent or received.
@@ -227,7 +230,7 @@ func (c *countdown) step() {
 	c.stepped = 1 + time.Since(c.began)
 }
 
-// moved returns the time from the beginning of an attempt to its newest movement.
+// moved returns the time from the beginning of an attempt to its newest progress.
 func (c *countdown) moved() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -14,11 +14,11 @@ import (
 	"github.com/hawserdb/hawser/internal/record"
 )
 
-// markEvery is how many bytes of a state lie between two marks.
+// markEvery is the number of bytes between two marks.
 const markEvery = 64 << 10
 
-// marks are the checksums of a state as they stood after each markEvery bytes. Nobody writes to them:
-// the digest of another state that begins alike goes on from a clone.
+// marks are the intermediate checksums of a state, one after every markEvery bytes. Marks are never
+// changed. To hash another state with the same beginning, digest resumes from a clone of a mark.
 type marks []mark
 
 type mark struct {
@@ -26,8 +26,8 @@ type mark struct {
 	crc uint32
 }
 
-// digest returns the SHA-256 and the CRC-32C of a state, in one pass. It skips the marks that the state
-// has in common with base, which may be nil: a state that grows at its end is not hashed anew each time.
+// digest returns the SHA-256, the CRC-32C and the marks of a state, in one pass. It does not hash the
+// beginning that the state shares with base, so appending to a long state is cheap. base may be nil.
 func digest(state []byte, base *stateCopy) (hawser.Hash, uint32, *marks) {
 	if len(state) < markEvery {
 		return sha256.Sum256(state), record.Checksum(state), nil
@@ -56,11 +56,11 @@ func digest(state []byte, base *stateCopy) (hawser.Hash, uint32, *marks) {
 	return hawser.Hash(h.Sum(nil)), crc, &found
 }
 
-// clone returns a copy of a SHA-256 under way.
+// clone returns a copy of an unfinished SHA-256.
 func clone(h hash.Hash) hash.Cloner {
 	c, err := h.(hash.Cloner).Clone()
 	if err != nil {
-		panic("client: SHA-256 cannot be cloned: " + err.Error()) // that of the standard library can
+		panic("client: SHA-256 cannot be cloned: " + err.Error()) // the standard library's SHA-256 always can
 	}
 	return c
 }

@@ -18,27 +18,27 @@ import (
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
-// doubt says that the client may be in the wrong cluster: no more than half of its endpoints
-// are known to belong to the one that it took for its own. Until that is settled the client
-// reads there, and works with agents that exist there. It makes nothing new: an agent that
-// is missing may well exist in the right cluster.
+// doubt records that the client may be in the wrong cluster: at most half of its endpoints are known
+// to belong to the cluster that it chose. While in doubt, the client reads, and works with existing
+// agents. It creates nothing, because an agent that is missing here may exist in the right cluster.
 type doubt struct {
 	cluster          wire.ClusterID
 	votes, endpoints int
-	// silent are the addresses that do not answer, foreign those of other clusters.
+	// silent lists the addresses that do not answer, and foreign the addresses of other clusters.
 	silent, foreign []string
 }
 
-// presumption is what a call takes for granted. It holds only if the client is in the right cluster.
+// presumption describes how a call could do harm in the wrong cluster.
 type presumption struct {
-	// creates says that the call makes something new. So it does if an agent in needs is missing.
+	// creates says that the call always creates something. needs lists the agents that the call
+	// creates if they are missing.
 	creates bool
 	needs   []hawser.AgentID
-	// missingIsNew says that the caller begins a new agent if the call does not find it.
+	// missingIsNew says that the caller creates the agent if the call answers "not found".
 	missingIsNew bool
 }
 
-// doubtFor returns the doubt that holds for a call with this context, or nil.
+// doubtFor returns the client's doubt. It returns nil if the client is sure, or if ctx marks the call as harmless.
 func (c *conn) doubtFor(ctx context.Context) *doubt {
 	if d := c.router.doubt.Load(); d != nil && !harmless.Is(ctx) {
 		return d
@@ -46,7 +46,7 @@ func (c *conn) doubtFor(ctx context.Context) *doubt {
 	return nil
 }
 
-// doubt notes and returns why the call waits.
+// doubt returns an error that explains why the call must wait, and keeps it as the last error of the call.
 func (cl *call) doubt(d *doubt) error {
 	var others []string
 	if len(d.silent) > 0 {
@@ -65,7 +65,7 @@ func (cl *call) doubt(d *doubt) error {
 	return cl.last
 }
 
-// checkNew refuses a call that would make something new while the client doubts its cluster.
+// checkNew refuses a call that would create something while the client doubts its cluster.
 func (cl *call) checkNew(ctx context.Context) error {
 	d := cl.conn.doubtFor(ctx)
 	if d == nil {
@@ -87,7 +87,8 @@ func (cl *call) checkNew(ctx context.Context) error {
 	return nil
 }
 
-// acquires notes that the call leads to a claim or a lock. A lock exists only as long as it is held.
+// acquires notes that the call acquires a claim or a lock. Acquiring a lock counts as creating it,
+// because a lock exists only while it is held.
 func (cl *call) acquires(of hawser.Resource) {
 	cl.key = of.String()
 	if of.Kind == hawser.ResourceClaim {
@@ -97,7 +98,7 @@ func (cl *call) acquires(of hawser.Resource) {
 	}
 }
 
-// mayCreate returns the agent of a save if that could be its first version.
+// mayCreate returns the agent of a save if the save could create the agent, and otherwise nil.
 func mayCreate(id hawser.RequestID) []hawser.AgentID {
 	if id.Expect != nil && *id.Expect != 0 {
 		return nil
@@ -111,8 +112,7 @@ const (
 	maxDoubtPause   = 3 * time.Second
 )
 
-// settleDoubt asks all endpoints again and again, until the client is sure of its cluster, has
-// gone over to the right one, or is closed.
+// settleDoubt polls all endpoints until the client is sure of a cluster, or is closed.
 func (c *conn) settleDoubt() {
 	for pause := firstDoubtPause; c.router.doubt.Load() != nil; pause = min(2*pause, maxDoubtPause) {
 		if !sleep.For(c.ctx, pause) {
@@ -126,8 +126,8 @@ func (c *conn) settleDoubt() {
 	}
 }
 
-// review takes the newest answers of all endpoints into account. The client goes over to
-// another cluster only if more endpoints belong to that than did to this one.
+// review updates the doubt from the newest answers of all endpoints. The client switches to another
+// cluster only if that cluster has more endpoints than the current cluster was known to have.
 func (c *conn) review(b *census) {
 	before, own := c.router.doubt.Load(), c.router.cluster()
 	first, votes, second := b.count()
@@ -144,8 +144,8 @@ func (c *conn) review(b *census) {
 	}
 }
 
-// move takes the client to another cluster. Nothing that it holds, and no stream, goes on in
-// the one before. What handles know of that carries its generation, which the other refuses.
+// move switches the client to another cluster. The client loses its claims and locks, and its streams
+// end. Existing handles still carry the old cluster's generation, so the new cluster refuses their writes.
 func (c *conn) move(to wire.ClusterID, b *census) {
 	r := c.router
 	r.mu.Lock()
@@ -160,8 +160,8 @@ func (c *conn) move(to wire.ClusterID, b *census) {
 	c.moved("the client has gone over to cluster " + to.String() + ", to which more of its endpoints belong")
 }
 
-// leaveLocked puts new endpoints in the place of those in use, and returns these. Addresses
-// that nodes told are forgotten.
+// leaveLocked replaces the endpoints in use by fresh endpoints, and forgets the addresses that it
+// learned from nodes. It returns the old endpoints, which the caller closes.
 func (r *router) leaveLocked() (left []*endpoint) {
 	r.endpoints = slices.DeleteFunc(r.endpoints, func(e *endpoint) bool {
 		if !e.configured {
@@ -177,7 +177,7 @@ func (r *router) leaveLocked() (left []*endpoint) {
 		}
 		fresh, err := r.newEndpoint(e.address, e.index)
 		if err != nil {
-			continue // it was made before, so it can be made
+			continue // cannot happen: the same address worked before
 		}
 		fresh.configured = true
 		r.endpoints[i] = fresh

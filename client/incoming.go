@@ -19,39 +19,38 @@ import (
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
-// firstParts is the memory that the first part of a content takes in bytes.
+// firstParts is the size in bytes of the first buffer for a content that arrives in parts.
 const firstParts = 8 * record.PartSize
 
-// maxIncomingEffects is more than any restore lists.
+// maxIncomingEffects bounds the effects of one restore. No correct node sends so many.
 const maxIncomingEffects = 2 * hawser.MaxEffects
 
-// incoming is a version on its way from a node.
+// incoming collects the messages with which a node answers a restore.
 type incoming struct {
 	header  *hawserv1.Header
 	version hawser.Version
 	stored  record.Chain
-	// messages are of the inbox.
+	// messages wait in the agent's inbox.
 	messages     []hawser.Message
 	moreMessages bool
-	// chain is a keyframe and the deltas after it, or if based, the deltas
-	// after the version that the client named.
+	// chain is a keyframe and the deltas after it. If based is set, chain has only the deltas after
+	// the version that the client named as its base.
 	chain []record.Content
 	based bool
-	// last is the index of the newest content with parts; left counts its parts
-	// that are still to come.
+	// last is the index in chain of the newest content with parts. left counts its missing parts.
 	last int
 	left uint32
-	// effects are those that came with it.
+	// effects are the effects that the node sent with the version.
 	effects []hawser.Effect
-	// damage says what is wrong with the answer, or that there is no room for it; asking again would not help.
+	// damage says that the answer is malformed, or that no memory is free for it. A retry would not help.
 	damage error
-	// room grants the memory, nil if nobody bounds it; done is what it returned.
+	// room grants memory for the state; nil means no bound. done gives that memory back.
 	room share.Room
 	done func(keeps bool)
 }
 
-// receive reads the stream to its end, or to where it makes no sense, which it
-// leaves in damage. Its error is that of the stream.
+// receive reads the stream to its end. At a malformed message it sets damage and stops. It returns
+// only errors of the stream itself.
 func (in *incoming) receive(stream grpc.ServerStreamingClient[hawserv1.RestoreResponse], cl *call) error {
 	for in.damage == nil {
 		m, err := stream.Recv()
@@ -92,26 +91,26 @@ func (in *incoming) begin(m *hawserv1.RestoreResponse) {
 	}
 }
 
-// memory returns the bytes that the state takes, and those that putting it together takes beside it.
+// memory returns the size of the state, and the extra bytes needed to rebuild the state.
 func (in *incoming) memory() (state, work int) {
 	state, work = int(min(in.version.Size, hawser.MaxStateSize)), int(in.stored.DeltaBytes)
 	if in.stored.Deltas > 1 {
-		work += state // two buffers take turns
+		work += state // deltas are applied from one buffer into another
 	}
 	if in.based {
 		return state, work
 	}
 	keyframe := in.chain[0]
-	if keyframe.Encoding != record.Raw || in.stored.Deltas > 0 { // else its bytes are the state
+	if keyframe.Encoding != record.Raw || in.stored.Deltas > 0 { // otherwise the keyframe itself is the state
 		work += int(in.stored.Keyframe)
 	}
 	if keyframe.Encoding != record.Raw && in.stored.Deltas == 1 {
-		work += state // it is unpacked into the other buffer
+		work += state // the keyframe is unpacked into a second buffer
 	}
 	return state, work + max(int(min(keyframe.Size, hawser.MaxStateSize))-state, 0)
 }
 
-// end gives back the room, except for that of a state that the caller keeps. in may be nil.
+// end gives back the granted memory. If keeps is set, the caller keeps the state's share. in may be nil.
 func (in *incoming) end(keeps bool) {
 	if in != nil && in.done != nil {
 		in.done(keeps)
@@ -135,7 +134,7 @@ func (in *incoming) add(m *hawserv1.RestoreResponse) {
 	}
 }
 
-// content takes note of a payload. At most most parts may follow.
+// content appends a payload to the chain. The payload may announce up to most parts.
 func (in *incoming) content(kind record.Kind, p *hawserv1.Payload, most uint32) {
 	switch {
 	case in.left > 0:
@@ -157,7 +156,7 @@ func (in *incoming) content(kind record.Kind, p *hawserv1.Payload, most uint32) 
 	in.chain = append(in.chain, c)
 }
 
-// part takes the next part of the newest content that has parts.
+// part appends the next part to the newest content that has parts.
 func (in *incoming) part(part []byte) {
 	if in.left == 0 || len(part) > record.PartSize || in.left > 1 && len(part) < record.PartSize {
 		in.damaged("a part of %d bytes where %d parts are expected", len(part), in.left)
@@ -166,8 +165,8 @@ func (in *incoming) part(part []byte) {
 	in.left--
 	c := &in.chain[in.last]
 	if len(c.Data)+len(part) > cap(c.Data) {
-		// Twice what has come, never more than what was announced: memory that
-		// only an announcement asks for is not taken, unless it was granted.
+		// Double the buffer, up to the announced size. Allocate the whole announced size only if
+		// room has granted it, because the announcement may be false.
 		size := int(c.Parts) * record.PartSize
 		if in.done == nil {
 			size = min(max(2*len(c.Data), firstParts), size)
@@ -183,8 +182,8 @@ func (in *incoming) damaged(format string, args ...any) {
 	}
 }
 
-// state puts the chain together, after base if the node sent only what follows
-// it. The caller may keep the result.
+// state rebuilds the state from the chain. It starts from base if the node sent only deltas. The
+// caller may keep the result.
 func (in *incoming) state(base *stateCopy) ([]byte, error) {
 	if !in.based {
 		return record.Materialise(in.chain, hawser.MaxStateSize)
@@ -202,7 +201,7 @@ func (in *incoming) state(base *stateCopy) ([]byte, error) {
 	return record.Materialise(append([]record.Content{first}, in.chain...), hawser.MaxStateSize)
 }
 
-// difference puts the deltas together that follow a version of so many bytes.
+// difference joins the deltas of the chain into one delta. base is the size of the version that they follow.
 func (in *incoming) difference(base int64) ([]byte, error) {
 	deltas := make([][]byte, len(in.chain))
 	for i, c := range in.chain {

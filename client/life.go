@@ -44,15 +44,15 @@ const (
 	callEnded
 )
 
-// progress is what a call has come to.
+// progress is what a call has learned from its attempts so far.
 type progress struct {
 	// place is the call's place in the window, from queued to the end of the attempt.
 	place stay
-	// at is the attempt, in the state sending; nil in the other states.
+	// at is the current attempt. It is nil except in the state sending.
 	at *attempt
 	// attempts counts the attempts that have ended, and pauses the backoffs between them.
 	attempts, pauses uint32
-	// verdict is about the newest attempt that failed.
+	// verdict classifies the error of the newest failed attempt.
 	verdict verdict
 	// open says that an attempt may have been executed.
 	open bool
@@ -60,8 +60,8 @@ type progress struct {
 	heard bool
 	// stalled says that an attempt to upload a state ran out of time.
 	stalled bool
-	// A call ends as done, with the refusal final, or with neither. last is the most telling error
-	// so far, and doubted says that it is about the cluster.
+	// done says that the call has succeeded. final is a refusal that ends the call. last is the most
+	// informative error so far, and doubted says that last is the doubt about the cluster.
 	done, doubted bool
 	final, last   error
 }
@@ -73,21 +73,21 @@ type attempt struct {
 	alone bool
 	// peer has an address once the attempt has reached a connection. gRPC may write it late.
 	peer peer.Peer
-	// unfinished says that a stream of requests lacks its end, without which a node executes nothing.
+	// unfinished says that a stream of requests lacks its last message, so the node has executed nothing.
 	unfinished bool
-	// countdown limits a stream; nil for a unary call. patience is how long the stream may stand still.
+	// countdown limits a stream; nil for a unary call. patience is how long the stream may stall.
 	countdown *countdown
 	patience  time.Duration
 	// unlisten ends [conn.listen]; nil unless the attempt listens.
 	unlisten func() (silenced bool)
 }
 
-// sendFunc makes one attempt: it sends over the call, which is the connection to one node
-// meanwhile, and returns the header of the answer.
+// sendFunc makes one attempt, and returns the header of the answer. It sends through the call, which
+// acts as the connection to one node during the attempt.
 type sendFunc func(ctx context.Context) (*hawserv1.Header, error)
 
-// do takes the call through its states, within the budget of the operation or else a budget of its
-// own. The error is a Hawser error.
+// do takes the call through its states. It uses the budget of the operation if ctx is one, and
+// otherwise starts a budget for the call. The error is a Hawser error.
 //
 //nolint:contextcheck // the budget derives from ctx
 func (cl *call) do(ctx context.Context, f sendFunc) error {
@@ -133,8 +133,8 @@ func (cl *call) queue(ctx context.Context) callState {
 	return callChecking
 }
 
-// check finds out which cluster the client belongs to (contact.go), and holds back a call that
-// needs certainty about it (doubt.go).
+// check finds out which cluster the client belongs to (contact.go). It holds back a call that would
+// create something while the client doubts its cluster (doubt.go).
 func (cl *call) check(ctx context.Context) callState {
 	err := cl.conn.contact(ctx, int(cl.attempts), cl.aboutNode)
 	if err == nil {
@@ -154,8 +154,8 @@ func (cl *call) check(ctx context.Context) callState {
 	return callFailed
 }
 
-// send makes one attempt at the endpoint that the router picks. The window, the router and the
-// endpoint's patience learn from the attempt here, and nowhere else.
+// send makes one attempt at the endpoint that the router picks. Only send reports the result of an
+// attempt to the window, the router and the endpoint's patience.
 func (cl *call) send(budget *countdown, f sendFunc) callState {
 	c := cl.conn
 	defer cl.place.end()
@@ -170,11 +170,11 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	header, met, err := cl.exchange(budget, f)
 	cl.at = nil
 	cl.attempts++
-	took := time.Since(began) - cl.slow - transferTime(cl.bytes) // without the time that the call itself needs
+	took := time.Since(began) - cl.slow - transferTime(cl.bytes) // the node's delay, without the expected work
 	silenced := at.unlisten != nil && at.unlisten()
 	if err == nil {
 		cl.done, cl.place.answered = true, true
-		if cl.shape == unary { // the time that a stream needs is not known
+		if cl.shape == unary { // the duration of a stream says nothing about the node
 			e.patience.Answered(max(0, took))
 		}
 		c.learn(header)
@@ -216,7 +216,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 }
 
 // exchange runs f if the attempt's node belongs to the client's cluster. The request names the
-// cluster, so a node of another cluster refuses it. Unless met is true, nothing was sent.
+// cluster, so a node of another cluster refuses it. If met is false, exchange has sent nothing.
 func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met bool, err error) {
 	c, e := cl.conn, cl.at.to
 	ctx, cancel := cl.attemptContext(budget)
@@ -242,12 +242,12 @@ func (cl *call) exchange(budget *countdown, f sendFunc) (h *hawserv1.Header, met
 	return h, true, err
 }
 
-// decide says whether and when a call that has failed is sent again.
+// decide chooses whether and when a failed call is retried.
 func (cl *call) decide(ctx context.Context) callState {
 	v, router := cl.verdict, cl.conn.router
 	code, isSure := hawser.CodeOf(v.err), router.doubt.Load() == nil
 	cl.heard = cl.heard || v.answered
-	// An earlier answer, or a doubt that lasts, says more than that time ran out.
+	// Keep an earlier answer or a lasting doubt as the last error: both say more than a timeout.
 	if cl.last == nil || ctx.Err() == nil && (isSure || !cl.doubted) && code != hawser.CodeDeadline && code != hawser.CodeCanceled {
 		cl.last = v.err
 	}
@@ -291,7 +291,7 @@ func (cl *call) result(ctx context.Context) error {
 	}
 	code := hawser.CodeOf(cl.last)
 	if code.Retry() == hawser.RetryNever || code == hawser.CodeNotLeader {
-		code = hawser.CodeUnavailable // no node answered, or none that leads
+		code = hawser.CodeUnavailable // no node answered, or no leader did
 	}
 	msg := fmt.Sprintf("not executed in %d attempts", cl.attempts)
 	if strangers, _ := cl.conn.router.strangers(); len(strangers) > 0 {
@@ -303,7 +303,7 @@ func (cl *call) result(ctx context.Context) error {
 	return &hawser.Error{Code: code, Op: cl.op, Key: cl.key, Msg: msg, Err: cause}
 }
 
-// isSettled reports whether the final refusal also tells what became of the earlier attempts.
+// isSettled reports whether the final refusal also decides the outcome of the earlier attempts.
 func (cl *call) isSettled() bool {
 	return cl.kind == deduplicated && wire.Settles(cl.id.Kind, cl.final) || errors.Is(cl.final, cl.settledBy) ||
 		cl.repeat && errors.Is(cl.final, hawser.ErrRequestExpired)
@@ -312,7 +312,7 @@ func (cl *call) isSettled() bool {
 // unknown returns the error of a call that may have been executed.
 func (cl *call) unknown(cause error) error {
 	if hawser.CodeOf(cause) == hawser.CodeConflict {
-		cause = errors.New(cause.Error()) // for people; to programs it is unknown
+		cause = errors.New(cause.Error()) // keep only the text, so that programs do not match a conflict
 	}
 	if cl.kind == deduplicated {
 		return &hawser.UnknownOutcomeError{RequestID: cl.id, Err: cause}
