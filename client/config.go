@@ -4,6 +4,7 @@
 package client
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/hex"
@@ -108,18 +109,12 @@ func (cfg Config) withDefaults() Config {
 	if len(cfg.Endpoints) == 0 {
 		cfg.Endpoints = []string{DefaultEndpoint}
 	}
-	if cfg.Namespace == "" {
-		cfg.Namespace = hawser.DefaultNamespace
-	}
-	if cfg.RequestTimeout == 0 {
-		cfg.RequestTimeout = DefaultRequestTimeout
-	}
+	cfg.Namespace = cmp.Or(cfg.Namespace, hawser.DefaultNamespace)
+	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, DefaultRequestTimeout)
 	if cfg.Instance == "" {
 		cfg.Instance = newInstance()
 	}
-	if cfg.MaxCachedBytes == 0 {
-		cfg.MaxCachedBytes = DefaultCachedBytes
-	}
+	cfg.MaxCachedBytes = cmp.Or(cfg.MaxCachedBytes, DefaultCachedBytes)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}

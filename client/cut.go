@@ -28,16 +28,12 @@ import (
 // hawser.ErrRefused when the namespace has hawser.MaxCuts already;
 // hawser.ErrOutcomeUnknown, after which to repeat it does no harm.
 func (c *Client) Cut(ctx context.Context, name string, opts ...CutOption) (hawser.Cut, error) {
-	cut, _, err := c.makeCut(ctx, name, opts)
+	cut, _, err := c.EnsureCut(ctx, name, opts...)
 	return cut, err
 }
 
 // EnsureCut is [Client.Cut] and tells whether the cut was there before.
 func (c *Client) EnsureCut(ctx context.Context, name string, opts ...CutOption) (cut hawser.Cut, existed bool, err error) {
-	return c.makeCut(ctx, name, opts)
-}
-
-func (c *Client) makeCut(ctx context.Context, name string, opts []CutOption) (cut hawser.Cut, existed bool, err error) {
 	id, err := c.cutName(name)
 	if err != nil {
 		return cut, false, err

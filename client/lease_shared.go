@@ -4,6 +4,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -30,9 +31,7 @@ type Lease struct {
 // hour; 0 is hawser.DefaultTTL. It is renewed six times in that time, until it is
 // released.
 func (c *Client) OpenLease(ctx context.Context, ttl time.Duration) (*Lease, error) {
-	if ttl == 0 {
-		ttl = hawser.DefaultTTL
-	}
+	ttl = cmp.Or(ttl, hawser.DefaultTTL)
 	l, err := c.openLease(ctx, ttl, nil)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -169,9 +170,7 @@ func (x *initiator) schedule(ctx context.Context, timeout time.Duration, ask boo
 			return err
 		}
 	}
-	if timeout == 0 {
-		timeout = hawser.DefaultTxnTimeout
-	}
+	timeout = cmp.Or(timeout, hawser.DefaultTxnTimeout)
 	x.fix(x.client.clock.now().Add(timeout))
 	return nil
 }

@@ -4,6 +4,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"iter"
 
 	"github.com/hawserdb/hawser"
@@ -32,7 +33,7 @@ func Diff(from, to *Archive) iter.Seq2[Change, error] {
 		next, nextErr, nextOK := after()
 		for oldOK || nextOK {
 			if oldErr != nil || nextErr != nil {
-				yield(Change{}, firstOf(oldErr, nextErr))
+				yield(Change{}, cmp.Or(oldErr, nextErr))
 				return
 			}
 			change, tookOld, tookNew := compare(old, oldOK, next, nextOK)
@@ -71,11 +72,4 @@ func live(a *Archive) iter.Seq2[Entry, error] {
 			}
 		}
 	}
-}
-
-func firstOf(a, b error) error {
-	if a != nil {
-		return a
-	}
-	return b
 }

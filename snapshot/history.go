@@ -152,9 +152,7 @@ func (h *History) note(item Item, p place) {
 	case *Content:
 		h.own++
 	case *Version:
-		if h.versions == 0 {
-			h.versions = p
-		}
+		h.versions = cmp.Or(h.versions, p)
 	}
 }
 
@@ -298,9 +296,7 @@ func (h *History) Versions() iter.Seq2[*Version, error] {
 // hawser.ErrNotFound, or hawser.ErrCorrupt if it may have been where the
 // archive is damaged; a deleted agent has none.
 func (h *History) Version(number uint64) (*Version, error) {
-	if number == 0 {
-		number = h.entry.Live
-	}
+	number = cmp.Or(number, h.entry.Live)
 	for v, err := range h.Versions() {
 		if err != nil {
 			return nil, err

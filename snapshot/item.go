@@ -145,13 +145,14 @@ func ParseItem(b []byte) (Item, error) {
 		return nil, corruptItem("it has %d bytes, the most is %d", len(b), MaxItem)
 	}
 	r := &itemReader{b: b}
-	item := newItem(itemType(r.byte()))
-	if item == nil {
+	known, ok := itemTypes[itemType(r.byte())]
+	if !ok {
 		if len(b) == 0 {
 			return nil, corruptItem("it is empty")
 		}
 		return nil, corruptItem("its type %d is unknown; a newer Hawser may know it", b[0])
 	}
+	item := known.make()
 	item.parseBody(r)
 	if len(r.b) != 0 {
 		r.fail("bytes follow it")
@@ -162,57 +163,36 @@ func ParseItem(b []byte) (Item, error) {
 	return item, nil
 }
 
-func newItem(t itemType) Item {
-	switch t {
-	case typePolicy:
-		return new(Policy)
-	case typeFloor:
-		return new(Floor)
-	case typeAgent:
-		return new(Agent)
-	case typeSegment:
-		return new(Segment)
-	case typeContent:
-		return new(Content)
-	case typePart:
-		return new(Part)
-	case typeVersion:
-		return new(Version)
-	case typeInbox:
-		return new(Inbox)
-	case typeMessage:
-		return new(Message)
-	case typeSession:
-		return new(Session)
-	case typeJournal:
-		return new(Journal)
-	case typeEffect:
-		return new(Effect)
-	case typeTransaction:
-		return new(Transaction)
-	case typeCut:
-		return new(Cut)
-	case typeToken:
-		return new(Token)
-	case typeRule:
-		return new(Rule)
-	case typeEnforcement:
-		return new(Enforcement)
-	}
-	return nil
+// itemTypes has the name and the maker of each type of item.
+var itemTypes = map[itemType]struct {
+	name string
+	make func() Item
+}{
+	typePolicy:      {"policy", func() Item { return new(Policy) }},
+	typeFloor:       {"floor", func() Item { return new(Floor) }},
+	typeAgent:       {"agent", func() Item { return new(Agent) }},
+	typeSegment:     {"segment", func() Item { return new(Segment) }},
+	typeContent:     {"content", func() Item { return new(Content) }},
+	typePart:        {"part", func() Item { return new(Part) }},
+	typeVersion:     {"version", func() Item { return new(Version) }},
+	typeInbox:       {"inbox", func() Item { return new(Inbox) }},
+	typeMessage:     {"message", func() Item { return new(Message) }},
+	typeSession:     {"session", func() Item { return new(Session) }},
+	typeJournal:     {"journal", func() Item { return new(Journal) }},
+	typeEffect:      {"effect", func() Item { return new(Effect) }},
+	typeTransaction: {"transaction", func() Item { return new(Transaction) }},
+	typeCut:         {"cut", func() Item { return new(Cut) }},
+	typeToken:       {"token", func() Item { return new(Token) }},
+	typeRule:        {"rule", func() Item { return new(Rule) }},
+	typeEnforcement: {"enforcement", func() Item { return new(Enforcement) }},
 }
 
 // String returns the type in a word.
 func (t itemType) String() string {
-	names := [...]string{
-		typePolicy: "policy", typeFloor: "floor", typeAgent: "agent", typeSegment: "segment", typeContent: "content", typePart: "part", typeVersion: "version",
-		typeInbox: "inbox", typeMessage: "message", typeSession: "session", typeJournal: "journal", typeEffect: "effect", typeTransaction: "transaction", typeCut: "cut",
-		typeToken: "token", typeRule: "rule", typeEnforcement: "enforcement",
+	if known, ok := itemTypes[t]; ok {
+		return known.name
 	}
-	if t == 0 || int(t) >= len(names) {
-		return fmt.Sprintf("item type %d", uint8(t))
-	}
-	return names[t]
+	return fmt.Sprintf("item type %d", uint8(t))
 }
 
 func corruptItem(format string, args ...any) error {

@@ -4,6 +4,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 
@@ -19,9 +20,7 @@ type itemReader struct {
 }
 
 func (r *itemReader) fail(fault string) {
-	if r.fault == "" {
-		r.fault = fault
-	}
+	r.fault = cmp.Or(r.fault, fault)
 	r.b = nil
 }
 

@@ -4,6 +4,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -76,9 +77,7 @@ func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 	if p.New == nil || p.Prefix == "" || p.Max < 0 {
 		return &hawser.Error{Code: hawser.CodeInvalid, Op: "run pool", Key: p.Prefix, Msg: "it needs a prefix, New, and a Max that is not negative"}
 	}
-	if p.TTL == 0 {
-		p.TTL = hawser.DefaultTTL
-	}
+	p.TTL = cmp.Or(p.TTL, hawser.DefaultTTL)
 	if p.Logger == nil {
 		p.Logger = slog.Default()
 	}

@@ -4,6 +4,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -154,22 +155,12 @@ func (c *Config[S]) withDefaults() error {
 	}
 	if c.Failover {
 		c.Yield = true
-		if c.StepLimit == 0 {
-			c.StepLimit = hang.Quiet
-		}
+		c.StepLimit = cmp.Or(c.StepLimit, hang.Quiet)
 	}
-	if c.Every == 0 {
-		c.Every = 1
-	}
-	if c.Interval == 0 {
-		c.Interval = defaultInterval
-	}
-	if c.TTL == 0 {
-		c.TTL = hawser.DefaultTTL
-	}
-	if c.Grace == 0 {
-		c.Grace = defaultGrace
-	}
+	c.Every = cmp.Or(c.Every, 1)
+	c.Interval = cmp.Or(c.Interval, defaultInterval)
+	c.TTL = cmp.Or(c.TTL, hawser.DefaultTTL)
+	c.Grace = cmp.Or(c.Grace, defaultGrace)
 	if c.Every < 0 || c.Interval < 0 || c.Grace < 0 {
 		return &hawser.Error{
 			Code: hawser.CodeInvalid, Op: "run", Key: c.Name,

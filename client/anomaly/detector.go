@@ -4,6 +4,7 @@
 package anomaly
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -53,11 +54,11 @@ type Config struct {
 // withDefaults returns the configuration with its defaults, or what is wrong with it.
 func (c Config) withDefaults() (Config, error) {
 	c.Metrics = slices.Clone(c.Metrics)
-	orDefault(&c.Window, MaxWindow)
-	orDefault(&c.MinTrain, 100)
-	orDefault(&c.Trees, 100)
-	orDefault(&c.Subsample, 256)
-	orDefault(&c.Contamination, 0.1)
+	c.Window = cmp.Or(c.Window, MaxWindow)
+	c.MinTrain = cmp.Or(c.MinTrain, 100)
+	c.Trees = cmp.Or(c.Trees, 100)
+	c.Subsample = cmp.Or(c.Subsample, 256)
+	c.Contamination = cmp.Or(c.Contamination, 0.1)
 	bad := c.badNames()
 	switch {
 	case bad != "":
@@ -86,13 +87,6 @@ func (c Config) badNames() string {
 		return fmt.Sprintf("metrics %q: each name may stand for one", c.Metrics)
 	}
 	return ""
-}
-
-func orDefault[T comparable](v *T, value T) {
-	var zero T
-	if *v == zero {
-		*v = value
-	}
 }
 
 // Detector judges vectors. It is safe for concurrent use: calls wait for each other,

@@ -4,6 +4,7 @@
 package call
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -92,7 +93,7 @@ func New(cfg Config) (*Policy, error) {
 	faults := cfg.faults()
 	targets := make(map[string]Config, len(cfg.Targets))
 	for name, own := range cfg.Targets {
-		orDefault(&own.MaxDelay, maxDelay)
+		own.MaxDelay = cmp.Or(own.MaxDelay, maxDelay)
 		own = own.withDefaults(&cfg)
 		own.OnChange, own.Shared, own.Targets = cfg.OnChange, cfg.Shared, nil
 		for _, fault := range own.faults() {
@@ -104,13 +105,6 @@ func New(cfg Config) (*Policy, error) {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "call policy", Msg: strings.Join(faults, "; ")}
 	}
 	return &Policy{cfg: cfg, retries: newRetries(), targets: map[string]*target{}}, nil
-}
-
-func orDefault[T comparable](v *T, value T) {
-	var zero T
-	if *v == zero {
-		*v = value
-	}
 }
 
 // defaults are those of a policy; those of a target are the policy's settings.
@@ -129,21 +123,21 @@ func (c Config) withDefaults(d *Config) Config {
 	default:
 		c.MaxDelay, c.maxAsked = d.MaxDelay, d.maxAsked
 	}
-	orDefault(&c.Attempts, d.Attempts)
-	orDefault(&c.Delay, d.Delay)
-	orDefault(&c.Factor, d.Factor)
-	orDefault(&c.Timeout, d.Timeout)
-	orDefault(&c.Failures, d.Failures)
-	orDefault(&c.Rate, d.Rate)
-	orDefault(&c.RateOf, d.RateOf)
-	orDefault(&c.RatePeriod, d.RatePeriod)
-	orDefault(&c.OpenFor, d.OpenFor)
-	orDefault(&c.Concurrent, d.Concurrent)
-	orDefault(&c.PerSecond, d.PerSecond)
-	orDefault(&c.MaxWait, d.MaxWait)
-	orDefault(&c.Hedge, d.Hedge)
-	orDefault(&c.RetryShare, d.RetryShare)
-	orDefault(&c.MaxTargets, d.MaxTargets)
+	c.Attempts = cmp.Or(c.Attempts, d.Attempts)
+	c.Delay = cmp.Or(c.Delay, d.Delay)
+	c.Factor = cmp.Or(c.Factor, d.Factor)
+	c.Timeout = cmp.Or(c.Timeout, d.Timeout)
+	c.Failures = cmp.Or(c.Failures, d.Failures)
+	c.Rate = cmp.Or(c.Rate, d.Rate)
+	c.RateOf = cmp.Or(c.RateOf, d.RateOf)
+	c.RatePeriod = cmp.Or(c.RatePeriod, d.RatePeriod)
+	c.OpenFor = cmp.Or(c.OpenFor, d.OpenFor)
+	c.Concurrent = cmp.Or(c.Concurrent, d.Concurrent)
+	c.PerSecond = cmp.Or(c.PerSecond, d.PerSecond)
+	c.MaxWait = cmp.Or(c.MaxWait, d.MaxWait)
+	c.Hedge = cmp.Or(c.Hedge, d.Hedge)
+	c.RetryShare = cmp.Or(c.RetryShare, d.RetryShare)
+	c.MaxTargets = cmp.Or(c.MaxTargets, d.MaxTargets)
 	return c
 }
 

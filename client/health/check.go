@@ -99,10 +99,3 @@ func aside(client *http.Client) *http.Client {
 	}
 	return &own
 }
-
-func orDefault[T comparable](v *T, value T) {
-	var zero T
-	if *v == zero {
-		*v = value
-	}
-}

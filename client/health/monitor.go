@@ -4,6 +4,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,9 +36,9 @@ type Config struct {
 
 // withDefaults returns a check with its defaults, or what is wrong with it.
 func (c Check) withDefaults() (Check, error) {
-	orDefault(&c.Interval, 10*time.Second)
-	orDefault(&c.Timeout, 10*time.Second)
-	orDefault(&c.Limits.Window, windowTurns*c.Interval)
+	c.Interval = cmp.Or(c.Interval, 10*time.Second)
+	c.Timeout = cmp.Or(c.Timeout, 10*time.Second)
+	c.Limits.Window = cmp.Or(c.Limits.Window, windowTurns*c.Interval)
 	if c.Name == "" || c.Name == progressName || c.Run == nil || c.Interval < 0 || c.Timeout < 0 || c.Limits.Progress != 0 {
 		return c, invalid("check %q: it needs a name other than %q, something to run, times that are not negative, and no limit for progress", c.Name, progressName)
 	}

@@ -4,6 +4,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -123,9 +124,7 @@ func Classify(e Evidence, l Limits) (Failure, []string) {
 }
 
 func classifyExit(e Evidence, starts int) (Failure, []string) {
-	if starts == 0 {
-		starts = 2
-	}
+	starts = cmp.Or(starts, 2)
 	x := e.Exit
 	evidence := []string{fmt.Sprintf("exit code %d after %v", x.Code, x.Uptime.Round(time.Millisecond))}
 	if x.Signal != "" {

@@ -95,12 +95,8 @@ func StartProcess(ctx context.Context, p Process) (*Child, error) {
 	if p.Agent == "" || p.Client == nil || len(p.Builds) == 0 || len(p.Builds[0].Command) == 0 {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "start process", Key: p.Agent, Msg: "it needs an agent, a client, and a build with a command"}
 	}
-	if p.Grace == 0 {
-		p.Grace = 5 * time.Second
-	}
-	if p.ReadyAfter == 0 {
-		p.ReadyAfter = 5 * time.Second
-	}
+	p.Grace = cmp.Or(p.Grace, 5*time.Second)
+	p.ReadyAfter = cmp.Or(p.ReadyAfter, 5*time.Second)
 	p.files = cmp.Or(p.files, "/")
 	if _, isFile := p.Output.(*os.File); p.Output != nil && !isFile { // files take care of themselves
 		p.Output = &serial{to: p.Output}

@@ -4,6 +4,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
@@ -56,9 +57,7 @@ func (c *Config) withDefaults() error {
 			*d = value
 		}
 	}
-	if c.Attempts == 0 {
-		c.Attempts = 5
-	}
+	c.Attempts = cmp.Or(c.Attempts, 5)
 	set(&c.StableFor, 10*time.Minute)
 	set(&c.Pause, time.Second)
 	set(&c.MaxPause, time.Minute)

@@ -4,6 +4,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -82,9 +83,7 @@ func Register(ctx context.Context, c *client.Client, r Registration) error {
 	if r.Logger == nil {
 		r.Logger = slog.Default()
 	}
-	if r.TTL == 0 {
-		r.TTL = hawser.DefaultTTL
-	}
+	r.TTL = cmp.Or(r.TTL, hawser.DefaultTTL)
 	for ctx.Err() == nil {
 		err := r.serve(ctx, c, state)
 		if ctx.Err() != nil {

@@ -9,17 +9,16 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"runtime"
 	"unicode"
-	"unicode/utf16"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/textfile"
 )
 
 const (
@@ -110,7 +109,7 @@ func secretError(path string, err error) error {
 
 // parseSecret returns the secret of a file's text.
 func parseSecret(text []byte) (Secret, error) {
-	text = fromUTF16(text)
+	text = textfile.FromUTF16(text)
 	raw, rawErr := parseLine(bytes.TrimRight(text, " \t\r\n"))
 	value, err := parseLine(tidy(text))
 	if err != nil {
@@ -120,25 +119,6 @@ func parseSecret(text []byte) (Secret, error) {
 		raw = nil
 	}
 	return Secret{Value: value, Raw: raw}, nil
-}
-
-// fromUTF16 returns text that begins with the byte order mark of UTF-16, as shells and
-// editors of Windows write it, in UTF-8.
-func fromUTF16(text []byte) []byte {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(text, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(text, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return text
-	}
-	units := make([]uint16, 0, len(text)/2)
-	for rest := text[2:]; len(rest) >= 2; rest = rest[2:] {
-		units = append(units, order.Uint16(rest))
-	}
-	return []byte(string(utf16.Decode(units)))
 }
 
 // tidy returns text without a byte order mark and spaces around it. If the text holds

@@ -108,11 +108,8 @@ func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal != nil {
 		return c.Refuse(refusal)
 	}
-	if refusal, err = c.checkParticipants(b); err != nil {
-		return table.Result{}, err
-	}
-	if refusal != nil {
-		return c.Refuse(refusal)
+	if refusal, err = c.checkParticipants(b); err != nil || refusal != nil {
+		return c.RefuseOr(refusal, err)
 	}
 	return c.begun(b, begun, digest)
 }

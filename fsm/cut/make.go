@@ -43,11 +43,8 @@ func (m *MakeCut) Apply(tx *table.Tx) (table.Result, error) {
 		return res, err
 	}
 	agents, refusal, err := c.cutAgents(m)
-	if err != nil {
-		return table.Result{}, err
-	}
-	if refusal != nil {
-		return c.Refuse(refusal)
+	if err != nil || refusal != nil {
+		return c.RefuseOr(refusal, err)
 	}
 	return c.makeCut(&cutRecord{name: m.Name, digest: digest, label: m.Label, byPrefix: m.ByPrefix, prefix: m.Prefix}, agents)
 }

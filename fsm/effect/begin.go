@@ -57,11 +57,8 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 		return c.Refuse(table.Invalid("begin effect", "the policy is unknown, or the description too long"))
 	}
 	f, epoch, refusal, err := c.under("begin effect", b.Agent, claim.Authority{Fence: b.Fence}, b.Generation)
-	if err != nil {
-		return table.Result{}, err
-	}
-	if refusal != nil {
-		return c.Refuse(refusal)
+	if err != nil || refusal != nil {
+		return c.RefuseOr(refusal, err)
 	}
 	if f.a.Live == 0 && !f.a.Busy {
 		return c.Refuse(table.NotFound("begin effect", b.Agent, "there is no such agent: save its first state, or claim it"))

@@ -33,11 +33,8 @@ func (q *ForgetEffects) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	by := claim.Authority{Fence: q.Fence, Force: c.State.Level >= table.Level3}
 	f, _, refusal, err := c.under("forget effects", q.Agent, by, q.Generation)
-	if err != nil {
-		return table.Result{}, err
-	}
-	if refusal != nil {
-		return c.Refuse(refusal)
+	if err != nil || refusal != nil {
+		return c.RefuseOr(refusal, err)
 	}
 	if len(f.links) == 0 {
 		return c.Result(), nil

@@ -78,10 +78,8 @@ func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 	case e.state == hawser.EffectDone, e.state == hawser.EffectFailed && q.State == hawser.EffectDone:
 		return c.Refuse(effectError(hawser.CodeRefused, "resolve effect", q.Agent, q.ID, "it is %s; to call once more is another effect, with another id", e.state))
 	}
-	if refusal, err := q.checkOwner(f, e, inherited); err != nil {
-		return table.Result{}, err
-	} else if refusal != nil {
-		return c.Refuse(refusal)
+	if refusal, err := q.checkOwner(f, e, inherited); err != nil || refusal != nil {
+		return c.RefuseOr(refusal, err)
 	}
 	c.Revise()
 	if q.State == hawser.EffectRetry {

@@ -7,6 +7,7 @@
 package judge
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -37,11 +38,11 @@ type Limits struct {
 
 // withDefaults returns the limits with their defaults, or what is wrong with them.
 func (l Limits) withDefaults() (Limits, error) {
-	orDefault(&l.Failures, 3)
-	orDefault(&l.Rate, 0.5)
-	orDefault(&l.Window, 5*time.Minute)
-	orDefault(&l.MinSample, 10)
-	orDefault(&l.ResponseTime, 5*time.Second)
+	l.Failures = cmp.Or(l.Failures, 3)
+	l.Rate = cmp.Or(l.Rate, 0.5)
+	l.Window = cmp.Or(l.Window, 5*time.Minute)
+	l.MinSample = cmp.Or(l.MinSample, 10)
+	l.ResponseTime = cmp.Or(l.ResponseTime, 5*time.Second)
 	bad := ""
 	switch {
 	case l.Failures < 1 || l.Failures > maxResults || l.MinSample < 1 || l.MinSample > maxResults:
@@ -55,13 +56,6 @@ func (l Limits) withDefaults() (Limits, error) {
 		return l, &hawser.Error{Code: hawser.CodeInvalid, Op: "health limits", Msg: bad}
 	}
 	return l, nil
-}
-
-func orDefault[T comparable](v *T, value T) {
-	var zero T
-	if *v == zero {
-		*v = value
-	}
 }
 
 // Result is what came of one run of a check.

@@ -20,6 +20,11 @@ func Plain(text []byte) []byte {
 	if rest, marked := bytes.CutPrefix(text, []byte("\ufeff")); marked {
 		return rest
 	}
+	return FromUTF16(text)
+}
+
+// FromUTF16 converts text to UTF-8 if it begins with the byte order mark of UTF-16. It returns other text as it is.
+func FromUTF16(text []byte) []byte {
 	var order binary.ByteOrder
 	switch {
 	case bytes.HasPrefix(text, []byte{0xff, 0xfe}):
