@@ -73,8 +73,7 @@ func (s *Server) acquire(ctx context.Context, kind hawserv1.ResourceKind, in *ac
 		if got.GetGranted() || waiting.Err() != nil {
 			return viewGrant(got), nil
 		}
-		// The node's clock may end the wait a moment before this one's.
-		if err := s.await(waiting, of, in.Lease); err != nil && waiting.Err() == nil && hawser.CodeOf(err) != hawser.CodeDeadline {
+		if err := s.await(waiting, of, in.Lease); err != nil && waiting.Err() == nil {
 			return nil, err
 		}
 	}
@@ -103,7 +102,8 @@ func (s *Server) await(ctx context.Context, of *hawserv1.Resource, lease nonce) 
 			return nil
 		}
 	}
-	if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever {
+	// The node gives up a moment before the deadline.
+	if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever && hawser.CodeOf(err) != hawser.CodeDeadline {
 		return err
 	}
 	return breathe(ctx, firstPause) // whoever asks again meets the node, or its successor, in a moment
