@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/client/internal/lossy"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: what only listens ends when its client is closed.
@@ -143,49 +144,49 @@ func TestObserve_SilentNode(t *testing.T) {
 // Claim: streams that only listen leave a node that stands still long before their connection
 // breaks: with pings of gRPC that takes 10 s at least.
 func TestInbox_FrozenNode(t *testing.T) {
-	long.Medium(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 3)
-	c := cluster.Client()
-	heard := make(chan string)
-	ctx, cancel := context.WithCancel(t.Context())
-	var listening sync.WaitGroup
-	defer listening.Wait()
-	defer cancel()
-	agents := []string{"a", "b", "c", "d", "e", "f"} // which listen to all nodes
-	send := func(text string) {
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
+		c := cluster.Client()
+		heard := make(chan string)
+		ctx, cancel := context.WithCancel(t.Context())
+		var listening sync.WaitGroup
+		defer listening.Wait()
+		defer cancel()
+		agents := []string{"a", "b", "c", "d", "e", "f"} // which listen to all nodes
+		send := func(text string) {
+			for _, name := range agents {
+				if _, err := c.Send(t.Context(), name, []byte(text)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for range agents {
+				if got := <-heard; got != text {
+					t.Errorf("heard %q, want %q", got, text)
+				}
+			}
+		}
 		for _, name := range agents {
-			if _, err := c.Send(t.Context(), name, []byte(text)); err != nil {
+			if _, err := c.Agent(name).Save(t.Context(), nil); err != nil {
 				t.Fatal(err)
 			}
-		}
-		for range agents {
-			if got := <-heard; got != text {
-				t.Errorf("heard %q, want %q", got, text)
-			}
-		}
-	}
-	for _, name := range agents {
-		if _, err := c.Agent(name).Save(t.Context(), nil); err != nil {
-			t.Fatal(err)
-		}
-		listening.Go(func() {
-			for m, err := range c.Agent(name).Inbox(ctx) {
-				if err != nil {
-					return
+			listening.Go(func() {
+				for m, err := range c.Agent(name).Inbox(ctx) {
+					if err != nil {
+						return
+					}
+					select {
+					case heard <- string(m.Payload):
+					case <-ctx.Done():
+					}
 				}
-				select {
-				case heard <- string(m.Payload):
-				case <-ctx.Done():
-				}
-			}
-		})
-	}
-	send("one")
-	cluster.Freeze((cluster.Leader() + 1) % 3)
-	began := time.Now()
-	send("two")
-	if took := time.Since(began); took >= 10*time.Second {
-		t.Errorf("the last message was heard after %v", took)
-	}
+			})
+		}
+		send("one")
+		cluster.Freeze((cluster.Leader() + 1) % 3)
+		began := time.Now()
+		send("two")
+		if took := time.Since(began); took >= 10*time.Second {
+			t.Errorf("the last message was heard after %v", took)
+		}
+	})
 }

@@ -12,8 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // teach gives an agent usual sets, and returns how many of them were odd.
@@ -37,76 +36,79 @@ func teach(t *testing.T, agent *client.Agent, count int, latency float64) (odd i
 // Claim: usual sets are not odd, each outlier is, also after a slow first call, and a change that lasts becomes usual. An agent
 // with odd sets is listed although it has no version. Bad sets are refused.
 func TestMetrics_AreJudged(t *testing.T) {
-	cluster := hawsertest.StartCluster(t, 1)
-	cluster.Eventually("the feature level", func() error {
-		_, err := cluster.Client().Agent("other").ObserveMetrics(t.Context(), map[string]float64{"n": 1})
-		return err
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		cluster.Eventually("the feature level", func() error {
+			_, err := cluster.Client().Agent("other").ObserveMetrics(t.Context(), map[string]float64{"n": 1})
+			return err
+		})
+		a := serve(t, cluster, 0)
+		observe := func(latency float64) (v hawser.MetricVerdict) {
+			t.Helper()
+			a.call("POST", "/v1/metrics/crew/b", fmt.Sprintf(`{"metrics":{"latency":%v}}`, latency)).want(t, 200, "").decode(t, &v)
+			return v
+		}
+		list := func(query string) string {
+			t.Helper()
+			var out struct {
+				Anomalies []struct{ Agent, Detector, What string }
+			}
+			a.call("GET", "/v1/anomalies"+query, "").want(t, 200, "").decode(t, &out)
+			return fmt.Sprint(out.Anomalies)
+		}
+		if v := observe(9000); v.Judged {
+			t.Errorf("the first set: %+v", v)
+		}
+		a.call("PUT", "/v1/state/crew/a", "1").want(t, 201, "")
+		agent := cluster.Client().Agent("crew/b")
+		if odd := teach(t, agent, 300, 200); odd > 0 || list("") != "[]" {
+			t.Errorf("%d usual sets are odd: %s", odd, list(""))
+		}
+		for _, latency := range []float64{4000, 700} {
+			if v := observe(latency); !v.Judged || !strings.HasPrefix(v.Odd, fmt.Sprintf("latency is %v, its median ", latency)) {
+				t.Errorf("an outlier: %+v", v)
+			}
+			teach(t, agent, 50, 200)
+		}
+		for _, query := range []string{"", "?only_metrics=true", "?agent=crew/b", "?prefix=crew"} {
+			if got := list(query); !strings.HasPrefix(got, "[{crew/b metrics 2 sets of metrics were odd, the last one: latency is 700") ||
+				!strings.Contains(got, "the oddest one: latency is 4000") {
+				t.Errorf("%q lists %s", query, got)
+			}
+		}
+		if got := list("?prefix=cr") + list("?namespace=other"); got != "[][]" {
+			t.Errorf("elsewhere: %s", got)
+		}
+		if first, later := teach(t, agent, 100, 1000), teach(t, agent, 100, 1000); first < 25 || later > 0 {
+			t.Errorf("after a change %d sets are odd, and then %d", first, later)
+		}
+		for _, bad := range []string{
+			`{}`, `{"metrics":{}}`, `{"metrics":{"":1}}`, `{"metrics":{"a\n":1}}`, `{"metrics":{"a":"1"}}`, `{"metrics":{"a":1e999}}`,
+			`{"metrics":{"a":null}}`,
+		} {
+			a.call("POST", "/v1/metrics/crew/b", bad).want(t, 400, "invalid")
+		}
 	})
-	a := serve(t, cluster, 0)
-	observe := func(latency float64) (v hawser.MetricVerdict) {
-		t.Helper()
-		a.call("POST", "/v1/metrics/crew/b", fmt.Sprintf(`{"metrics":{"latency":%v}}`, latency)).want(t, 200, "").decode(t, &v)
-		return v
-	}
-	list := func(query string) string {
-		t.Helper()
-		var out struct {
-			Anomalies []struct{ Agent, Detector, What string }
-		}
-		a.call("GET", "/v1/anomalies"+query, "").want(t, 200, "").decode(t, &out)
-		return fmt.Sprint(out.Anomalies)
-	}
-	if v := observe(9000); v.Judged {
-		t.Errorf("the first set: %+v", v)
-	}
-	a.call("PUT", "/v1/state/crew/a", "1").want(t, 201, "")
-	agent := cluster.Client().Agent("crew/b")
-	if odd := teach(t, agent, 300, 200); odd > 0 || list("") != "[]" {
-		t.Errorf("%d usual sets are odd: %s", odd, list(""))
-	}
-	for _, latency := range []float64{4000, 700} {
-		if v := observe(latency); !v.Judged || !strings.HasPrefix(v.Odd, fmt.Sprintf("latency is %v, its median ", latency)) {
-			t.Errorf("an outlier: %+v", v)
-		}
-		teach(t, agent, 50, 200)
-	}
-	for _, query := range []string{"", "?only_metrics=true", "?agent=crew/b", "?prefix=crew"} {
-		if got := list(query); !strings.HasPrefix(got, "[{crew/b metrics 2 sets of metrics were odd, the last one: latency is 700") ||
-			!strings.Contains(got, "the oddest one: latency is 4000") {
-			t.Errorf("%q lists %s", query, got)
-		}
-	}
-	if got := list("?prefix=cr") + list("?namespace=other"); got != "[][]" {
-		t.Errorf("elsewhere: %s", got)
-	}
-	if first, later := teach(t, agent, 100, 1000), teach(t, agent, 100, 1000); first < 25 || later > 0 {
-		t.Errorf("after a change %d sets are odd, and then %d", first, later)
-	}
-	for _, bad := range []string{
-		`{}`, `{"metrics":{}}`, `{"metrics":{"":1}}`, `{"metrics":{"a\n":1}}`, `{"metrics":{"a":"1"}}`, `{"metrics":{"a":1e999}}`,
-		`{"metrics":{"a":null}}`,
-	} {
-		a.call("POST", "/v1/metrics/crew/b", bad).want(t, 400, "invalid")
-	}
 }
 
 // Claim: a new leader judges by what the old one has learned.
 func TestMetrics_OutliveTheLeader(t *testing.T) {
-	long.Medium(t)
-	cluster := hawsertest.StartCluster(t, 3)
-	agent := cluster.Client().Agent("a")
-	cluster.Eventually("the feature level", func() error {
-		_, err := agent.ObserveMetrics(t.Context(), map[string]float64{"latency": 200})
-		return err
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
+		agent := cluster.Client().Agent("a")
+		cluster.Eventually("the feature level", func() error {
+			_, err := agent.ObserveMetrics(t.Context(), map[string]float64{"latency": 200})
+			return err
+		})
+		teach(t, agent, 50, 200)
+		cluster.KillLeader()
+		var verdicts []hawser.MetricVerdict
+		cluster.Eventually("a new leader", func() (err error) {
+			verdicts, err = agent.ObserveMetrics(t.Context(), map[string]float64{"latency": 4000})
+			return err
+		})
+		if !strings.HasPrefix(verdicts[0].Odd, "latency is 4000") {
+			t.Errorf("%+v", verdicts)
+		}
 	})
-	teach(t, agent, 50, 200)
-	cluster.KillLeader()
-	var verdicts []hawser.MetricVerdict
-	cluster.Eventually("a new leader", func() (err error) {
-		verdicts, err = agent.ObserveMetrics(t.Context(), map[string]float64{"latency": 4000})
-		return err
-	})
-	if !strings.HasPrefix(verdicts[0].Odd, "latency is 4000") {
-		t.Errorf("%+v", verdicts)
-	}
 }

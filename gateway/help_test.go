@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -105,21 +106,28 @@ func (r answer) decode(t testing.TB, into any) {
 	}
 }
 
-// documented reports whether openapi.json has the status for the request's route, or has no
-// such route.
-func documented(t testing.TB, r *http.Request, status int) bool {
-	t.Helper()
+// routes returns the statuses of openapi.json by path and method.
+var routes = sync.OnceValues(func() (map[string]map[string]struct{ Responses map[string]any }, error) {
 	text, err := os.ReadFile("openapi.json")
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
 	var document struct {
 		Paths map[string]map[string]struct{ Responses map[string]any }
 	}
-	if err := json.Unmarshal(text, &document); err != nil {
+	err = json.Unmarshal(text, &document)
+	return document.Paths, err
+})
+
+// documented reports whether openapi.json has the status for the request's route, or has no
+// such route.
+func documented(t testing.TB, r *http.Request, status int) bool {
+	t.Helper()
+	paths, err := routes()
+	if err != nil {
 		t.Fatal(err)
 	}
-	for path, methods := range document.Paths {
+	for path, methods := range paths {
 		prefix, _, open := strings.Cut(path, "{")
 		operation, ok := methods[strings.ToLower(r.Method)]
 		if ok && (r.URL.Path == path || open && strings.HasPrefix(r.URL.Path, prefix)) {

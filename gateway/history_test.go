@@ -12,78 +12,83 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: versions are compared, pinned, rolled back to and forked over HTTP, each once for all
 // attempts under one key.
 func TestHistory(t *testing.T) {
-	a := serve(t, hawsertest.StartCluster(t, 1), 0)
-	for _, state := range []string{`{"step":1,"x":"a"}`, `{"step":2,"x":"a"}`} {
-		a.call("PUT", "/v1/state/x", state).want(t, 201, "")
-	}
-	var d struct {
-		Kind    string
-		Changes []struct{ Change, Path, Old, New string }
-	}
-	a.call("GET", "/v1/diff/x?from=1&to=0", "").want(t, 200, "").decode(t, &d)
-	if got := fmt.Sprint(d); got != "{json [{changed /step 1 2}]}" {
-		t.Errorf("the difference is %s", got)
-	}
-	a.call("GET", "/v1/diff/x?from=1", "").want(t, 400, "invalid")
-	const key = "Idempotency-Key: 000102030405060708090a0b0c0d0e0f"
-	for range 2 {
-		back := a.call("POST", "/v1/rollback/x", `{"version":1}`, "If-Match: 2", key).want(t, 201, "")
-		if back.Header.Get("ETag") != `"3"` || !strings.Contains(back.body, `"origin":{"namespace":"default","agent":"x","version":1}`) {
-			t.Errorf("rolled back: %s %s", back.Header.Get("ETag"), back.body)
+	simtest.Run(t, func(t *testing.T) {
+		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
+		for _, state := range []string{`{"step":1,"x":"a"}`, `{"step":2,"x":"a"}`} {
+			a.call("PUT", "/v1/state/x", state).want(t, 201, "")
 		}
-		fork := a.call("POST", "/v1/fork/what/if", `{"from":{"agent":"x","version":2}}`, key).want(t, 201, "")
-		if fork.Header.Get("ETag") != `"1"` {
-			t.Errorf("forked: %s", fork.body)
+		var d struct {
+			Kind    string
+			Changes []struct{ Change, Path, Old, New string }
 		}
-	}
-	a.call("POST", "/v1/fork/what/if", `{"from":{"agent":"x"}}`).want(t, 412, "conflict")
-	a.call("POST", "/v1/fork/other", `{"from":{"agent":"nobody"}}`).want(t, 404, "not_found")
-	a.call("POST", "/v1/rollback/x", `{"number":1}`).want(t, 400, "invalid")
-	if got := a.call("GET", "/v1/state/what/if", ""); got.body != `{"step":2,"x":"a"}` {
-		t.Errorf("the fork is %s", got.body)
-	}
-	if pinned := a.call("POST", "/v1/pin/x", `{"version":2,"pinned":true}`).want(t, 200, ""); !strings.Contains(pinned.body, `"pinned":true`) {
-		t.Errorf("pinned: %s", pinned.body)
-	}
-	a.call("POST", "/v1/remove/x", `{"versions":[1,2]}`).want(t, 409, "refused")
-	a.call("POST", "/v1/remove/x", `{"versions":[]}`).want(t, 400, "invalid")
-	a.call("POST", "/v1/remove/x", `{"versions":[1]}`).want(t, 204, "")
-	a.call("GET", "/v1/state/x?version=1", "").want(t, 410, "version_gone")
-	a.call("PUT", "/v1/retention?prefix=x", `{"expire_after":"long"}`).want(t, 400, "invalid")
-	a.call("PUT", "/v1/retention?prefix=x", `{"keep_last":1,"expire_after":"720h"}`).want(t, 200, "")
-	if kept := a.call("GET", "/v1/retention?prefix=x", "").want(t, 200, ""); !strings.Contains(kept.body, `"expire_after":"720h0m0s"`) {
-		t.Errorf("retention: %s", kept.body)
-	}
-	if kept := a.call("GET", "/v1/retention?prefix=x", "").want(t, 200, ""); !strings.Contains(kept.body, `"keep_last":1`) {
-		t.Errorf("retention: %s", kept.body)
-	}
-	a.call("DELETE", "/v1/retention?prefix=x", "").want(t, 200, "")
-	var status struct {
-		Ready   bool
-		Members []struct{ Leader bool }
-	}
-	if a.call("GET", "/v1/cluster", "").want(t, 200, "").decode(t, &status); !status.Ready || len(status.Members) != 1 || !status.Members[0].Leader {
-		t.Errorf("status %+v", status)
-	}
+		a.call("GET", "/v1/diff/x?from=1&to=0", "").want(t, 200, "").decode(t, &d)
+		if got := fmt.Sprint(d); got != "{json [{changed /step 1 2}]}" {
+			t.Errorf("the difference is %s", got)
+		}
+		a.call("GET", "/v1/diff/x?from=1", "").want(t, 400, "invalid")
+		const key = "Idempotency-Key: 000102030405060708090a0b0c0d0e0f"
+		for range 2 {
+			back := a.call("POST", "/v1/rollback/x", `{"version":1}`, "If-Match: 2", key).want(t, 201, "")
+			if back.Header.Get("ETag") != `"3"` || !strings.Contains(back.body, `"origin":{"namespace":"default","agent":"x","version":1}`) {
+				t.Errorf("rolled back: %s %s", back.Header.Get("ETag"), back.body)
+			}
+			fork := a.call("POST", "/v1/fork/what/if", `{"from":{"agent":"x","version":2}}`, key).want(t, 201, "")
+			if fork.Header.Get("ETag") != `"1"` {
+				t.Errorf("forked: %s", fork.body)
+			}
+		}
+		a.call("POST", "/v1/fork/what/if", `{"from":{"agent":"x"}}`).want(t, 412, "conflict")
+		a.call("POST", "/v1/fork/other", `{"from":{"agent":"nobody"}}`).want(t, 404, "not_found")
+		a.call("POST", "/v1/rollback/x", `{"number":1}`).want(t, 400, "invalid")
+		if got := a.call("GET", "/v1/state/what/if", ""); got.body != `{"step":2,"x":"a"}` {
+			t.Errorf("the fork is %s", got.body)
+		}
+		if pinned := a.call("POST", "/v1/pin/x", `{"version":2,"pinned":true}`).want(t, 200, ""); !strings.Contains(pinned.body, `"pinned":true`) {
+			t.Errorf("pinned: %s", pinned.body)
+		}
+		a.call("POST", "/v1/remove/x", `{"versions":[1,2]}`).want(t, 409, "refused")
+		a.call("POST", "/v1/remove/x", `{"versions":[]}`).want(t, 400, "invalid")
+		a.call("POST", "/v1/remove/x", `{"versions":[1]}`).want(t, 204, "")
+		a.call("GET", "/v1/state/x?version=1", "").want(t, 410, "version_gone")
+		a.call("PUT", "/v1/retention?prefix=x", `{"expire_after":"long"}`).want(t, 400, "invalid")
+		a.call("PUT", "/v1/retention?prefix=x", `{"keep_last":1,"expire_after":"720h"}`).want(t, 200, "")
+		if kept := a.call("GET", "/v1/retention?prefix=x", "").want(t, 200, ""); !strings.Contains(kept.body, `"expire_after":"720h0m0s"`) {
+			t.Errorf("retention: %s", kept.body)
+		}
+		if kept := a.call("GET", "/v1/retention?prefix=x", "").want(t, 200, ""); !strings.Contains(kept.body, `"keep_last":1`) {
+			t.Errorf("retention: %s", kept.body)
+		}
+		a.call("DELETE", "/v1/retention?prefix=x", "").want(t, 200, "")
+		var status struct {
+			Ready   bool
+			Members []struct{ Leader bool }
+		}
+		if a.call("GET", "/v1/cluster", "").want(t, 200, "").decode(t, &status); !status.Ready || len(status.Members) != 1 || !status.Members[0].Leader {
+			t.Errorf("status %+v", status)
+		}
+	})
 }
 
 // Claim: people take an agent from its owner, open it, and keep it from being run.
 func TestManage(t *testing.T) {
-	a := serve(t, hawsertest.StartCluster(t, 1), 0)
-	a.call("PUT", "/v1/state/x", "1").want(t, 201, "")
-	a.call("POST", "/v1/claims/x?lease="+a.lease("60000"), "").want(t, 200, "")
-	a.call("POST", "/v1/handover/x", `{"to":"nobody","reason":"test"}`).want(t, 404, "not_found")
-	a.call("PUT", "/v1/state/x", "2").want(t, 409, "fenced")
-	a.call("POST", "/v1/open/x", `{"reason":"test"}`).want(t, 204, "")
-	a.call("PUT", "/v1/state/x", "2").want(t, 201, "")
-	a.call("PUT", "/v1/quarantine/x", `{"reason":"it loops"}`).want(t, 204, "")
-	a.call("DELETE", "/v1/quarantine/x", "").want(t, 204, "")
-	a.call("DELETE", "/v1/quarantine/x", "").want(t, 409, "refused")
+	simtest.Run(t, func(t *testing.T) {
+		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
+		a.call("PUT", "/v1/state/x", "1").want(t, 201, "")
+		a.call("POST", "/v1/claims/x?lease="+a.lease("60000"), "").want(t, 200, "")
+		a.call("POST", "/v1/handover/x", `{"to":"nobody","reason":"test"}`).want(t, 404, "not_found")
+		a.call("PUT", "/v1/state/x", "2").want(t, 409, "fenced")
+		a.call("POST", "/v1/open/x", `{"reason":"test"}`).want(t, 204, "")
+		a.call("PUT", "/v1/state/x", "2").want(t, 201, "")
+		a.call("PUT", "/v1/quarantine/x", `{"reason":"it loops"}`).want(t, 204, "")
+		a.call("DELETE", "/v1/quarantine/x", "").want(t, 204, "")
+		a.call("DELETE", "/v1/quarantine/x", "").want(t, 409, "refused")
+	})
 }
 
 // Claim: events come as they happen, and whoever connects again with the last id goes on there.

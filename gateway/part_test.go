@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/delta"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // part is a line of JSON, to which the size is added, and a state.
@@ -23,42 +23,44 @@ func part(line, state string) string {
 // sends and the effects that it ends, once for all attempts; and many states come back in one
 // answer, byte for byte.
 func TestParts(t *testing.T) {
-	a := serve(t, hawsertest.StartCluster(t, 1), 0)
-	const key = "Idempotency-Key: 000102030405060708090a0b0c0d0e0f"
-	both := part(`"agent":"x","if_match":0,"labels":{"n":"1"}`, "one\n{}\xff") + part(`"agent":"y","if_match":0`, "")
-	for attempt := 1; attempt <= 2; attempt++ {
-		var saved struct{ Versions []version }
-		a.call("POST", "/v1/save-all", both, key, fmt.Sprint("Hawser-Attempt: ", attempt)).want(t, 201, "").decode(t, &saved)
-		if len(saved.Versions) != 2 || saved.Versions[0].Version != 1 || saved.Versions[1].Agent != "y" || saved.Versions[0].Labels["n"] != "1" {
-			t.Errorf("attempt %d saved %+v", attempt, saved)
+	simtest.Run(t, func(t *testing.T) {
+		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
+		const key = "Idempotency-Key: 000102030405060708090a0b0c0d0e0f"
+		both := part(`"agent":"x","if_match":0,"labels":{"n":"1"}`, "one\n{}\xff") + part(`"agent":"y","if_match":0`, "")
+		for attempt := 1; attempt <= 2; attempt++ {
+			var saved struct{ Versions []version }
+			a.call("POST", "/v1/save-all", both, key, fmt.Sprint("Hawser-Attempt: ", attempt)).want(t, 201, "").decode(t, &saved)
+			if len(saved.Versions) != 2 || saved.Versions[0].Version != 1 || saved.Versions[1].Agent != "y" || saved.Versions[0].Labels["n"] != "1" {
+				t.Errorf("attempt %d saved %+v", attempt, saved)
+			}
 		}
-	}
-	a.call("POST", "/v1/save-all", part(`"agent":"x"`, "2")+part(`"agent":"y","if_match":7`, "2")).want(t, 412, "conflict")
-	a.call("POST", "/v1/messages/x", "work").want(t, 201, "")
-	a.call("POST", "/v1/effects/x?id=pay", "").want(t, 200, "")
-	step := part(`"agent":"x","if_match":1,"consume":[1],"send":[{"agent":"y","payload":"done"}],"effects":[{"id":"pay","result":"receipt"}]`, "two")
-	a.call("POST", "/v1/save-all", step).want(t, 201, "")
-	a.call("POST", "/v1/save-all", strings.Replace(step, `"if_match":1`, `"if_match":2`, 1)).want(t, 409, "message_gone")
-	for path, want := range map[string]string{"/v1/messages/x": `"messages":[]`, "/v1/messages/y": `"payload":"done"`} {
-		if got := a.call("GET", path, "").want(t, 200, ""); !strings.Contains(got.body, want) {
-			t.Errorf("%s: %s", path, got.body)
+		a.call("POST", "/v1/save-all", part(`"agent":"x"`, "2")+part(`"agent":"y","if_match":7`, "2")).want(t, 412, "conflict")
+		a.call("POST", "/v1/messages/x", "work").want(t, 201, "")
+		a.call("POST", "/v1/effects/x?id=pay", "").want(t, 200, "")
+		step := part(`"agent":"x","if_match":1,"consume":[1],"send":[{"agent":"y","payload":"done"}],"effects":[{"id":"pay","result":"receipt"}]`, "two")
+		a.call("POST", "/v1/save-all", step).want(t, 201, "")
+		a.call("POST", "/v1/save-all", strings.Replace(step, `"if_match":1`, `"if_match":2`, 1)).want(t, 409, "message_gone")
+		for path, want := range map[string]string{"/v1/messages/x": `"messages":[]`, "/v1/messages/y": `"payload":"done"`} {
+			if got := a.call("GET", path, "").want(t, 200, ""); !strings.Contains(got.body, want) {
+				t.Errorf("%s: %s", path, got.body)
+			}
 		}
-	}
-	if got := a.call("POST", "/v1/effects/x?id=pay", "").want(t, 200, ""); !strings.Contains(got.body, `"result":"receipt"`) {
-		t.Errorf("the effect: %s", got.body)
-	}
-	for _, bad := range []string{"", "{", `{"agent":"x","size":3}` + "\nab", `{"agent":"x","size":-1}` + "\nab", `{"agent":"x","sise":2}` + "\nab"} {
-		a.call("POST", "/v1/save-all", bad).want(t, 400, "invalid")
-	}
+		if got := a.call("POST", "/v1/effects/x?id=pay", "").want(t, 200, ""); !strings.Contains(got.body, `"result":"receipt"`) {
+			t.Errorf("the effect: %s", got.body)
+		}
+		for _, bad := range []string{"", "{", `{"agent":"x","size":3}` + "\nab", `{"agent":"x","size":-1}` + "\nab", `{"agent":"x","sise":2}` + "\nab"} {
+			a.call("POST", "/v1/save-all", bad).want(t, 400, "invalid")
+		}
 
-	got := a.call("POST", "/v1/states", `{"get":[{"agent":"x","version":1},{"agent":"nobody"},{"agent":"y"},{"agent":"x"}]}`).want(t, 200, "")
-	all := ""
-	for _, r := range restored(t, got.body) {
-		all += fmt.Sprintf("%s@%d %q %s, ", r.Agent, r.Version, r.body, r.Problem.Code)
-	}
-	if want := `x@1 "one\n{}\xff" , nobody@0 "" not_found, y@1 "" , x@2 "two" , `; all != want {
-		t.Errorf("restored %s\nwant     %s", all, want)
-	}
+		got := a.call("POST", "/v1/states", `{"get":[{"agent":"x","version":1},{"agent":"nobody"},{"agent":"y"},{"agent":"x"}]}`).want(t, 200, "")
+		all := ""
+		for _, r := range restored(t, got.body) {
+			all += fmt.Sprintf("%s@%d %q %s, ", r.Agent, r.Version, r.body, r.Problem.Code)
+		}
+		if want := `x@1 "one\n{}\xff" , nobody@0 "" not_found, y@1 "" , x@2 "two" , `; all != want {
+			t.Errorf("restored %s\nwant     %s", all, want)
+		}
+	})
 }
 
 // restoredState is a part of an answer.
@@ -87,39 +89,41 @@ func restored(t *testing.T, answer string) (all []restoredState) {
 // Claim: whoever asks for deltas gets the first state of an agent whole, and of those after it what
 // differs, over all versions between. An earlier state is sent whole, and one that differs in most.
 func TestStates_Deltas(t *testing.T) {
-	a := serve(t, hawsertest.StartCluster(t, 1), 0)
-	first := ""
-	for i := range 500 {
-		first += fmt.Sprint(i*i, " ")
-	}
-	states := []string{first, first + "four", first + "four five", strings.Repeat("something else ", 100)}
-	for _, agent := range []string{"x", "y"} {
-		for _, state := range states {
-			a.call("PUT", "/v1/state/"+agent, state).want(t, 201, "")
+	simtest.Run(t, func(t *testing.T) {
+		a := serve(t, simtest.StartCluster(t, 1, simtest.InMemory), 0)
+		first := ""
+		for i := range 500 {
+			first += fmt.Sprint(i*i, " ")
 		}
-	}
-	ask := `{"deltas":true,"get":[{"agent":"x","version":1},{"agent":"x","version":3},{"agent":"x","version":2},{"agent":"y","version":2},{"agent":"y","version":9},{"agent":"y","version":3},{"agent":"y"}]}`
-	last, whole := "", ""
-	for _, r := range restored(t, a.call("POST", "/v1/states", ask).want(t, 200, "").body) {
-		if r.Problem.Code != "" {
-			continue
-		}
-		state := r.body
-		if r.Delta == 0 {
-			whole += fmt.Sprintf("%s@%d ", r.Agent, r.Version)
-		} else {
-			made, err := delta.Apply([]byte(last), []byte(r.body), 1<<20)
-			if err != nil {
-				t.Fatal(err)
+		states := []string{first, first + "four", first + "four five", strings.Repeat("something else ", 100)}
+		for _, agent := range []string{"x", "y"} {
+			for _, state := range states {
+				a.call("PUT", "/v1/state/"+agent, state).want(t, 201, "")
 			}
-			state = string(made)
 		}
-		if state != states[r.Version-1] {
-			t.Errorf("version %d of %s is %q", r.Version, r.Agent, state)
+		ask := `{"deltas":true,"get":[{"agent":"x","version":1},{"agent":"x","version":3},{"agent":"x","version":2},{"agent":"y","version":2},{"agent":"y","version":9},{"agent":"y","version":3},{"agent":"y"}]}`
+		last, whole := "", ""
+		for _, r := range restored(t, a.call("POST", "/v1/states", ask).want(t, 200, "").body) {
+			if r.Problem.Code != "" {
+				continue
+			}
+			state := r.body
+			if r.Delta == 0 {
+				whole += fmt.Sprintf("%s@%d ", r.Agent, r.Version)
+			} else {
+				made, err := delta.Apply([]byte(last), []byte(r.body), 1<<20)
+				if err != nil {
+					t.Fatal(err)
+				}
+				state = string(made)
+			}
+			if state != states[r.Version-1] {
+				t.Errorf("version %d of %s is %q", r.Version, r.Agent, state)
+			}
+			last = state
 		}
-		last = state
-	}
-	if whole != "x@1 x@2 y@2 y@4 " {
-		t.Errorf("sent whole: %s", whole)
-	}
+		if whole != "x@1 x@2 y@2 y@4 " {
+			t.Errorf("sent whole: %s", whole)
+		}
+	})
 }

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/gateway"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // countedConn counts the bytes that are read.
@@ -31,38 +31,40 @@ func (c countedConn) Read(b []byte) (int, error) {
 // Claim: all pieces of a state together cost what the state costs, and a piece is never of a version that
 // the request would not get as a whole. Method: the bytes that the API gets from its node.
 func TestRange_PiecesCostWhatTheyBring(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
-	n, read := c.Node(0), new(atomic.Int64)
-	s, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: func(ctx context.Context) (net.Conn, error) {
-		conn, err := n.DialClient(ctx)
-		return countedConn{conn, read}, err
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.Close(context.WithoutCancel(t.Context())) })
-	n.HandleHTTP(s)
-	a, state, big := &api{t, "http://" + n.HTTPAddr()}, make([]byte, 1<<20), c.Client().Agent("big")
-	_, _ = rand.Read(state)
-	if _, err := big.Save(t.Context(), state); err != nil {
-		t.Fatal(err)
-	}
-	got := ""
-	for at := 0; at < len(state); at += 100_000 {
-		got += a.call("GET", "/v1/state/big", "", fmt.Sprintf("Range: bytes=%d-%d", at, at+99_999)).want(t, http.StatusPartialContent, "").body
-	}
-	a.call("GET", "/v1/state/big", "", "Range: bytes=2000000-").want(t, http.StatusRequestedRangeNotSatisfiable, "")
-	if got != string(state) || read.Load() > 3<<19 {
-		t.Errorf("%d bytes in pieces, for which the node sent %d", len(got), read.Load())
-	}
-	a.call("GET", "/v1/state/big", "", "Range: bytes=0-2").want(t, http.StatusPartialContent, "") // it is on the shelf again
-	copy(state, "new")
-	if _, err := big.Save(t.Context(), state); err != nil {
-		t.Fatal(err)
-	}
-	if got := a.call("GET", "/v1/state/big", "", "Range: bytes=0-2").body; got != "new" {
-		t.Errorf("after a save: %q", got)
-	}
-	a.call("POST", "/v1/remove/big", `{"versions":[1]}`).want(t, http.StatusNoContent, "")
-	a.call("GET", "/v1/state/big?version=1", "", "Range: bytes=0-2").want(t, http.StatusGone, "version_gone")
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 1, simtest.InMemory)
+		n, read := c.Node(0), new(atomic.Int64)
+		s, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: func(ctx context.Context) (net.Conn, error) {
+			conn, err := n.DialClient(ctx)
+			return countedConn{conn, read}, err
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = s.Close(context.WithoutCancel(t.Context())) })
+		n.HandleHTTP(s)
+		a, state, big := &api{t, "http://" + n.HTTPAddr()}, make([]byte, 1<<20), c.Client().Agent("big")
+		_, _ = rand.Read(state)
+		if _, err := big.Save(t.Context(), state); err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for at := 0; at < len(state); at += 100_000 {
+			got += a.call("GET", "/v1/state/big", "", fmt.Sprintf("Range: bytes=%d-%d", at, at+99_999)).want(t, http.StatusPartialContent, "").body
+		}
+		a.call("GET", "/v1/state/big", "", "Range: bytes=2000000-").want(t, http.StatusRequestedRangeNotSatisfiable, "")
+		if got != string(state) || read.Load() > 3<<19 {
+			t.Errorf("%d bytes in pieces, for which the node sent %d", len(got), read.Load())
+		}
+		a.call("GET", "/v1/state/big", "", "Range: bytes=0-2").want(t, http.StatusPartialContent, "") // it is on the shelf again
+		copy(state, "new")
+		if _, err := big.Save(t.Context(), state); err != nil {
+			t.Fatal(err)
+		}
+		if got := a.call("GET", "/v1/state/big", "", "Range: bytes=0-2").body; got != "new" {
+			t.Errorf("after a save: %q", got)
+		}
+		a.call("POST", "/v1/remove/big", `{"versions":[1]}`).want(t, http.StatusNoContent, "")
+		a.call("GET", "/v1/state/big?version=1", "", "Range: bytes=0-2").want(t, http.StatusGone, "version_gone")
+	})
 }

@@ -11,45 +11,47 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/gateway"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: whatever a request restores counts against the node's memory for states, with the buffers that
 // put it together, and also where it is only the base of a save.
 func TestServer_RestoresTakeRoom(t *testing.T) {
-	const size = 2 << 20
-	c := hawsertest.StartCluster(t, 1)
-	n := c.Node(0)
-	s, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: n.DialClient})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = s.Close(context.WithoutCancel(t.Context())) }()
-	s.SetRoom(size * 3 / 2)
-	n.HandleHTTP(s)
-	node := &api{t, "http://" + n.HTTPAddr()}
-
-	state := make([]byte, size)
-	_, _ = rand.Read(state) // documented never to fail
-	a := c.Client().Agent("a")
-	for range 2 { // a keyframe and a delta
-		state[0]++
-		if _, err := a.Save(t.Context(), state); err != nil {
+	simtest.Run(t, func(t *testing.T) {
+		const size = 2 << 20
+		c := simtest.StartCluster(t, 1, simtest.InMemory)
+		n := c.Node(0)
+		s, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: n.DialClient})
+		if err != nil {
 			t.Fatal(err)
 		}
-	}
-	node.call("GET", "/v1/state/a", "").want(t, http.StatusTooManyRequests, "overloaded")
-	node.call("GET", "/v1/diff/a?from=1&to=1", "").want(t, http.StatusTooManyRequests, "overloaded")
-	node.call("GET", "/v1/state/a?version=1", "").want(t, http.StatusOK, "") // the room came back
+		defer func() { _ = s.Close(context.WithoutCancel(t.Context())) }()
+		s.SetRoom(size * 3 / 2)
+		n.HandleHTTP(s)
+		node := &api{t, "http://" + n.HTTPAddr()}
 
-	// Without room for the version before, a state is saved whole.
-	first, err := c.Client().Agent("b").Save(t.Context(), state)
-	if err != nil {
-		t.Fatal(err)
-	}
-	node.call("PUT", "/v1/state/b", string(state[1:])).want(t, http.StatusCreated, "")
-	found, err := c.Client().Agent("b").Restore(t.Context(), client.AtVersion(2), client.DeltaFrom(first))
-	if err != nil || found.Delta != nil {
-		t.Errorf("the base was read: a delta of %d bytes, %v", len(found.Delta), err)
-	}
+		state := make([]byte, size)
+		_, _ = rand.Read(state) // documented never to fail
+		a := c.Client().Agent("a")
+		for range 2 { // a keyframe and a delta
+			state[0]++
+			if _, err := a.Save(t.Context(), state); err != nil {
+				t.Fatal(err)
+			}
+		}
+		node.call("GET", "/v1/state/a", "").want(t, http.StatusTooManyRequests, "overloaded")
+		node.call("GET", "/v1/diff/a?from=1&to=1", "").want(t, http.StatusTooManyRequests, "overloaded")
+		node.call("GET", "/v1/state/a?version=1", "").want(t, http.StatusOK, "") // the room came back
+
+		// Without room for the version before, a state is saved whole.
+		first, err := c.Client().Agent("b").Save(t.Context(), state)
+		if err != nil {
+			t.Fatal(err)
+		}
+		node.call("PUT", "/v1/state/b", string(state[1:])).want(t, http.StatusCreated, "")
+		found, err := c.Client().Agent("b").Restore(t.Context(), client.AtVersion(2), client.DeltaFrom(first))
+		if err != nil || found.Delta != nil {
+			t.Errorf("the base was read: a delta of %d bytes, %v", len(found.Delta), err)
+		}
+	})
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // hears notes what transactions ask for.
@@ -42,20 +43,20 @@ func dialUntilCut(t *testing.T, cluster *hawsertest.Cluster) (c *client.Client, 
 	var mu sync.Mutex
 	var conns []net.Conn
 	isCut := false
-	c, err := client.Dial(client.Config{
+	c, err := simtest.Client(client.Config{
 		Endpoints: []string{cluster.Endpoint(0)},
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := simtest.DialContext(ctx, "tcp", address)
+			if err != nil {
+				return nil, err
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			if isCut {
-				return nil, errors.New("cut off")
+				return nil, errors.Join(errors.New("cut off"), conn.Close())
 			}
-			var d net.Dialer
-			conn, err := d.DialContext(ctx, "tcp", address)
-			if err == nil {
-				conns = append(conns, conn)
-			}
-			return conn, err
+			conns = append(conns, conn)
+			return conn, nil
 		})},
 	})
 	if err != nil {
@@ -85,23 +86,22 @@ type order struct {
 // goes on with what has become of it: neither loses anything, in whichever order there are vote,
 // end of the call, decision, deadline and the loss of the owner.
 func TestTurn_WaitInEveryOrder(t *testing.T) {
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
 	for _, decision := range []string{"commit", "abort", "deadline"} {
 		for _, late := range []bool{false, true} {
 			for _, crash := range []string{"", "before the vote", "after the vote"} {
 				o := order{decision, late, crash}
 				t.Run(strings.ReplaceAll(fmt.Sprintf("%s late=%t crash=%s", decision, late, crash), " ", "_"), func(t *testing.T) {
-					t.Parallel()
-					o.try(t, cluster, "a"+strings.ReplaceAll(strings.ReplaceAll(t.Name(), "/", "-"), "=", "-"))
+					simtest.Run(t, o.try)
 				})
 			}
 		}
 	}
 }
 
-func (o order) try(t *testing.T, cluster *hawsertest.Cluster, name string) {
+func (o order) try(t *testing.T) {
 	t.Helper()
+	const name = "a"
+	cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 	judge := cluster.Client()
 	calls, over := make(chan struct{}, 9), make(chan struct{})
 	var resumed atomic.Int64
@@ -113,10 +113,7 @@ func (o order) try(t *testing.T, cluster *hawsertest.Cluster, name string) {
 		}
 		state.N = 1
 		err := turn.Wait(ctx, func(ctx context.Context) error {
-			select {
-			case calls <- struct{}{}:
-			default: // a starved owner has lost its claim many times
-			}
+			calls <- struct{}{}
 			select {
 			case <-over:
 			case <-ctx.Done():
@@ -178,12 +175,9 @@ func (o order) try(t *testing.T, cluster *hawsertest.Cluster, name string) {
 	if o.decision == "deadline" {
 		timeout = 3 * time.Second
 	}
-	var err error
-	for ; !hasVoted; timeout *= 2 { // on a starved machine the deadline may come before the vote
-		if timeout > time.Minute {
-			t.Fatalf("no vote: %v", err)
-		}
-		_, err = judge.Transact(t.Context(), client.Txn{Participants: ask(name, "paid"), Timeout: timeout, Decide: decide})
+	_, err := judge.Transact(t.Context(), client.Txn{Participants: ask(name, "paid"), Timeout: timeout, Decide: decide})
+	if !hasVoted {
+		t.Fatalf("no vote: %v", err)
 	}
 	if want := o.decision == "commit"; (err == nil) != want || err != nil && !errors.Is(err, hawser.ErrTxnAborted) {
 		t.Fatal(err)
@@ -205,95 +199,94 @@ func (o order) try(t *testing.T, cluster *hawsertest.Cluster, name string) {
 // Claim: a transaction that changes the state while a step waits for its next message saves
 // nothing of the step: the next owner gets the messages again that the step had taken.
 func TestTurn_MessageBeforeTransaction(t *testing.T) {
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	judge := cluster.Client()
-	if _, err := client.SaveJSON(t.Context(), judge.Agent("a"), tally{}); err != nil {
-		t.Fatal(err)
-	}
-	var taken atomic.Value
-	step := func(ctx context.Context, turn *agent.Turn[tally]) error {
-		for range 3 {
-			m, err := turn.Message(ctx)
-			if err != nil {
-				return err
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		judge := cluster.Client()
+		if _, err := client.SaveJSON(t.Context(), judge.Agent("a"), tally{}); err != nil {
+			t.Fatal(err)
+		}
+		var taken atomic.Value
+		step := func(ctx context.Context, turn *agent.Turn[tally]) error {
+			for range 3 {
+				m, err := turn.Message(ctx)
+				if err != nil {
+					return err
+				}
+				turn.State.Heard = append(turn.State.Heard, string(m.Payload))
+				taken.Store(string(m.Payload))
 			}
-			turn.State.Heard = append(turn.State.Heard, string(m.Payload))
-			taken.Store(string(m.Payload))
+			return nil
 		}
-		return nil
-	}
-	first, cut := dialUntilCut(t, cluster)
-	cfg, _ := config("a", hears)
-	start(t, first, cfg, step)
-	for i, c := range []struct{ message, txn string }{{"one", "two"}, {"three", "four"}} {
-		if i == 1 {
-			cut()
-			start(t, dial(t, cluster), cfg, step)
+		first, cut := dialUntilCut(t, cluster)
+		cfg, _ := config("a", hears)
+		start(t, first, cfg, step)
+		for i, c := range []struct{ message, txn string }{{"one", "two"}, {"three", "four"}} {
+			if i == 1 {
+				cut()
+				start(t, dial(t, cluster), cfg, step)
+			}
+			if _, err := judge.Send(t.Context(), "a", []byte(c.message)); err != nil {
+				t.Fatal(err)
+			}
+			eventually(t, c.message+" is taken", func() bool { return taken.Load() == c.message })
+			if _, err := judge.Transact(t.Context(), client.Txn{Participants: ask("a", c.txn), Timeout: time.Minute}); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if _, err := judge.Send(t.Context(), "a", []byte(c.message)); err != nil {
+		if state, _ := head(t, judge, "a"); !slices.Equal(state.Heard, []string{"two", "four"}) {
+			t.Errorf("heard %q in the middle of the step", state.Heard)
+		}
+		if _, err := judge.Send(t.Context(), "a", []byte("five")); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, c.message+" is taken", func() bool { return taken.Load() == c.message })
-		if _, err := judge.Transact(t.Context(), client.Txn{Participants: ask("a", c.txn), Timeout: time.Minute}); err != nil {
-			t.Fatal(err)
+		eventually(t, "the step is saved", func() bool {
+			state, _ := head(t, judge, "a")
+			return len(state.Heard) > 2
+		})
+		if state, _ := head(t, judge, "a"); !slices.Equal(slices.Sorted(slices.Values(state.Heard)), []string{"five", "four", "one", "three", "two"}) {
+			t.Errorf("heard %q", state.Heard)
 		}
-	}
-	if state, _ := head(t, judge, "a"); !slices.Equal(state.Heard, []string{"two", "four"}) {
-		t.Errorf("heard %q in the middle of the step", state.Heard)
-	}
-	if _, err := judge.Send(t.Context(), "a", []byte("five")); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the step is saved", func() bool {
-		state, _ := head(t, judge, "a")
-		return len(state.Heard) > 2
 	})
-	if state, _ := head(t, judge, "a"); !slices.Equal(slices.Sorted(slices.Values(state.Heard)), []string{"five", "four", "one", "three", "two"}) {
-		t.Errorf("heard %q", state.Heard)
-	}
 }
 
 // Claim: a transaction that waits for a step in vain is aborted, and says for what it has waited;
 // and the call of Wait neither saves nor waits for messages.
 func TestTurn_TransactionWaitsInVain(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	cfg, _ := config("a", hears, func(c *agent.Config[tally]) { c.TTL = time.Minute })
-	works, over, refused := make(chan struct{}), make(chan struct{}), make(chan error, 3)
-	start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		if turn.State.N++; turn.State.N > 1 {
-			_, err := turn.Message(ctx)
-			return err
-		}
-		turn.Progress(time.Hour)
-		close(works)
-		<-over
-		return turn.Wait(ctx, func(ctx context.Context) error {
-			_, err := turn.Save(ctx)
-			refused <- err
-			_, err = turn.Message(ctx)
-			refused <- err
-			refused <- turn.Wait(ctx, func(context.Context) error { return nil })
-			return nil
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		cfg, _ := config("a", hears, func(c *agent.Config[tally]) { c.TTL = time.Minute })
+		works, over, refused := make(chan struct{}), make(chan struct{}), make(chan error, 3)
+		start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			if turn.State.N++; turn.State.N > 1 {
+				_, err := turn.Message(ctx)
+				return err
+			}
+			turn.Progress(time.Hour)
+			close(works)
+			<-over
+			return turn.Wait(ctx, func(ctx context.Context) error {
+				_, err := turn.Save(ctx)
+				refused <- err
+				_, err = turn.Message(ctx)
+				refused <- err
+				refused <- turn.Wait(ctx, func(context.Context) error { return nil })
+				return nil
+			})
 		})
-	})
-	<-works
-	var err error
-	for timeout := 2 * time.Second; timeout < 20*time.Second && !strings.Contains(fmt.Sprint(err), "voted no"); timeout *= 2 { // a starved owner votes late
-		_, err = c.Transact(t.Context(), client.Txn{Participants: ask("a", "paid"), Timeout: timeout})
-	}
-	if !errors.Is(err, hawser.ErrTxnAborted) || !strings.Contains(err.Error(), `"a" voted no: it is in the middle of a step`) || !strings.Contains(err.Error(), "59m") {
-		t.Errorf("the transaction: %v", err)
-	}
-	close(over)
-	for range 3 {
-		if err := <-refused; !errors.Is(err, hawser.ErrInvalid) {
-			t.Errorf("within Wait: %v", err)
+		<-works
+		_, err := c.Transact(t.Context(), client.Txn{Participants: ask("a", "paid"), Timeout: 2 * time.Second})
+		if !errors.Is(err, hawser.ErrTxnAborted) || !strings.Contains(err.Error(), `"a" voted no: it is in the middle of a step`) || !strings.Contains(err.Error(), "59m") {
+			t.Errorf("the transaction: %v", err)
 		}
-	}
-	eventually(t, "the step is saved", func() bool {
-		state, err := client.RestoreJSON[tally](t.Context(), c.Agent("a"))
-		return err == nil && state.N == 1
+		close(over)
+		for range 3 {
+			if err := <-refused; !errors.Is(err, hawser.ErrInvalid) {
+				t.Errorf("within Wait: %v", err)
+			}
+		}
+		eventually(t, "the step is saved", func() bool {
+			state, err := client.RestoreJSON[tally](t.Context(), c.Agent("a"))
+			return err == nil && state.N == 1
+		})
 	})
 }

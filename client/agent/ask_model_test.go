@@ -21,8 +21,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/call"
-	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/testseed"
 )
 
@@ -74,7 +73,7 @@ type troubled func(ctx context.Context, turn *agent.Turn[tally], trouble func() 
 func (r *trouble) instance(life context.Context, t *testing.T, endpoint, name string, step troubled) {
 	t.Helper()
 	for {
-		c, err := client.Dial(client.Config{Endpoints: []string{endpoint}, DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(r.lose)}})
+		c, err := simtest.Client(client.Config{Endpoints: []string{endpoint}, DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(r.lose)}})
 		if err != nil {
 			t.Error(err)
 			return
@@ -100,68 +99,68 @@ func (r *trouble) instance(life context.Context, t *testing.T, endpoint, name st
 // the store are lost, and both agents are cut short between any two things that their steps do
 // and go on in other processes.
 func TestTurn_AskModel(t *testing.T) {
-	long.Medium(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	seed := *askSeed
-	if seed == 0 {
-		seed = testseed.Of(t)
-	}
-	t.Logf("-ask.seed=%d", seed)
-	r := &trouble{rng: rand.New(rand.NewPCG(seed, 0))}
-	life, end := context.WithCancel(t.Context())
-	var answerers, askers sync.WaitGroup
-	defer answerers.Wait()
-	defer end()
-	answerer := func(ctx context.Context, turn *agent.Turn[tally], trouble func() error) error {
-		if err := trouble(); err != nil {
-			return err
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		seed := *askSeed
+		if seed == 0 {
+			seed = testseed.Of(t)
 		}
-		q, err := turn.Message(ctx)
-		if err = errors.Join(err, trouble()); err != nil {
-			return err
-		}
-		turn.State.Heard = append(turn.State.Heard, string(q.Payload))
-		turn.Answer(q, fmt.Append(nil, "re: ", string(q.Payload)))
-		return trouble()
-	}
-	asker := func(ctx context.Context, turn *agent.Turn[tally], trouble func() error) error {
-		if turn.State.N == *askSteps {
-			return agent.Done
-		}
-		turn.State.N++
-		for i := range 2 {
+		t.Logf("-ask.seed=%d", seed)
+		r := &trouble{rng: rand.New(rand.NewPCG(seed, 0))}
+		life, end := context.WithCancel(t.Context())
+		var answerers, askers sync.WaitGroup
+		defer answerers.Wait()
+		defer end()
+		answerer := func(ctx context.Context, turn *agent.Turn[tally], trouble func() error) error {
 			if err := trouble(); err != nil {
 				return err
 			}
-			limit, cancel := context.WithTimeout(ctx, time.Duration(20+r.in(2000))*time.Millisecond)
-			answer, err := turn.Ask(limit, "answerer", fmt.Appendf(nil, "%d.%d", turn.State.N, i))
-			cancel()
-			if err != nil {
+			q, err := turn.Message(ctx)
+			if err = errors.Join(err, trouble()); err != nil {
 				return err
 			}
-			turn.State.Heard = append(turn.State.Heard, string(answer.Payload))
+			turn.State.Heard = append(turn.State.Heard, string(q.Payload))
+			turn.Answer(q, fmt.Append(nil, "re: ", string(q.Payload)))
+			return trouble()
 		}
-		return trouble()
-	}
-	for range 2 {
-		answerers.Go(func() { r.instance(life, t, cluster.Endpoint(0), "answerer", answerer) })
-		askers.Go(func() { r.instance(life, t, cluster.Endpoint(0), "asker", asker) })
-	}
-	askers.Wait()
-	var asked, answered []string
-	for i := range *askSteps {
-		for j := range 2 {
-			q := fmt.Sprintf("%d.%d", i+1, j)
-			asked, answered = append(asked, q), append(answered, "re: "+q)
+		asker := func(ctx context.Context, turn *agent.Turn[tally], trouble func() error) error {
+			if turn.State.N == *askSteps {
+				return agent.Done
+			}
+			turn.State.N++
+			for i := range 2 {
+				if err := trouble(); err != nil {
+					return err
+				}
+				limit, cancel := context.WithTimeout(ctx, time.Duration(20+r.in(2000))*time.Millisecond)
+				answer, err := turn.Ask(limit, "answerer", fmt.Appendf(nil, "%d.%d", turn.State.N, i))
+				cancel()
+				if err != nil {
+					return err
+				}
+				turn.State.Heard = append(turn.State.Heard, string(answer.Payload))
+			}
+			return trouble()
 		}
-	}
-	if state, _ := head(t, cluster.Client(), "asker"); !slices.Equal(state.Heard, answered) {
-		t.Errorf("answered: %q", state.Heard)
-	}
-	if state, _ := head(t, cluster.Client(), "answerer"); !slices.Equal(state.Heard, asked) {
-		t.Errorf("asked: %q", state.Heard)
-	}
-	empty(t, cluster.Client(), "asker")
-	empty(t, cluster.Client(), "answerer")
+		for range 2 {
+			answerers.Go(func() { r.instance(life, t, cluster.Endpoint(0), "answerer", answerer) })
+			askers.Go(func() { r.instance(life, t, cluster.Endpoint(0), "asker", asker) })
+		}
+		askers.Wait()
+		var asked, answered []string
+		for i := range *askSteps {
+			for j := range 2 {
+				q := fmt.Sprintf("%d.%d", i+1, j)
+				asked, answered = append(asked, q), append(answered, "re: "+q)
+			}
+		}
+		if state, _ := head(t, cluster.Client(), "asker"); !slices.Equal(state.Heard, answered) {
+			t.Errorf("answered: %q", state.Heard)
+		}
+		if state, _ := head(t, cluster.Client(), "answerer"); !slices.Equal(state.Heard, asked) {
+			t.Errorf("asked: %q", state.Heard)
+		}
+		empty(t, cluster.Client(), "asker")
+		empty(t, cluster.Client(), "answerer")
+	})
 }

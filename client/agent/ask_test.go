@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // echo answers each question with itself, and notes it.
@@ -73,55 +74,56 @@ func TestTurn_Ask(t *testing.T) {
 // Claim: what rests on a version includes what other agents made of the questions and answers
 // that it sent, over several agents.
 func TestTurn_AskImpact(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	eventually(t, "all nodes know who asks", func() bool {
-		status, err := c.Cluster().Status(t.Context())
-		return err == nil && status.FeatureLevel >= 2
-	})
-	library, _ := config("library")
-	start(t, c, library, echo)
-	researcher, _ := config("researcher")
-	start(t, c, researcher, func(ctx context.Context, t *agent.Turn[tally]) error {
-		q, err := t.Message(ctx)
-		if err != nil {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		eventually(t, "all nodes know who asks", func() bool {
+			status, err := c.Cluster().Status(t.Context())
+			return err == nil && status.FeatureLevel >= 2
+		})
+		library, _ := config("library")
+		start(t, c, library, echo)
+		researcher, _ := config("researcher")
+		start(t, c, researcher, func(ctx context.Context, t *agent.Turn[tally]) error {
+			q, err := t.Message(ctx)
+			if err != nil {
+				return err
+			}
+			found, err := t.Ask(ctx, "library", q.Payload)
+			t.Answer(q, found.Payload)
 			return err
+		})
+		if _, err := c.Agent("writer").Save(t.Context(), []byte("{}")); err != nil {
+			t.Fatal(err)
 		}
-		found, err := t.Ask(ctx, "library", q.Payload)
-		t.Answer(q, found.Payload)
-		return err
-	})
-	if _, err := c.Agent("writer").Save(t.Context(), []byte("{}")); err != nil {
-		t.Fatal(err)
-	}
-	cfg, _ := config("writer")
-	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, t *agent.Turn[tally]) error {
-		answer, err := t.Ask(ctx, "researcher", []byte("x"))
-		if err != nil { // nobody runs the researcher yet: the step is done again
-			return err
-		}
-		if from := answer.From.Agent.Name; from != "researcher" {
-			return fmt.Errorf("answered by %q", from)
-		}
-		return agent.Done
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	first := func(name string) (affected []string) {
-		impact, err := c.Impact(t.Context(), hawser.VersionRef{Agent: hawser.AgentID{Namespace: "default", Name: name}, Number: 1})
+		cfg, _ := config("writer")
+		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, t *agent.Turn[tally]) error {
+			answer, err := t.Ask(ctx, "researcher", []byte("x"))
+			if err != nil { // nobody runs the researcher yet: the step is done again
+				return err
+			}
+			if from := answer.From.Agent.Name; from != "researcher" {
+				return fmt.Errorf("answered by %q", from)
+			}
+			return agent.Done
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, a := range impact.Affected {
-			affected = append(affected, a.Agent.Name)
+		first := func(name string) (affected []string) {
+			impact, err := c.Impact(t.Context(), hawser.VersionRef{Agent: hawser.AgentID{Namespace: "default", Name: name}, Number: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, a := range impact.Affected {
+				affected = append(affected, a.Agent.Name)
+			}
+			return affected
 		}
-		return affected
-	}
-	// The researcher had no version when it asked the library, whose first one is the answer.
-	if got := fmt.Sprint(first("writer"), first("library")); got != "[writer researcher] [researcher writer]" {
-		t.Errorf("affected: %s", got)
-	}
+		// The researcher had no version when it asked the library, whose first one is the answer.
+		if got := fmt.Sprint(first("writer"), first("library")); got != "[writer researcher] [researcher writer]" {
+			t.Errorf("affected: %s", got)
+		}
+	})
 }
 
 // empty fails if something is in the inbox of an agent.
@@ -135,145 +137,148 @@ func empty(t *testing.T, c *client.Client, name string) {
 // Claim: a question to nobody ends with an error that says so, and the agent goes on when there
 // is somebody.
 func TestTurn_AskNobody(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	done, _ := config("done")
-	if err := agent.Run(t.Context(), c, done, upTo(1)); err != nil {
-		t.Fatal(err)
-	}
-	late, _ := config("late")
-	cfg, events := config("asker")
-	told := make(chan error, 1)
-	start(t, c, cfg, func(ctx context.Context, t *agent.Turn[tally]) error {
-		_, err := t.Ask(ctx, "done", nil)
-		if !errors.Is(err, hawser.ErrNotFound) || !strings.Contains(err.Error(), "is done") {
-			told <- fmt.Errorf("asked one that is done: %w", err)
-		}
-		answer, err := t.Ask(ctx, "late", []byte("there?"))
-		if err != nil {
-			return err
-		}
-		told <- nil
-		t.State.Heard = append(t.State.Heard, string(answer.Payload))
-		return agent.Done
-	})
-	eventually(t, "it is told that nobody is there", func() bool {
-		stalled := events.of(agent.Stalled)
-		return len(stalled) > 0 && errors.Is(stalled[0].Err, hawser.ErrNotFound)
-	})
-	start(t, c, late, echo)
-	select {
-	case err := <-told:
-		if err != nil {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		done, _ := config("done")
+		if err := agent.Run(t.Context(), c, done, upTo(1)); err != nil {
 			t.Fatal(err)
 		}
-	case <-time.After(30 * time.Second):
-		t.Fatal("no answer")
-	}
+		late, _ := config("late")
+		cfg, events := config("asker")
+		told := make(chan error, 1)
+		start(t, c, cfg, func(ctx context.Context, t *agent.Turn[tally]) error {
+			_, err := t.Ask(ctx, "done", nil)
+			if !errors.Is(err, hawser.ErrNotFound) || !strings.Contains(err.Error(), "is done") {
+				told <- fmt.Errorf("asked one that is done: %w", err)
+			}
+			answer, err := t.Ask(ctx, "late", []byte("there?"))
+			if err != nil {
+				return err
+			}
+			told <- nil
+			t.State.Heard = append(t.State.Heard, string(answer.Payload))
+			return agent.Done
+		})
+		eventually(t, "it is told that nobody is there", func() bool {
+			stalled := events.of(agent.Stalled)
+			return len(stalled) > 0 && errors.Is(stalled[0].Err, hawser.ErrNotFound)
+		})
+		start(t, c, late, echo)
+		select {
+		case err := <-told:
+			if err != nil {
+				t.Fatal(err)
+			}
+		case <-time.After(30 * time.Second):
+			t.Fatal("no answer")
+		}
+	})
 }
 
 // Claim: an answer that comes when the step has gone on without it is dropped. It is neither
 // the answer to the next question nor a message.
 func TestTurn_AskLateAnswer(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	answerer, _ := config("answerer")
-	late := make(chan struct{})
-	start(t, c, answerer, func(ctx context.Context, t *agent.Turn[tally]) error {
-		if t.State.N++; t.State.N == 1 {
-			select {
-			case <-late:
-			case <-ctx.Done():
-				return ctx.Err()
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		answerer, _ := config("answerer")
+		late := make(chan struct{})
+		start(t, c, answerer, func(ctx context.Context, t *agent.Turn[tally]) error {
+			if t.State.N++; t.State.N == 1 {
+				select {
+				case <-late:
+				case <-ctx.Done():
+					return ctx.Err()
+				}
 			}
-		}
-		return echo(ctx, t)
-	})
-	cfg, _ := config("asker")
-	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, t *agent.Turn[tally]) error {
-		t.State.N++
-		limit := 30 * time.Second
-		if t.State.N == 1 {
-			limit = 50 * time.Millisecond
-		}
-		ctx, cancel := context.WithTimeout(ctx, limit)
-		defer cancel()
-		answer, err := t.Ask(ctx, "answerer", fmt.Append(nil, "question ", t.State.N))
-		if t.State.N == 1 {
-			close(late)
-			if !errors.Is(err, context.DeadlineExceeded) {
-				return fmt.Errorf("%w: not in time", err)
+			return echo(ctx, t)
+		})
+		cfg, _ := config("asker")
+		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, t *agent.Turn[tally]) error {
+			t.State.N++
+			limit := 30 * time.Second
+			if t.State.N == 1 {
+				limit = 50 * time.Millisecond
 			}
-			return nil
+			ctx, cancel := context.WithTimeout(ctx, limit)
+			defer cancel()
+			answer, err := t.Ask(ctx, "answerer", fmt.Append(nil, "question ", t.State.N))
+			if t.State.N == 1 {
+				close(late)
+				if !errors.Is(err, context.DeadlineExceeded) {
+					return fmt.Errorf("%w: not in time", err)
+				}
+				return nil
+			}
+			t.State.Heard = append(t.State.Heard, string(answer.Payload))
+			if t.State.N == 3 && err == nil {
+				return agent.Done
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
-		t.State.Heard = append(t.State.Heard, string(answer.Payload))
-		if t.State.N == 3 && err == nil {
-			return agent.Done
+		if state, _ := head(t, c, "asker"); fmt.Sprint(state.Heard) != "[re: question 2 re: question 3]" {
+			t.Errorf("heard %q", state.Heard)
 		}
-		return err
+		empty(t, c, "asker")
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if state, _ := head(t, c, "asker"); fmt.Sprint(state.Heard) != "[re: question 2 re: question 3]" {
-		t.Errorf("heard %q", state.Heard)
-	}
-	empty(t, c, "asker")
 }
 
 // Claim: a program that is no agent asks, too, and an answer to one that is gone does not keep
 // the other agent from going on.
 func TestClient_Ask(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	answerer, _ := config("answerer")
-	hold := make(chan struct{})
-	start(t, c, answerer, func(ctx context.Context, t *agent.Turn[tally]) error {
-		if len(t.State.Heard) == 1 {
-			select {
-			case <-hold:
-			case <-ctx.Done():
-				return ctx.Err()
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		answerer, _ := config("answerer")
+		hold := make(chan struct{})
+		start(t, c, answerer, func(ctx context.Context, t *agent.Turn[tally]) error {
+			if len(t.State.Heard) == 1 {
+				select {
+				case <-hold:
+				case <-ctx.Done():
+					return ctx.Err()
+				}
 			}
-		}
-		return echo(ctx, t)
-	})
-	eventually(t, "it is asked", func() bool {
-		answer, err := c.Ask(t.Context(), "answerer", []byte("a"))
-		return err == nil && string(answer.Payload) == "re: a" && answer.Sender() == "answerer"
-	})
-	ctx, giveUp := context.WithCancel(t.Context())
-	defer giveUp()
-	gaveUp := make(chan error, 1)
-	go func() {
-		_, err := c.Ask(ctx, "answerer", []byte("b"))
-		gaveUp <- err
-	}()
-	eventually(t, "the second question waits", func() bool {
-		for m, err := range c.Agent("answerer").Messages(t.Context()) {
-			return err == nil && string(m.Payload) == "b"
-		}
-		return false
-	})
-	giveUp()
-	if err := <-gaveUp; !errors.Is(err, context.Canceled) {
-		t.Errorf("gave up with %v", err)
-	}
-	if _, err := c.Send(t.Context(), "answerer", []byte("no question")); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the asker is gone", func() bool {
-		for range c.Holdings(t.Context(), hawser.ResourceClaim, "questions") {
+			return echo(ctx, t)
+		})
+		eventually(t, "it is asked", func() bool {
+			answer, err := c.Ask(t.Context(), "answerer", []byte("a"))
+			return err == nil && string(answer.Payload) == "re: a" && answer.Sender() == "answerer"
+		})
+		ctx, giveUp := context.WithCancel(t.Context())
+		defer giveUp()
+		gaveUp := make(chan error, 1)
+		go func() {
+			_, err := c.Ask(ctx, "answerer", []byte("b"))
+			gaveUp <- err
+		}()
+		eventually(t, "the second question waits", func() bool {
+			for m, err := range c.Agent("answerer").Messages(t.Context()) {
+				return err == nil && string(m.Payload) == "b"
+			}
 			return false
+		})
+		giveUp()
+		if err := <-gaveUp; !errors.Is(err, context.Canceled) {
+			t.Errorf("gave up with %v", err)
 		}
-		return true
+		if _, err := c.Send(t.Context(), "answerer", []byte("no question")); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the asker is gone", func() bool {
+			for range c.Holdings(t.Context(), hawser.ResourceClaim, "questions") {
+				return false
+			}
+			return true
+		})
+		close(hold)
+		answer, err := c.Ask(t.Context(), "answerer", []byte("c"))
+		if err != nil || string(answer.Payload) != "re: c" {
+			t.Errorf("answered %q, %v", answer.Payload, err)
+		}
+		if state, _ := head(t, c, "answerer"); fmt.Sprint(state.Heard) != "[a b no question c]" {
+			t.Errorf("it heard %q", state.Heard)
+		}
 	})
-	close(hold)
-	answer, err := c.Ask(t.Context(), "answerer", []byte("c"))
-	if err != nil || string(answer.Payload) != "re: c" {
-		t.Errorf("answered %q, %v", answer.Payload, err)
-	}
-	if state, _ := head(t, c, "answerer"); fmt.Sprint(state.Heard) != "[a b no question c]" {
-		t.Errorf("it heard %q", state.Heard)
-	}
 }

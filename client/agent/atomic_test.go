@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/call"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 var errModelAway = call.Transient(errors.New("the model is away"))
@@ -57,46 +58,46 @@ func waitingFor(t *testing.T, c *client.Client, name string) (payloads []string)
 // Claim: a transaction within Wait saves nothing of the step. If the step then fails or is
 // stopped, it runs again with its message, and its changes and messages count once.
 func TestTurn_WaitIsAtomic(t *testing.T) {
-	t.Parallel()
 	for name, failure := range map[string]error{"outage": errModelAway, "another run": errors.New("broken")} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := hawsertest.Start(t)
-			saveFirst(t, c, "a", "shop")
-			if _, err := c.Send(t.Context(), "a", []byte("job")); err != nil {
-				t.Fatal(err)
-			}
-			cfg, _ := config("a", hears, longTTL)
-			attempts := 0
-			step := func(ctx context.Context, turn *agent.Turn[tally]) error {
-				if attempts++; len(waitingFor(t, c, "a")) == 0 { //nolint:contextcheck // the test looks, not the step
-					return errors.New("the job is lost")
+			simtest.Run(t, func(t *testing.T) {
+				c := simtest.Start(t)
+				saveFirst(t, c, "a", "shop")
+				if _, err := c.Send(t.Context(), "a", []byte("job")); err != nil {
+					t.Fatal(err)
 				}
-				m, err := turn.Message(ctx)
-				if err != nil {
-					return err
+				cfg, _ := config("a", hears, longTTL)
+				attempts := 0
+				step := func(ctx context.Context, turn *agent.Turn[tally]) error {
+					if attempts++; len(waitingFor(t, c, "a")) == 0 { //nolint:contextcheck // the test looks, not the step
+						return errors.New("the job is lost")
+					}
+					m, err := turn.Message(ctx)
+					if err != nil {
+						return err
+					}
+					turn.State.N++
+					turn.Send("shop", m.Payload)
+					if err := turn.Wait(ctx, func(ctx context.Context) error { return transactWith(ctx, c, "a", fmt.Sprint("paid ", attempts)) }); err != nil {
+						return err
+					}
+					if attempts == 1 {
+						return failure
+					}
+					return agent.Done
 				}
-				turn.State.N++
-				turn.Send("shop", m.Payload)
-				if err := turn.Wait(ctx, func(ctx context.Context) error { return transactWith(ctx, c, "a", fmt.Sprint("paid ", attempts)) }); err != nil {
-					return err
+				err := agent.Run(t.Context(), c, cfg, step)
+				if errors.Is(err, failure) {
+					err = agent.Run(t.Context(), c, cfg, step)
 				}
-				if attempts == 1 {
-					return failure
+				if state, _ := head(t, c, "a"); err != nil || state.N != 1 || !slices.Equal(state.Heard, []string{"paid 1", "paid 2"}) {
+					t.Errorf("the state is %+v; %v", state, err)
 				}
-				return agent.Done
-			}
-			err := agent.Run(t.Context(), c, cfg, step)
-			if errors.Is(err, failure) {
-				err = agent.Run(t.Context(), c, cfg, step)
-			}
-			if state, _ := head(t, c, "a"); err != nil || state.N != 1 || !slices.Equal(state.Heard, []string{"paid 1", "paid 2"}) {
-				t.Errorf("the state is %+v; %v", state, err)
-			}
-			if orders := waitingFor(t, c, "shop"); len(orders) != 1 {
-				t.Errorf("the shop has got %q", orders)
-			}
-			empty(t, c, "a")
+				if orders := waitingFor(t, c, "shop"); len(orders) != 1 {
+					t.Errorf("the shop has got %q", orders)
+				}
+				empty(t, c, "a")
+			})
 		})
 	}
 }
@@ -144,150 +145,155 @@ func TestTurn_WaitVotesForBothStates(t *testing.T) {
 // Claim: a question is asked once though transactions make versions before the step is done
 // again, and equal questions on both sides of a transaction are two.
 func TestTurn_AskAcrossTransactions(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	saveFirst(t, c, "answerer")
-	answerer, _ := config("answerer", longTTL)
-	start(t, c, answerer, echo)
-	cfg, _ := config("a", hears, longTTL)
-	broken := errors.New("broken")
-	for _, end := range []error{broken, broken, agent.Done} {
-		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-			for range 2 {
-				err := turn.Wait(ctx, func(ctx context.Context) error {
-					_, err := turn.Ask(ctx, "answerer", []byte("why?"))
-					return errors.Join(err, transactWith(ctx, c, "a", "paid"))
-				})
-				if err != nil {
-					return err
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		saveFirst(t, c, "answerer")
+		answerer, _ := config("answerer", longTTL)
+		start(t, c, answerer, echo)
+		cfg, _ := config("a", hears, longTTL)
+		broken := errors.New("broken")
+		for _, end := range []error{broken, broken, agent.Done} {
+			err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+				for range 2 {
+					err := turn.Wait(ctx, func(ctx context.Context) error {
+						_, err := turn.Ask(ctx, "answerer", []byte("why?"))
+						return errors.Join(err, transactWith(ctx, c, "a", "paid"))
+					})
+					if err != nil {
+						return err
+					}
 				}
+				return end
+			})
+			if err != nil && !errors.Is(err, broken) {
+				t.Fatal(err)
 			}
-			return end
-		})
-		if err != nil && !errors.Is(err, broken) {
-			t.Fatal(err)
 		}
-	}
-	if state, _ := head(t, c, "answerer"); len(state.Heard) != 2 {
-		t.Errorf("it was asked %q", state.Heard)
-	}
-	empty(t, c, "a")
+		if state, _ := head(t, c, "answerer"); len(state.Heard) != 2 {
+			t.Errorf("it was asked %q", state.Heard)
+		}
+		empty(t, c, "a")
+	})
 }
 
 // Claim: the answer to a question of an agent's very first step waits for it while nobody runs it.
 func TestTurn_AskInFirstStep(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	saveFirst(t, c, "answerer")
-	cfg, _ := config("a", longTTL)
-	stop := start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		turn.State.N++
-		_, err := turn.Ask(ctx, "answerer", []byte("why?"))
-		return err
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		saveFirst(t, c, "answerer")
+		cfg, _ := config("a", longTTL)
+		stop := start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			turn.State.N++
+			_, err := turn.Ask(ctx, "answerer", []byte("why?"))
+			return err
+		})
+		eventually(t, "it has asked", func() bool { return len(waitingFor(t, c, "answerer")) == 1 })
+		if err := stop(); err != nil {
+			t.Fatal(err)
+		}
+		answerer, _ := config("answerer", longTTL)
+		start(t, c, answerer, echo)
+		eventually(t, "it is answered", func() bool { return len(waitingFor(t, c, "answerer")) == 0 })
+		if answers := waitingFor(t, c, "a"); !slices.Equal(answers, []string{"re: why?"}) {
+			t.Fatalf("the answers are %q", answers)
+		}
+		if state, _ := head(t, c, "a"); state.N != 0 {
+			t.Errorf("a part of the step is saved: %+v", state)
+		}
 	})
-	eventually(t, "it has asked", func() bool { return len(waitingFor(t, c, "answerer")) == 1 })
-	if err := stop(); err != nil {
-		t.Fatal(err)
-	}
-	answerer, _ := config("answerer", longTTL)
-	start(t, c, answerer, echo)
-	eventually(t, "it is answered", func() bool { return len(waitingFor(t, c, "answerer")) == 0 })
-	if answers := waitingFor(t, c, "a"); !slices.Equal(answers, []string{"re: why?"}) {
-		t.Fatalf("the answers are %q", answers)
-	}
-	if state, _ := head(t, c, "a"); state.N != 0 {
-		t.Errorf("a part of the step is saved: %+v", state)
-	}
 }
 
 // Claim: a step may begin a transaction with its own agent, and sees what that has changed.
 // A transaction of another goroutine waits for the step, which may be changing the state.
 func TestRun_TransactionWithItself(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	cfg, _ := config("a", hears, longTTL)
-	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		turn.State.N++
-		if err := transactWith(ctx, c, "a", "paid"); err != nil || len(turn.State.Heard) != 1 {
-			t.Errorf("the step has %+v; %v", turn.State, err)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		cfg, _ := config("a", hears, longTTL)
+		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			turn.State.N++
+			if err := transactWith(ctx, c, "a", "paid"); err != nil || len(turn.State.Heard) != 1 {
+				t.Errorf("the step has %+v; %v", turn.State, err)
+			}
+			other := make(chan error)
+			go func() {
+				_, err := c.Transact(ctx, client.Txn{Participants: ask("a", "beside"), Timeout: 300 * time.Millisecond})
+				other <- err
+			}()
+			if err := <-other; err == nil {
+				t.Errorf("beside the step: %v", err)
+			}
+			return agent.Done
+		})
+		if state, _ := head(t, c, "a"); err != nil || state.N != 1 || !slices.Equal(state.Heard, []string{"paid"}) {
+			t.Errorf("the state is %+v; %v", state, err)
 		}
-		other := make(chan error)
-		go func() {
-			_, err := c.Transact(ctx, client.Txn{Participants: ask("a", "beside"), Timeout: 300 * time.Millisecond})
-			other <- err
-		}()
-		if err := <-other; err == nil {
-			t.Errorf("beside the step: %v", err)
-		}
-		return agent.Done
 	})
-	if state, _ := head(t, c, "a"); err != nil || state.N != 1 || !slices.Equal(state.Heard, []string{"paid"}) {
-		t.Errorf("the state is %+v; %v", state, err)
-	}
 }
 
 // Claim: the first version of an agent is the state with which its first step began, even if
 // Config.New would return another state by then.
 func TestRun_FirstVersionIsTheFirstState(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	saveFirst(t, c, "answerer")
-	answerer, _ := config("answerer", longTTL)
-	start(t, c, answerer, echo)
-	for name, found := range map[string]func(context.Context, *agent.Turn[tally]) error{
-		"asks": func(ctx context.Context, turn *agent.Turn[tally]) error {
-			_, err := turn.Ask(ctx, "answerer", []byte("why?"))
-			return err
-		},
-		"pays": func(ctx context.Context, _ *agent.Turn[tally]) error { return transactWith(ctx, c, "pays", "paid") },
-	} {
-		cfg, _ := config(name, hears, longTTL)
-		first := tally{N: 7}
-		cfg.New = func() *tally { return &first }
-		broken := errors.New("broken")
-		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-			turn.State.N++
-			return cmp.Or(found(ctx, turn), broken)
-		})
-		if state, _ := head(t, c, name); !errors.Is(err, broken) || state.N != 7 {
-			t.Errorf("the agent that %s has %+v; %v", name, state, err)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		saveFirst(t, c, "answerer")
+		answerer, _ := config("answerer", longTTL)
+		start(t, c, answerer, echo)
+		for name, found := range map[string]func(context.Context, *agent.Turn[tally]) error{
+			"asks": func(ctx context.Context, turn *agent.Turn[tally]) error {
+				_, err := turn.Ask(ctx, "answerer", []byte("why?"))
+				return err
+			},
+			"pays": func(ctx context.Context, _ *agent.Turn[tally]) error { return transactWith(ctx, c, "pays", "paid") },
+		} {
+			cfg, _ := config(name, hears, longTTL)
+			first := tally{N: 7}
+			cfg.New = func() *tally { return &first }
+			broken := errors.New("broken")
+			err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+				turn.State.N++
+				return cmp.Or(found(ctx, turn), broken)
+			})
+			if state, _ := head(t, c, name); !errors.Is(err, broken) || state.N != 7 {
+				t.Errorf("the agent that %s has %+v; %v", name, state, err)
+			}
 		}
-	}
+	})
 }
 
 // Claim: an agent's first question is asked though a transaction makes the first version meanwhile.
 func TestTurn_AskDuringFirstTransaction(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	saveFirst(t, c, "answerer")
-	answerer, _ := config("answerer", longTTL)
-	start(t, c, answerer, echo)
-	cfg, _ := config("a", hears, longTTL)
-	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		asked := make(chan error, 1)
-		ask := func(context.Context, hawser.TxnInfo) error { // between the vote and the decision
-			go func() {
-				_, err := turn.Ask(ctx, "answerer", []byte("why?"))
-				asked <- err
-			}()
-			time.Sleep(200 * time.Millisecond) // a later question must succeed, too
-			return nil
-		}
-		err := turn.Wait(ctx, func(ctx context.Context) error {
-			txn := client.Txn{Participants: []client.TxnTask{{Agent: "a"}}, Timeout: time.Minute, Decide: ask}
-			if _, err := c.Transact(ctx, txn); err != nil {
-				return err
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		saveFirst(t, c, "answerer")
+		answerer, _ := config("answerer", longTTL)
+		start(t, c, answerer, echo)
+		cfg, _ := config("a", hears, longTTL)
+		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			asked := make(chan error, 1)
+			ask := func(context.Context, hawser.TxnInfo) error { // between the vote and the decision
+				go func() {
+					_, err := turn.Ask(ctx, "answerer", []byte("why?"))
+					asked <- err
+				}()
+				time.Sleep(200 * time.Millisecond) // a later question must succeed, too
+				return nil
 			}
-			return <-asked
+			err := turn.Wait(ctx, func(ctx context.Context) error {
+				txn := client.Txn{Participants: []client.TxnTask{{Agent: "a"}}, Timeout: time.Minute, Decide: ask}
+				if _, err := c.Transact(ctx, txn); err != nil {
+					return err
+				}
+				return <-asked
+			})
+			if err != nil {
+				t.Errorf("the step has failed: %v", err)
+			}
+			return agent.Done
 		})
-		if err != nil {
-			t.Errorf("the step has failed: %v", err)
+		if state, _ := head(t, c, "answerer"); err != nil || len(state.Heard) != 1 {
+			t.Errorf("it was asked %q; %v", state.Heard, err)
 		}
-		return agent.Done
 	})
-	if state, _ := head(t, c, "answerer"); err != nil || len(state.Heard) != 1 {
-		t.Errorf("it was asked %q; %v", state.Heard, err)
-	}
 }
 
 // rawCodec hands out the bytes of a state themselves.
@@ -306,23 +312,24 @@ func (rawCodec) Decode(data []byte, state any) error {
 
 // Claim: a transaction saves nothing of a step whose codec shares its bytes with the state.
 func TestTurn_WaitWithSharedBytes(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	cfg := agent.Config[[]byte]{Name: "a", Codec: rawCodec{}, TTL: time.Minute, Logger: slog.New(slog.DiscardHandler)}
-	cfg.Participant.Prepare = func(_ context.Context, state *[]byte, req client.TxnRequest) (*[]byte, error) {
-		*state = append(*state, req.Payload...)
-		return state, nil
-	}
-	broken := errors.New("broken")
-	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[[]byte]) error {
-		if len(*turn.State) == 0 {
-			*turn.State = []byte("old")
-			return nil
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		cfg := agent.Config[[]byte]{Name: "a", Codec: rawCodec{}, TTL: time.Minute, Logger: slog.New(slog.DiscardHandler)}
+		cfg.Participant.Prepare = func(_ context.Context, state *[]byte, req client.TxnRequest) (*[]byte, error) {
+			*state = append(*state, req.Payload...)
+			return state, nil
 		}
-		copy(*turn.State, "new")
-		return cmp.Or(transactWith(ctx, c, "a", " paid"), broken)
+		broken := errors.New("broken")
+		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[[]byte]) error {
+			if len(*turn.State) == 0 {
+				*turn.State = []byte("old")
+				return nil
+			}
+			copy(*turn.State, "new")
+			return cmp.Or(transactWith(ctx, c, "a", " paid"), broken)
+		})
+		if cp, _ := c.Agent("a").Restore(t.Context()); !errors.Is(err, broken) || string(cp.State) != "old paid" {
+			t.Errorf("the state is %q; %v", cp.State, err)
+		}
 	})
-	if cp, _ := c.Agent("a").Restore(t.Context()); !errors.Is(err, broken) || string(cp.State) != "old paid" {
-		t.Errorf("the state is %q; %v", cp.State, err)
-	}
 }

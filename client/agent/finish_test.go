@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // tell returns a step that sends a message and is the agent's last.
@@ -40,91 +40,93 @@ func inboxOf(t *testing.T, c *client.Client) []hawser.Message {
 // Claim: the last step of an agent is done once, however many processes wait for it; a
 // process that is started later does steps again, unless done is to be done.
 func TestRun_LastStepOnce(t *testing.T) {
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	c := cluster.Client()
-	if _, err := c.Agent("inbox").Save(t.Context(), nil); err != nil {
-		t.Fatal(err)
-	}
-	var ran atomic.Int64
-	finish := make(chan struct{})
-	var processes sync.WaitGroup
-	all := make([]*seen, 3)
-	for i := range all {
-		cfg, events := config("a")
-		all[i] = events
-		own := dial(t, cluster)
-		processes.Go(func() {
-			if err := agent.Run(t.Context(), own, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-				<-finish
-				return tell(&ran)(ctx, turn)
-			}); err != nil {
-				t.Error(err)
-			}
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		c := cluster.Client()
+		if _, err := c.Agent("inbox").Save(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		var ran atomic.Int64
+		finish := make(chan struct{})
+		var processes sync.WaitGroup
+		all := make([]*seen, 3)
+		for i := range all {
+			cfg, events := config("a")
+			all[i] = events
+			own := dial(t, cluster)
+			processes.Go(func() {
+				if err := agent.Run(t.Context(), own, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+					<-finish
+					return tell(&ran)(ctx, turn)
+				}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		eventually(t, "two wait for the third", func() bool {
+			owner, err := c.Agent("a").Owner(t.Context())
+			return err == nil && len(owner.Holders) == 1 && owner.Waiting == 2
 		})
-	}
-	eventually(t, "two wait for the third", func() bool {
-		owner, err := c.Agent("a").Owner(t.Context())
-		return err == nil && len(owner.Holders) == 1 && owner.Waiting == 2
-	})
-	close(finish)
-	processes.Wait()
-	if n := len(inboxOf(t, c)); n != 1 || ran.Load() != 1 {
-		t.Errorf("%d messages by %d steps, want one", n, ran.Load())
-	}
-	finished := 0
-	for _, events := range all {
-		finished += len(events.of(agent.Finished))
-	}
-	if finished != 2 {
-		t.Errorf("%d processes were told that it is finished, want 2", finished)
-	}
+		close(finish)
+		processes.Wait()
+		if n := len(inboxOf(t, c)); n != 1 || ran.Load() != 1 {
+			t.Errorf("%d messages by %d steps, want one", n, ran.Load())
+		}
+		finished := 0
+		for _, events := range all {
+			finished += len(events.of(agent.Finished))
+		}
+		if finished != 2 {
+			t.Errorf("%d processes were told that it is finished, want 2", finished)
+		}
 
-	cfg, _ := config("a", func(c *agent.Config[tally]) { c.Once = true })
-	if err := agent.Run(t.Context(), c, cfg, tell(&ran)); err != nil || ran.Load() != 1 {
-		t.Errorf("a later start with Once did %d steps, want none: %v", ran.Load()-1, err)
-	}
-	cfg.Once = false
-	if err := agent.Run(t.Context(), c, cfg, tell(&ran)); err != nil || ran.Load() != 2 {
-		t.Errorf("a later start did %d steps, want one: %v", ran.Load()-1, err)
-	}
-	if _, err := c.Agent("a").Rollback(t.Context(), 1, client.Overwrite(), client.Force()); err != nil {
-		t.Fatal(err)
-	}
-	cfg.Once = true
-	if err := agent.Run(t.Context(), c, cfg, tell(&ran)); err != nil || ran.Load() != 3 {
-		t.Errorf("after a rollback it did %d steps, want one: %v", ran.Load()-2, err)
-	}
+		cfg, _ := config("a", func(c *agent.Config[tally]) { c.Once = true })
+		if err := agent.Run(t.Context(), c, cfg, tell(&ran)); err != nil || ran.Load() != 1 {
+			t.Errorf("a later start with Once did %d steps, want none: %v", ran.Load()-1, err)
+		}
+		cfg.Once = false
+		if err := agent.Run(t.Context(), c, cfg, tell(&ran)); err != nil || ran.Load() != 2 {
+			t.Errorf("a later start did %d steps, want one: %v", ran.Load()-1, err)
+		}
+		if _, err := c.Agent("a").Rollback(t.Context(), 1, client.Overwrite(), client.Force()); err != nil {
+			t.Fatal(err)
+		}
+		cfg.Once = true
+		if err := agent.Run(t.Context(), c, cfg, tell(&ran)); err != nil || ran.Load() != 3 {
+			t.Errorf("after a rollback it did %d steps, want one: %v", ran.Load()-2, err)
+		}
+	})
 }
 
 // Claim: a process that waits learns that the agent is finished from its last version,
 // also when the owner dies before it has said anything else.
 func TestRun_OwnerDiesAfterItsLastSave(t *testing.T) {
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	claim, err := dial(t, cluster).Agent("a").Claim(t.Context(), client.TTL(hawser.MinTTL))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var ran atomic.Int64
-	cfg, events := config("a")
-	ended := make(chan error, 1)
-	waits := dial(t, cluster)
-	go func() { ended <- agent.Run(t.Context(), waits, cfg, tell(&ran)) }()
-	eventually(t, "the other one waits", func() bool {
-		owner, err := cluster.Client().Agent("a").Owner(t.Context())
-		return err == nil && owner.Waiting == 1
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		claim, err := dial(t, cluster).Agent("a").Claim(t.Context(), client.TTL(hawser.MinTTL))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var ran atomic.Int64
+		cfg, events := config("a")
+		ended := make(chan error, 1)
+		waits := dial(t, cluster)
+		go func() { ended <- agent.Run(t.Context(), waits, cfg, tell(&ran)) }()
+		eventually(t, "the other one waits", func() bool {
+			owner, err := cluster.Client().Agent("a").Owner(t.Context())
+			return err == nil && owner.Waiting == 1
+		})
+		// As the last step does, and nothing after it.
+		if _, err := claim.Save(t.Context(), []byte("{}"), client.Finish()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := cluster.Client().Agent("a").ReleaseDead(t.Context(), claimant(t, cluster, "a")); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-ended; err != nil || ran.Load() != 0 || len(events.of(agent.Finished)) != 1 {
+			t.Errorf("it did %d steps and ended with %v", ran.Load(), err)
+		}
 	})
-	// As the last step does, and nothing after it.
-	if _, err := claim.Save(t.Context(), []byte("{}"), client.Finish()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := cluster.Client().Agent("a").ReleaseDead(t.Context(), claimant(t, cluster, "a")); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-ended; err != nil || ran.Load() != 0 || len(events.of(agent.Finished)) != 1 {
-		t.Errorf("it did %d steps and ended with %v", ran.Load(), err)
-	}
 }
 
 func claimant(t *testing.T, cluster *hawsertest.Cluster, name string) string {
@@ -140,79 +142,80 @@ func claimant(t *testing.T, cluster *hawsertest.Cluster, name string) string {
 // as long as the pool has members: also by one that knows those that were there only from
 // others.
 func TestRunPool_DoneStaysDone(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	if _, err := cluster.Client().Agent("crew/a").Save(t.Context(), []byte("{}")); err != nil {
-		t.Fatal(err)
-	}
-	var ran atomic.Int64
-	member := func(name string) (leave func(), events *seen) {
-		c := instance(t, cluster, name)
-		events = &seen{}
-		ctx, cancel := context.WithCancel(t.Context())
-		var running sync.WaitGroup
-		running.Go(func() {
-			quiet := slog.New(slog.DiscardHandler)
-			if err := agent.RunPool(ctx, c, agent.Pool[tally]{Prefix: "crew", TTL: hawser.MinTTL, Logger: quiet, New: func(string) (agent.Config[tally], agent.Step[tally]) {
-				return agent.Config[tally]{Logger: quiet, OnEvent: events.note}, func(context.Context, *agent.Turn[tally]) error {
-					ran.Add(1)
-					return agent.Done
-				}
-			}}); err != nil {
-				t.Error(err)
-			}
-		})
-		leave = sync.OnceFunc(func() { cancel(); running.Wait() })
-		t.Cleanup(leave)
-		return leave, events
-	}
-	seats := func(n int) func() bool {
-		return func() bool {
-			found := 0
-			for h, err := range cluster.Client().Holdings(t.Context(), hawser.ResourceLock, "pool/crew") {
-				if err == nil && len(h.Holders) > 0 {
-					found++
-				}
-			}
-			return found == n
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		if _, err := cluster.Client().Agent("crew/a").Save(t.Context(), []byte("{}")); err != nil {
+			t.Fatal(err)
 		}
-	}
-	leave, events := member("first")
-	eventually(t, "it is done", func() bool { return len(events.of(agent.Ended)) == 1 })
-	for _, next := range []string{"second", "third"} {
-		leaveNext, events := member(next)
-		eventually(t, next+" is a member", seats(2))
+		var ran atomic.Int64
+		member := func(name string) (leave func(), events *seen) {
+			c := instance(t, cluster, name)
+			events = &seen{}
+			ctx, cancel := context.WithCancel(t.Context())
+			var running sync.WaitGroup
+			running.Go(func() {
+				quiet := slog.New(slog.DiscardHandler)
+				if err := agent.RunPool(ctx, c, agent.Pool[tally]{Prefix: "crew", TTL: hawser.MinTTL, Logger: quiet, New: func(string) (agent.Config[tally], agent.Step[tally]) {
+					return agent.Config[tally]{Logger: quiet, OnEvent: events.note}, func(context.Context, *agent.Turn[tally]) error {
+						ran.Add(1)
+						return agent.Done
+					}
+				}}); err != nil {
+					t.Error(err)
+				}
+			})
+			leave = sync.OnceFunc(func() { cancel(); running.Wait() })
+			t.Cleanup(leave)
+			return leave, events
+		}
+		seats := func(n int) func() bool {
+			return func() bool {
+				found := 0
+				for h, err := range cluster.Client().Holdings(t.Context(), hawser.ResourceLock, "pool/crew") {
+					if err == nil && len(h.Holders) > 0 {
+						found++
+					}
+				}
+				return found == n
+			}
+		}
+		leave, events := member("first")
+		eventually(t, "it is done", func() bool { return len(events.of(agent.Ended)) == 1 })
+		for _, next := range []string{"second", "third"} {
+			leaveNext, events := member(next)
+			eventually(t, next+" is a member", seats(2))
+			leave()
+			eventually(t, next+" has the agent", func() bool { return len(events.of(agent.Finished)) == 1 })
+			leave = leaveNext
+		}
 		leave()
-		eventually(t, next+" has the agent", func() bool { return len(events.of(agent.Finished)) == 1 })
-		leave = leaveNext
-	}
-	leave()
-	if ran.Load() != 1 {
-		t.Fatalf("the last step was done %d times", ran.Load())
-	}
-	_, events = member("later")
-	eventually(t, "a pool that begins later does a step", func() bool { return len(events.of(agent.Ended)) == 1 })
-	if ran.Load() != 2 {
-		t.Errorf("it did %d steps", ran.Load()-1)
-	}
+		if ran.Load() != 1 {
+			t.Fatalf("the last step was done %d times", ran.Load())
+		}
+		_, events = member("later")
+		eventually(t, "a pool that begins later does a step", func() bool { return len(events.of(agent.Ended)) == 1 })
+		if ran.Load() != 2 {
+			t.Errorf("it did %d steps", ran.Load()-1)
+		}
+	})
 }
 
 // Claim: Done ends an agent well, however it is wrapped, unless there is another error beside it.
 func TestRun_DoneBesideAnError(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	broken := errors.New("the file was not closed")
-	for i, test := range []struct{ step, want error }{
-		{errors.Join(nil, agent.Done), nil},
-		{fmt.Errorf("all read: %w", agent.Done), nil},
-		{errors.Join(broken, agent.Done), broken},
-		{fmt.Errorf("%w, %w", agent.Done, broken), broken},
-	} {
-		cfg, _ := config(fmt.Sprint("a", i))
-		err := agent.Run(t.Context(), c, cfg, func(context.Context, *agent.Turn[tally]) error { return test.step })
-		if !errors.Is(err, test.want) {
-			t.Errorf("the step returned %q, and Run %v", test.step, err)
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		broken := errors.New("the file was not closed")
+		for i, test := range []struct{ step, want error }{
+			{errors.Join(nil, agent.Done), nil},
+			{fmt.Errorf("all read: %w", agent.Done), nil},
+			{errors.Join(broken, agent.Done), broken},
+			{fmt.Errorf("%w, %w", agent.Done, broken), broken},
+		} {
+			cfg, _ := config(fmt.Sprint("a", i))
+			err := agent.Run(t.Context(), c, cfg, func(context.Context, *agent.Turn[tally]) error { return test.step })
+			if !errors.Is(err, test.want) {
+				t.Errorf("the step returned %q, and Run %v", test.step, err)
+			}
 		}
-	}
+	})
 }

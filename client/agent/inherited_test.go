@@ -12,45 +12,47 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: under "hawser agent run" the value of HAWSER_AGENT names the command's agent, for saves and
 // for Run, which works under the command's claim. Other names stay as they are.
 func TestRun_UnderAgentRun(t *testing.T) {
-	cluster := hawsertest.StartCluster(t, 1)
-	parent := cluster.Client()
-	claim, err := parent.Agent("a").Claim(t.Context(), client.TTL(time.Minute))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("HAWSER_AGENT", "default/a")
-	t.Setenv("HAWSER_FENCE", strconv.FormatUint(claim.Fence().Token, 10))
-	c := dial(t, cluster)
-	if _, err := c.Agent("default/a").Save(t.Context(), []byte(`{"N":1}`)); err != nil {
-		t.Fatal(err)
-	}
-	cfg, _ := config("default/a")
-	if err := agent.Run(t.Context(), c, cfg, upTo(3)); err != nil {
-		t.Fatal(err)
-	}
-	if state, v := head(t, parent, "a"); state.N != 3 || v.Number != 4 || ownerOf(t, parent, "a") != parent.Instance() {
-		t.Errorf("%+v in version %d, owned by %q", state, v.Number, ownerOf(t, parent, "a"))
-	}
-	if _, err := parent.Agent("default/a").Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
-		t.Errorf("the agent with the variable's name: %v", err)
-	}
-	if _, err := c.Agent("b").Save(t.Context(), []byte("{}"), client.Emit("default/a", nil)); err != nil {
-		t.Errorf("a message with a save: %v", err)
-	}
-	own, err := c.Agent("default/a").Claim(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := own.Questions().Ask(t.Context(), "default/a", nil); !errors.Is(err, hawser.ErrInvalid) {
-		t.Errorf("a question to itself: %v", err)
-	}
-	if name := c.Agent("default/b").ID().Name; name != "default/b" {
-		t.Errorf("another name became %q", name)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		parent := cluster.Client()
+		claim, err := parent.Agent("a").Claim(t.Context(), client.TTL(time.Minute))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("HAWSER_AGENT", "default/a")
+		t.Setenv("HAWSER_FENCE", strconv.FormatUint(claim.Fence().Token, 10))
+		c := dial(t, cluster)
+		if _, err := c.Agent("default/a").Save(t.Context(), []byte(`{"N":1}`)); err != nil {
+			t.Fatal(err)
+		}
+		cfg, _ := config("default/a")
+		if err := agent.Run(t.Context(), c, cfg, upTo(3)); err != nil {
+			t.Fatal(err)
+		}
+		if state, v := head(t, parent, "a"); state.N != 3 || v.Number != 4 || ownerOf(t, parent, "a") != parent.Instance() {
+			t.Errorf("%+v in version %d, owned by %q", state, v.Number, ownerOf(t, parent, "a"))
+		}
+		if _, err := parent.Agent("default/a").Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
+			t.Errorf("the agent with the variable's name: %v", err)
+		}
+		if _, err := c.Agent("b").Save(t.Context(), []byte("{}"), client.Emit("default/a", nil)); err != nil {
+			t.Errorf("a message with a save: %v", err)
+		}
+		own, err := c.Agent("default/a").Claim(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := own.Questions().Ask(t.Context(), "default/a", nil); !errors.Is(err, hawser.ErrInvalid) {
+			t.Errorf("a question to itself: %v", err)
+		}
+		if name := c.Agent("default/b").ID().Name; name != "default/b" {
+			t.Errorf("another name became %q", name)
+		}
+	})
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/call"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -39,64 +39,66 @@ func (s sealed) Encode(state any) ([]byte, error) {
 
 // Claim: the last step is done again when its state could not be encoded because of an outage.
 func TestRun_LastStateNotEncoded(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	var asked atomic.Int64
-	cfg, events := config("a", func(cfg *agent.Config[tally]) { cfg.Codec = sealed{agent.JSON, &asked} })
-	stop := start(t, c, cfg, upTo(0))
-	eventually(t, "it is done", func() bool { return len(events.of(agent.Ended)) == 1 })
-	if err := stop(); err != nil || asked.Load() != 2 {
-		t.Errorf("encoded %d times, %v", asked.Load(), err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		var asked atomic.Int64
+		cfg, events := config("a", func(cfg *agent.Config[tally]) { cfg.Codec = sealed{agent.JSON, &asked} })
+		stop := start(t, c, cfg, upTo(0))
+		eventually(t, "it is done", func() bool { return len(events.of(agent.Ended)) == 1 })
+		if err := stop(); err != nil || asked.Load() != 2 {
+			t.Errorf("encoded %d times, %v", asked.Load(), err)
+		}
+	})
 }
 
 // Claim: a transaction does not go on with what a step has left behind that an outage has ended,
 // also when the state could not be restored.
 func TestRun_OutageLeavesNothingToTransactions(t *testing.T) {
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	var denied atomic.Int64
-	deny := func(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-		if strings.HasSuffix(method, "/Restore") && denied.Add(-1) == 0 {
-			return nil, wire.ToStatus(&hawser.Error{Code: hawser.CodeStorageFull, Op: "restore"}, wire.Leader{})
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		var denied atomic.Int64
+		deny := func(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+			if strings.HasSuffix(method, "/Restore") && denied.Add(-1) == 0 {
+				return nil, wire.ToStatus(&hawser.Error{Code: hawser.CodeStorageFull, Op: "restore"}, wire.Leader{})
+			}
+			return open(ctx, desc, conn, method, opts...)
 		}
-		return open(ctx, desc, conn, method, opts...)
-	}
-	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}, DialOptions: []grpc.DialOption{grpc.WithStreamInterceptor(deny)}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	cfg, events := config("a", func(cfg *agent.Config[tally]) {
-		cfg.Participant.Prepare = func(_ context.Context, state *tally, req client.TxnRequest) (*tally, error) {
-			state.Heard = append(state.Heard, string(req.Payload))
-			return state, nil
+		c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, DialOptions: []grpc.DialOption{grpc.WithStreamInterceptor(deny)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		cfg, events := config("a", func(cfg *agent.Config[tally]) {
+			cfg.Participant.Prepare = func(_ context.Context, state *tally, req client.TxnRequest) (*tally, error) {
+				state.Heard = append(state.Heard, string(req.Payload))
+				return state, nil
+			}
+		})
+		works, paying := make(chan struct{}), make(chan struct{})
+		failed := false
+		start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			switch {
+			case turn.State.N < 3:
+				turn.State.N++
+				return nil
+			case !failed:
+				failed = true
+				close(works)
+				<-paying
+				turn.State.N = 100
+				denied.Store(1)
+				return call.Transient(errors.New("the model is away"))
+			}
+			_, err := turn.Message(ctx) // transactions go on meanwhile
+			return err
+		})
+		<-works
+		time.AfterFunc(500*time.Millisecond, func() { close(paying) }) // by then the transaction waits for the step
+		if _, err := cluster.Client().Transact(t.Context(), client.Txn{ID: "t", Participants: []client.TxnTask{{Agent: "a", Payload: []byte("paid")}}}); err != nil {
+			t.Fatal(err)
+		}
+		if state, _ := head(t, cluster.Client(), "a"); state.N != 3 || len(state.Heard) != 1 {
+			t.Errorf("the state is %+v; %v", state, events.of(agent.Stalled))
 		}
 	})
-	works, paying := make(chan struct{}), make(chan struct{})
-	failed := false
-	start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		switch {
-		case turn.State.N < 3:
-			turn.State.N++
-			return nil
-		case !failed:
-			failed = true
-			close(works)
-			<-paying
-			turn.State.N = 100
-			denied.Store(1)
-			return call.Transient(errors.New("the model is away"))
-		}
-		_, err := turn.Message(ctx) // transactions go on meanwhile
-		return err
-	})
-	<-works
-	time.AfterFunc(500*time.Millisecond, func() { close(paying) }) // by then the transaction waits for the step
-	if _, err := cluster.Client().Transact(t.Context(), client.Txn{ID: "t", Participants: []client.TxnTask{{Agent: "a", Payload: []byte("paid")}}}); err != nil {
-		t.Fatal(err)
-	}
-	if state, _ := head(t, cluster.Client(), "a"); state.N != 3 || len(state.Heard) != 1 {
-		t.Errorf("the state is %+v; %v", state, events.of(agent.Stalled))
-	}
 }

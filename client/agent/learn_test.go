@@ -11,49 +11,51 @@ import (
 
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/anomaly"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: the detector of a new process goes on from what earlier processes have seen, also if none
 // of them has seen enough to judge. Method: each run has a new detector and 40 sets.
 func TestRun_DetectorOutlivesItsProcess(t *testing.T) {
-	cluster := hawsertest.StartCluster(t, 1)
-	cluster.Eventually("the feature level", func() error {
-		_, err := cluster.Client().Agent("other").ObserveMetrics(t.Context(), map[string]float64{"n": 1})
-		return err
-	})
-	sent := 0
-	process := func(count int, latency float64) (last anomaly.Verdict) {
-		d, err := anomaly.New(anomaly.Config{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer d.Close()
-		err = agent.Run(t.Context(), cluster.Client(), agent.Config[int]{Name: "reader", TTL: time.Minute, Anomalies: d}, func(ctx context.Context, _ *agent.Turn[int]) (err error) {
-			for i := range count {
-				if last, err = d.ObserveMap(time.Now(), map[string]float64{"latency_ms": latency + float64(i)}); err != nil {
-					return err
-				}
-			}
-			if sent += count; count > 1 { // the end of a run waits only briefly for a starved cluster
-				eventually(t, "the cluster has the sets", func() bool {
-					sets, _ := cluster.Client().Agent("reader").UsualMetrics(ctx)
-					return len(sets) >= min(sent, 80) // later sets are judged, and odd ones are not listed
-				})
-			}
-			return agent.Done
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		cluster.Eventually("the feature level", func() error {
+			_, err := cluster.Client().Agent("other").ObserveMetrics(t.Context(), map[string]float64{"n": 1})
+			return err
 		})
-		if err != nil {
-			t.Fatal(err)
+		sent := 0
+		process := func(count int, latency float64) (last anomaly.Verdict) {
+			d, err := anomaly.New(anomaly.Config{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer d.Close()
+			err = agent.Run(t.Context(), cluster.Client(), agent.Config[int]{Name: "reader", TTL: time.Minute, Anomalies: d}, func(ctx context.Context, _ *agent.Turn[int]) (err error) {
+				for i := range count {
+					if last, err = d.ObserveMap(time.Now(), map[string]float64{"latency_ms": latency + float64(i)}); err != nil {
+						return err
+					}
+				}
+				if sent += count; count > 1 { // the end of a run waits only briefly for a starved cluster
+					eventually(t, "the cluster has the sets", func() bool {
+						sets, _ := cluster.Client().Agent("reader").UsualMetrics(ctx)
+						return len(sets) >= min(sent, 80) // later sets are judged, and odd ones are not listed
+					})
+				}
+				return agent.Done
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return last
 		}
-		return last
-	}
-	for run, isJudged := range []bool{false, false, true} {
-		if v := process(40, 180); v.Judged != isJudged {
-			t.Errorf("run %d: %+v", run, v)
+		for run, isJudged := range []bool{false, false, true} {
+			if v := process(40, 180); v.Judged != isJudged {
+				t.Errorf("run %d: %+v", run, v)
+			}
 		}
-	}
-	if v := process(1, 4000); !strings.HasPrefix(v.Why(), "latency_ms is 4000, its median ") {
-		t.Errorf("the outlier: %+v", v)
-	}
+		if v := process(1, 4000); !strings.HasPrefix(v.Why(), "latency_ms is 4000, its median ") {
+			t.Errorf("the outlier: %+v", v)
+		}
+	})
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -20,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/call"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // service is one that can be away: connections to it are refused then.
@@ -31,9 +30,7 @@ type service struct {
 
 func newService(t *testing.T) *service {
 	t.Helper()
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	t.Cleanup(server.Close)
-	return &service{url: server.URL}
+	return &service{url: simtest.Serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))}
 }
 
 func (s *service) transport() *http.Transport {
@@ -41,7 +38,7 @@ func (s *service) transport() *http.Transport {
 		if s.away.Load() {
 			return nil, &net.OpError{Op: "dial", Net: network, Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
 		}
-		return new(net.Dialer).DialContext(ctx, network, addr)
+		return simtest.DialContext(ctx, network, addr)
 	}}
 }
 
@@ -71,64 +68,64 @@ func active(name string) agent.Status {
 // counts as healthy; then it goes on with the step that failed, which gets its message again,
 // and nothing of the attempts before is left. That holds with plain calls and with a breaker.
 func TestRun_ServiceAway(t *testing.T) {
-	t.Parallel()
-	policy, err := call.New(call.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	under := func(base http.RoundTripper) http.RoundTripper { return policy.Transport(base) }
-	for name, wrap := range map[string]func(http.RoundTripper) http.RoundTripper{
-		"plain": func(base http.RoundTripper) http.RoundTripper { return base }, "breaker": under,
-	} {
+	for _, name := range []string{"plain", "breaker"} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			cluster := hawsertest.StartCluster(t, 1)
-			c, id := cluster.Client(), "waits-"+name
-			if _, err := c.Agent(id).Save(t.Context(), []byte("{}")); err != nil {
-				t.Fatal(err)
-			}
-			model := newService(t)
-			model.away.Store(true)
-			browser := &http.Client{Transport: wrap(model.transport())}
-			var attempts atomic.Int64
-			step := func(ctx context.Context, turn *agent.Turn[tally]) error {
-				m, err := turn.Message(ctx)
-				if err != nil {
-					return err
+			simtest.Run(t, func(t *testing.T) {
+				cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+				c, id := cluster.Client(), "waits-"+name
+				if _, err := c.Agent(id).Save(t.Context(), []byte("{}")); err != nil {
+					t.Fatal(err)
 				}
-				turn.State.Heard = append(turn.State.Heard, string(m.Payload)) // dropped if the call fails
-				attempts.Add(1)
-				return model.ask(ctx, browser)
-			}
-			cfg, first := config(id)
-			start(t, dial(t, cluster), cfg, step)
-			eventually(t, "the first owns it", func() bool { return len(first.of(agent.Owned)) == 1 })
-			cfg, second := config(id)
-			start(t, dial(t, cluster), cfg, step)
-			if _, err := c.Send(t.Context(), id, []byte("one")); err != nil {
-				t.Fatal(err)
-			}
-			eventually(t, "it has tried a few times", func() bool { return attempts.Load() > 3 })
-			if s := active(id); s.Problem != "" || !s.Ready || !strings.Contains(s.WaitsFor, "refused") && !strings.Contains(s.WaitsFor, "breaker") {
-				t.Errorf("its health is %+v", s)
-			}
-			eventually(t, "the cluster knows what it waits for", func() bool {
-				list, err := c.Agent(id).Health(t.Context())
-				return err == nil && slices.ContainsFunc(list, func(h hawser.InstanceHealth) bool {
-					return h.Token != 0 && h.Report.Waiting && (strings.Contains(h.Report.WaitsFor, "refused") || strings.Contains(h.Report.WaitsFor, "breaker"))
+				model := newService(t)
+				model.away.Store(true)
+				browser := &http.Client{Transport: model.transport()}
+				if name == "breaker" {
+					policy, err := call.New(call.Config{})
+					if err != nil {
+						t.Fatal(err)
+					}
+					browser.Transport = policy.Transport(browser.Transport)
+				}
+				var attempts atomic.Int64
+				step := func(ctx context.Context, turn *agent.Turn[tally]) error {
+					m, err := turn.Message(ctx)
+					if err != nil {
+						return err
+					}
+					turn.State.Heard = append(turn.State.Heard, string(m.Payload)) // dropped if the call fails
+					attempts.Add(1)
+					return model.ask(ctx, browser)
+				}
+				cfg, first := config(id)
+				start(t, dial(t, cluster), cfg, step)
+				eventually(t, "the first owns it", func() bool { return len(first.of(agent.Owned)) == 1 })
+				cfg, second := config(id)
+				start(t, dial(t, cluster), cfg, step)
+				if _, err := c.Send(t.Context(), id, []byte("one")); err != nil {
+					t.Fatal(err)
+				}
+				eventually(t, "it has tried a few times", func() bool { return attempts.Load() > 3 })
+				if s := active(id); s.Problem != "" || !s.Ready || !strings.Contains(s.WaitsFor, "refused") && !strings.Contains(s.WaitsFor, "breaker") {
+					t.Errorf("its health is %+v", s)
+				}
+				eventually(t, "the cluster knows what it waits for", func() bool {
+					list, err := c.Agent(id).Health(t.Context())
+					return err == nil && slices.ContainsFunc(list, func(h hawser.InstanceHealth) bool {
+						return h.Token != 0 && h.Report.Waiting && (strings.Contains(h.Report.WaitsFor, "refused") || strings.Contains(h.Report.WaitsFor, "breaker"))
+					})
 				})
+				model.away.Store(false)
+				eventually(t, "it goes on", func() bool {
+					state, _ := head(t, c, id)
+					return len(state.Heard) == 1 && state.Heard[0] == "one"
+				})
+				if len(first.of(agent.Ended)) > 0 || len(first.of(agent.Lost)) > 0 || len(second.of(agent.Owned)) > 0 {
+					t.Errorf("it has changed its owner: %v, %v", first.of(agent.Ended), second.of(agent.Owned))
+				}
+				if n := len(first.of(agent.Stalled)); n == 0 || int64(n) >= attempts.Load() {
+					t.Errorf("%d attempts were told %d times", attempts.Load(), n)
+				}
 			})
-			model.away.Store(false)
-			eventually(t, "it goes on", func() bool {
-				state, _ := head(t, c, id)
-				return len(state.Heard) == 1 && state.Heard[0] == "one"
-			})
-			if len(first.of(agent.Ended)) > 0 || len(first.of(agent.Lost)) > 0 || len(second.of(agent.Owned)) > 0 {
-				t.Errorf("it has changed its owner: %v, %v", first.of(agent.Ended), second.of(agent.Owned))
-			}
-			if n := len(first.of(agent.Stalled)); n == 0 || int64(n) >= attempts.Load() {
-				t.Errorf("%d attempts were told %d times", attempts.Load(), n)
-			}
 		})
 	}
 }
@@ -136,41 +133,43 @@ func TestRun_ServiceAway(t *testing.T) {
 // Claim: what the steps before an outage came to is saved, and transactions are taken part in
 // while it lasts.
 func TestRun_StalledTakesPart(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	var away atomic.Bool
-	cfg, events := config("a", func(cfg *agent.Config[tally]) {
-		cfg.Every = 100
-		cfg.Participant.Prepare = func(_ context.Context, state *tally, req client.TxnRequest) (*tally, error) {
-			state.Heard = append(state.Heard, string(req.Payload))
-			return state, nil
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		var away atomic.Bool
+		cfg, events := config("a", func(cfg *agent.Config[tally]) {
+			cfg.Every = 100
+			cfg.Participant.Prepare = func(_ context.Context, state *tally, req client.TxnRequest) (*tally, error) {
+				state.Heard = append(state.Heard, string(req.Payload))
+				return state, nil
+			}
+		})
+		start(t, c, cfg, func(_ context.Context, turn *agent.Turn[tally]) error {
+			if turn.State.N++; turn.State.N > 3 {
+				away.Store(true)
+				return call.Transient(errors.New("the model is away"))
+			}
+			return nil
+		})
+		eventually(t, "it waits", func() bool { return away.Load() && len(events.of(agent.Stalled)) == 1 })
+		if _, err := c.Transact(t.Context(), client.Txn{ID: "t", Participants: []client.TxnTask{{Agent: "a", Payload: []byte("paid")}}}); err != nil {
+			t.Fatal(err)
+		}
+		if state, _ := head(t, c, "a"); state.N != 3 || len(state.Heard) != 1 {
+			t.Errorf("the state is %+v", state)
+		}
+		if len(events.of(agent.Lost)) > 0 {
+			t.Errorf("lost: %v", events.of(agent.Lost))
 		}
 	})
-	start(t, c, cfg, func(_ context.Context, turn *agent.Turn[tally]) error {
-		if turn.State.N++; turn.State.N > 3 {
-			away.Store(true)
-			return call.Transient(errors.New("the model is away"))
-		}
-		return nil
-	})
-	eventually(t, "it waits", func() bool { return away.Load() && len(events.of(agent.Stalled)) == 1 })
-	if _, err := c.Transact(t.Context(), client.Txn{ID: "t", Participants: []client.TxnTask{{Agent: "a", Payload: []byte("paid")}}}); err != nil {
-		t.Fatal(err)
-	}
-	if state, _ := head(t, c, "a"); state.N != 3 || len(state.Heard) != 1 {
-		t.Errorf("the state is %+v", state)
-	}
-	if len(events.of(agent.Lost)) > 0 {
-		t.Errorf("lost: %v", events.of(agent.Lost))
-	}
 }
 
 // Claim: with IsTransient that says no, an outage ends Run as any error does.
 func TestRun_OutageEndsRun(t *testing.T) {
-	t.Parallel()
-	cfg, _ := config("a", func(cfg *agent.Config[tally]) { cfg.IsTransient = func(error) bool { return false } })
-	away := call.Transient(errors.New("the model is away"))
-	if err := agent.Run(t.Context(), hawsertest.Start(t), cfg, func(context.Context, *agent.Turn[tally]) error { return away }); !errors.Is(err, away) {
-		t.Errorf("ended with %v", err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		cfg, _ := config("a", func(cfg *agent.Config[tally]) { cfg.IsTransient = func(error) bool { return false } })
+		away := call.Transient(errors.New("the model is away"))
+		if err := agent.Run(t.Context(), simtest.Start(t), cfg, func(context.Context, *agent.Turn[tally]) error { return away }); !errors.Is(err, away) {
+			t.Errorf("ended with %v", err)
+		}
+	})
 }

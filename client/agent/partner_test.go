@@ -15,8 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // onlyVotes is the step of an agent that only takes part in transactions.
@@ -50,10 +49,7 @@ func awaitStalled(t *testing.T, c *client.Client, name, partner string, events *
 // Claim: an agent whose partner has not started waits for it, says so, and then reaches it once.
 // A step that only sends is not done again for that.
 func TestRun_PartnerNotStarted(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	c := cluster.Client()
+	var c *client.Client // of the subtest that runs
 	for how, reach := range map[string]func(ctx context.Context, turn *agent.Turn[tally], partner string) error{
 		"send": func(_ context.Context, turn *agent.Turn[tally], partner string) error {
 			turn.Send(partner, []byte("hello"))
@@ -77,28 +73,30 @@ func TestRun_PartnerNotStarted(t *testing.T) {
 		},
 	} {
 		t.Run(how, func(t *testing.T) {
-			t.Parallel()
-			name, partner := "early-"+how, "late-"+how
-			var attempts atomic.Int64
-			cfg, events := config(name, longTTL)
-			stop := start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-				if turn.State.N++; turn.State.N > 1 {
-					return agent.Done
+			simtest.Run(t, func(t *testing.T) {
+				c = simtest.Start(t)
+				name, partner := "early-"+how, "late-"+how
+				var attempts atomic.Int64
+				cfg, events := config(name, longTTL)
+				stop := start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+					if turn.State.N++; turn.State.N > 1 {
+						return agent.Done
+					}
+					attempts.Add(1)
+					return reach(ctx, turn, partner)
+				})
+				awaitStalled(t, c, name, partner, events)
+				cfg, _ = config(partner, hears, longTTL, noGrace)
+				start(t, c, cfg, onlyVotes)
+				eventually(t, "it is done", func() bool { return len(events.of(agent.Ended)) == 1 })
+				state, _ := client.RestoreJSON[tally](t.Context(), c.Agent(partner)) // only a transaction makes a version
+				if got, err := append(waitingFor(t, c, partner), state.Heard...), stop(); err != nil || !slices.Equal(got, []string{"hello"}) {
+					t.Errorf("the partner has got %q; %v", got, err)
 				}
-				attempts.Add(1)
-				return reach(ctx, turn, partner)
+				if strings.HasPrefix(how, "send") && attempts.Load() != 1 {
+					t.Errorf("the step ran %d times", attempts.Load())
+				}
 			})
-			awaitStalled(t, c, name, partner, events)
-			cfg, _ = config(partner, hears, longTTL, noGrace)
-			start(t, c, cfg, onlyVotes)
-			eventually(t, "it is done", func() bool { return len(events.of(agent.Ended)) == 1 })
-			state, _ := client.RestoreJSON[tally](t.Context(), c.Agent(partner)) // only a transaction makes a version
-			if got, err := append(waitingFor(t, c, partner), state.Heard...), stop(); err != nil || !slices.Equal(got, []string{"hello"}) {
-				t.Errorf("the partner has got %q; %v", got, err)
-			}
-			if strings.HasPrefix(how, "send") && attempts.Load() != 1 {
-				t.Errorf("the step ran %d times", attempts.Load())
-			}
 		})
 	}
 }
@@ -106,41 +104,40 @@ func TestRun_PartnerNotStarted(t *testing.T) {
 // Claim: a transaction whose partner is down or busy is tried until the partner votes, also
 // under an id of the program's.
 func TestRun_PartnerDoesNotVote(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	c := hawsertest.Start(t)
 	for _, how := range []string{"down", "busy"} {
 		t.Run(how, func(t *testing.T) {
-			t.Parallel()
-			name, partner := "payer-"+how, "payee-"+how
-			saveFirst(t, c, partner)
-			payee, _ := config(partner, hears, longTTL, noGrace)
-			stop := func() error { return nil }
-			if how == "busy" {
-				works := make(chan struct{})
-				stop = start(t, c, payee, func(ctx context.Context, _ *agent.Turn[tally]) error {
-					close(works)
-					<-ctx.Done()
-					return ctx.Err()
-				})
-				<-works
-			}
-			cfg, events := config(name, longTTL)
-			start(t, c, cfg, func(ctx context.Context, _ *agent.Turn[tally]) error {
-				if _, err := c.Transact(ctx, client.Txn{ID: name, Participants: ask(partner, "paid"), Timeout: time.Second}); err != nil {
-					return err
+			simtest.Run(t, func(t *testing.T) {
+				c := simtest.Start(t)
+				name, partner := "payer-"+how, "payee-"+how
+				saveFirst(t, c, partner)
+				payee, _ := config(partner, hears, longTTL, noGrace)
+				stop := func() error { return nil }
+				if how == "busy" {
+					works := make(chan struct{})
+					stop = start(t, c, payee, func(ctx context.Context, _ *agent.Turn[tally]) error {
+						close(works)
+						<-ctx.Done()
+						return ctx.Err()
+					})
+					<-works
 				}
-				return agent.Done
+				cfg, events := config(name, longTTL)
+				start(t, c, cfg, func(ctx context.Context, _ *agent.Turn[tally]) error {
+					if _, err := c.Transact(ctx, client.Txn{ID: name, Participants: ask(partner, "paid"), Timeout: time.Second}); err != nil {
+						return err
+					}
+					return agent.Done
+				})
+				awaitStalled(t, c, name, partner, events)
+				if err := stop(); err != nil {
+					t.Fatal(err)
+				}
+				start(t, c, payee, onlyVotes)
+				eventually(t, "it is done", func() bool { return len(events.of(agent.Ended)) == 1 })
+				if state, _ := head(t, c, partner); events.of(agent.Ended)[0].Err != nil || len(state.Heard) != 1 {
+					t.Errorf("the partner has %+v; %v", state, events.of(agent.Ended))
+				}
 			})
-			awaitStalled(t, c, name, partner, events)
-			if err := stop(); err != nil {
-				t.Fatal(err)
-			}
-			start(t, c, payee, onlyVotes)
-			eventually(t, "it is done", func() bool { return len(events.of(agent.Ended)) == 1 })
-			if state, _ := head(t, c, partner); events.of(agent.Ended)[0].Err != nil || len(state.Heard) != 1 {
-				t.Errorf("the partner has %+v; %v", state, events.of(agent.Ended))
-			}
 		})
 	}
 }
@@ -148,32 +145,33 @@ func TestRun_PartnerDoesNotVote(t *testing.T) {
 // Claim: Run ends for a partner that votes no, and for an absent one if the program wants that
 // or stops it. Then nothing of the step is saved.
 func TestRun_PartnerEndsRun(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	saveFirst(t, c, "miser")
-	miser, _ := config("miser", longTTL, noGrace, func(cfg *agent.Config[tally]) {
-		cfg.Participant.Prepare = func(context.Context, *tally, client.TxnRequest) (*tally, error) { return nil, client.VoteNo("never") }
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		saveFirst(t, c, "miser")
+		miser, _ := config("miser", longTTL, noGrace, func(cfg *agent.Config[tally]) {
+			cfg.Participant.Prepare = func(context.Context, *tally, client.TxnRequest) (*tally, error) { return nil, client.VoteNo("never") }
+		})
+		start(t, c, miser, onlyVotes)
+		cfg, events := config("a", longTTL)
+		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, _ *agent.Turn[tally]) error { return transactWith(ctx, c, "miser", "") })
+		if !errors.Is(err, hawser.ErrTxnAborted) {
+			t.Errorf("after a no: %v", err)
+		}
+		send := func(_ context.Context, turn *agent.Turn[tally]) error {
+			turn.Send("nobody", nil)
+			return nil
+		}
+		stop := start(t, c, cfg, send)
+		eventually(t, "it waits", func() bool { return len(events.of(agent.Stalled)) > 0 })
+		if err := stop(); !errors.Is(err, hawser.ErrNotFound) {
+			t.Errorf("stopped: %v", err)
+		}
+		cfg.IsTransient = func(error) bool { return false }
+		if err := agent.Run(t.Context(), c, cfg, send); !errors.Is(err, hawser.ErrNotFound) {
+			t.Errorf("without patience: %v", err)
+		}
+		if _, err := c.Agent("a").Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
+			t.Errorf("it was saved: %v", err)
+		}
 	})
-	start(t, c, miser, onlyVotes)
-	cfg, events := config("a", longTTL)
-	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, _ *agent.Turn[tally]) error { return transactWith(ctx, c, "miser", "") })
-	if !errors.Is(err, hawser.ErrTxnAborted) {
-		t.Errorf("after a no: %v", err)
-	}
-	send := func(_ context.Context, turn *agent.Turn[tally]) error {
-		turn.Send("nobody", nil)
-		return nil
-	}
-	stop := start(t, c, cfg, send)
-	eventually(t, "it waits", func() bool { return len(events.of(agent.Stalled)) > 0 })
-	if err := stop(); !errors.Is(err, hawser.ErrNotFound) {
-		t.Errorf("stopped: %v", err)
-	}
-	cfg.IsTransient = func(error) bool { return false }
-	if err := agent.Run(t.Context(), c, cfg, send); !errors.Is(err, hawser.ErrNotFound) {
-		t.Errorf("without patience: %v", err)
-	}
-	if _, err := c.Agent("a").Restore(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
-		t.Errorf("it was saved: %v", err)
-	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/client/internal/shed"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 var (
@@ -194,55 +195,55 @@ func TestRunPool(t *testing.T) {
 // Claim: an agent that fails is run again by the process that has it, and one that is
 // done is not; neither goes to another process that has room.
 func TestRunPool_FailedAndDoneStay(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	for _, name := range []string{"crew/fails", "crew/done"} {
-		if _, err := cluster.Client().Agent(name).Save(t.Context(), []byte("{}")); err != nil {
-			t.Fatal(err)
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		for _, name := range []string{"crew/fails", "crew/done"} {
+			if _, err := cluster.Client().Agent(name).Save(t.Context(), []byte("{}")); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	var mu sync.Mutex
-	ran, failed := map[string][]string{}, 0
-	ctx, cancel := context.WithCancel(t.Context())
-	var pools sync.WaitGroup
-	for _, instance := range []string{"a", "b"} {
-		c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}, Instance: instance})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = c.Close() })
-		pool := agent.Pool[tally]{Prefix: "crew", Max: 2, Logger: slog.New(slog.DiscardHandler)}
-		pool.OnError = func(string, error) { mu.Lock(); failed++; mu.Unlock() }
-		pool.New = func(name string) (agent.Config[tally], agent.Step[tally]) {
-			return agent.Config[tally]{Logger: pool.Logger}, func(context.Context, *agent.Turn[tally]) error {
-				mu.Lock()
-				defer mu.Unlock()
-				ran[name] = append(ran[name], instance)
-				if name == "crew/done" {
-					return agent.Done
+		var mu sync.Mutex
+		ran, failed := map[string][]string{}, 0
+		ctx, cancel := context.WithCancel(t.Context())
+		var pools sync.WaitGroup
+		for _, instance := range []string{"a", "b"} {
+			c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, Instance: instance})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = c.Close() })
+			pool := agent.Pool[tally]{Prefix: "crew", Max: 2, Logger: slog.New(slog.DiscardHandler)}
+			pool.OnError = func(string, error) { mu.Lock(); failed++; mu.Unlock() }
+			pool.New = func(name string) (agent.Config[tally], agent.Step[tally]) {
+				return agent.Config[tally]{Logger: pool.Logger}, func(context.Context, *agent.Turn[tally]) error {
+					mu.Lock()
+					defer mu.Unlock()
+					ran[name] = append(ran[name], instance)
+					if name == "crew/done" {
+						return agent.Done
+					}
+					return errors.New("it fails")
 				}
-				return errors.New("it fails")
+			}
+			pools.Go(func() {
+				if err := agent.RunPool(ctx, c, pool); err != nil {
+					t.Error(err)
+				}
+			})
+			if instance == "a" { // has both when b comes, and gives up one
+				eventually(t, "one process runs both", func() bool { mu.Lock(); defer mu.Unlock(); return len(ran) == 2 })
 			}
 		}
-		pools.Go(func() {
-			if err := agent.RunPool(ctx, c, pool); err != nil {
-				t.Error(err)
+		eventually(t, "it fails for the fourth time", func() bool { mu.Lock(); defer mu.Unlock(); return failed >= 4 })
+		cancel()
+		pools.Wait()
+		for name, by := range ran {
+			turns := slices.Compact(slices.Clone(by))
+			if len(turns) > 2 || name == "crew/done" && len(by) != len(turns) {
+				t.Errorf("%s was run by %v", name, by)
 			}
-		})
-		if instance == "a" { // has both when b comes, and gives up one
-			eventually(t, "one process runs both", func() bool { mu.Lock(); defer mu.Unlock(); return len(ran) == 2 })
 		}
-	}
-	eventually(t, "it fails for the fourth time", func() bool { mu.Lock(); defer mu.Unlock(); return failed >= 4 })
-	cancel()
-	pools.Wait()
-	for name, by := range ran {
-		turns := slices.Compact(slices.Clone(by))
-		if len(turns) > 2 || name == "crew/done" && len(by) != len(turns) {
-			t.Errorf("%s was run by %v", name, by)
-		}
-	}
+	})
 }
 
 func TestRunPool_Refuses(t *testing.T) {
@@ -254,48 +255,49 @@ func TestRunPool_Refuses(t *testing.T) {
 // Claim: a process that its supervisor has told to do less runs half of its part, and the
 // others the rest, which is all when it ends.
 func TestRunPool_DoesLess(t *testing.T) {
-	long.Test(t)
-	cluster := hawsertest.StartCluster(t, 1)
-	const agents = 16
-	for i := range agents {
-		if _, err := cluster.Client().Agent(fmt.Sprint("crew/", i)).Save(t.Context(), []byte("{}")); err != nil {
-			t.Fatal(err)
-		}
-	}
-	w := &watched{by: map[string]string{}, last: map[string]string{}, since: map[string]time.Time{}}
-	join := func(instance string) (leave func()) {
-		c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}, Instance: instance})
-		if err != nil {
-			t.Fatal(err)
-		}
-		pool := agent.Pool[tally]{Prefix: "crew", Logger: slog.New(slog.DiscardHandler)}
-		pool.New = func(name string) (agent.Config[tally], agent.Step[tally]) {
-			return agent.Config[tally]{Logger: pool.Logger}, func(ctx context.Context, _ *agent.Turn[tally]) error {
-				w.enter(name, instance)
-				defer w.leave(name)
-				<-ctx.Done()
-				return nil
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		const agents = 16
+		for i := range agents {
+			if _, err := cluster.Client().Agent(fmt.Sprint("crew/", i)).Save(t.Context(), []byte("{}")); err != nil {
+				t.Fatal(err)
 			}
 		}
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- agent.RunPool(ctx, c, pool) }()
-		leave = sync.OnceFunc(func() {
-			cancel()
-			if err := <-done; err != nil {
-				t.Errorf("%s: %v", instance, err)
+		w := &watched{by: map[string]string{}, last: map[string]string{}, since: map[string]time.Time{}}
+		join := func(instance string) (leave func()) {
+			c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, Instance: instance})
+			if err != nil {
+				t.Fatal(err)
 			}
-			_ = c.Close()
-		})
-		t.Cleanup(leave)
-		return leave
-	}
-	run := func(by map[string]int) func() bool { return func() bool { return maps.Equal(w.spread(), by) } }
-	leave := join("host-0")
-	eventually(t, "one runs all", run(map[string]int{"host-0": agents}))
-	t.Setenv(shed.Variable, "1")
-	join("host-1")
-	eventually(t, "the other one runs a quarter", run(map[string]int{"host-0": 12, "host-1": 4}))
-	leave()
-	eventually(t, "it runs all that nobody else does", run(map[string]int{"host-1": agents}))
+			pool := agent.Pool[tally]{Prefix: "crew", Logger: slog.New(slog.DiscardHandler)}
+			pool.New = func(name string) (agent.Config[tally], agent.Step[tally]) {
+				return agent.Config[tally]{Logger: pool.Logger}, func(ctx context.Context, _ *agent.Turn[tally]) error {
+					w.enter(name, instance)
+					defer w.leave(name)
+					<-ctx.Done()
+					return nil
+				}
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			done := make(chan error, 1)
+			go func() { done <- agent.RunPool(ctx, c, pool) }()
+			leave = sync.OnceFunc(func() {
+				cancel()
+				if err := <-done; err != nil {
+					t.Errorf("%s: %v", instance, err)
+				}
+				_ = c.Close()
+			})
+			t.Cleanup(leave)
+			return leave
+		}
+		run := func(by map[string]int) func() bool { return func() bool { return maps.Equal(w.spread(), by) } }
+		leave := join("host-0")
+		eventually(t, "one runs all", run(map[string]int{"host-0": agents}))
+		t.Setenv(shed.Variable, "1")
+		join("host-1")
+		eventually(t, "the other one runs a quarter", run(map[string]int{"host-0": 12, "host-1": 4}))
+		leave()
+		eventually(t, "it runs all that nobody else does", run(map[string]int{"host-1": agents}))
+	})
 }

@@ -11,54 +11,56 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: an agent that somebody has put in quarantine stays there, for the same reason,
 // when a supervisor records what it has decided before it knew, until it is released.
 func TestQuarantine_Lasts(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	ctx := t.Context()
-	if err := agent.Quarantine(ctx, c, "a", "ann", "spends too much"); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := agent.WriteRecord(ctx, c, "a", agent.Record{Last: agent.Decision{Action: "restart", Outcome: "recovered"}}); err != nil {
-		t.Fatal(err)
-	}
-	var quarantined *agent.QuarantinedError
-	if err := agent.Allowed(ctx, c, "a"); !errors.As(err, &quarantined) || quarantined.Record.Reason != "spends too much" || quarantined.Record.Last.Action != "restart" {
-		t.Fatalf("allowed: %v", err)
-	}
-	if err := agent.Unquarantine(ctx, c, "a", "ann", "has a budget now"); err != nil {
-		t.Fatal(err)
-	}
-	if err := agent.Allowed(ctx, c, "a"); err != nil {
-		t.Errorf("released: %v", err)
-	}
-	if err := agent.Unquarantine(ctx, c, "a", "ann", "again"); !errors.Is(err, hawser.ErrRefused) {
-		t.Errorf("released twice: %v", err)
-	}
-	if list, err := agent.Records(ctx, c, "a", 10); err != nil || len(list) != 3 {
-		t.Errorf("records %+v, %v", list, err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		ctx := t.Context()
+		if err := agent.Quarantine(ctx, c, "a", "ann", "spends too much"); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := agent.WriteRecord(ctx, c, "a", agent.Record{Last: agent.Decision{Action: "restart", Outcome: "recovered"}}); err != nil {
+			t.Fatal(err)
+		}
+		var quarantined *agent.QuarantinedError
+		if err := agent.Allowed(ctx, c, "a"); !errors.As(err, &quarantined) || quarantined.Record.Reason != "spends too much" || quarantined.Record.Last.Action != "restart" {
+			t.Fatalf("allowed: %v", err)
+		}
+		if err := agent.Unquarantine(ctx, c, "a", "ann", "has a budget now"); err != nil {
+			t.Fatal(err)
+		}
+		if err := agent.Allowed(ctx, c, "a"); err != nil {
+			t.Errorf("released: %v", err)
+		}
+		if err := agent.Unquarantine(ctx, c, "a", "ann", "again"); !errors.Is(err, hawser.ErrRefused) {
+			t.Errorf("released twice: %v", err)
+		}
+		if list, err := agent.Records(ctx, c, "a", 10); err != nil || len(list) != 3 {
+			t.Errorf("records %+v, %v", list, err)
+		}
+	})
 }
 
 // Claim: an agent with the longest valid name runs, and is put in quarantine, as others are.
 func TestRun_LongestName(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	ctx := t.Context()
-	name := strings.Repeat("ü", hawser.MaxAgentName/2)
-	cfg, _ := config(name)
-	if err := agent.Run(ctx, c, cfg, func(context.Context, *agent.Turn[tally]) error { return agent.Done }); err != nil {
-		t.Fatal(err)
-	}
-	if err := agent.Quarantine(ctx, c, name, "ann", "spends too much"); err != nil {
-		t.Fatal(err)
-	}
-	var quarantined *agent.QuarantinedError
-	if err := agent.Run(ctx, c, cfg, func(context.Context, *agent.Turn[tally]) error { return agent.Done }); !errors.As(err, &quarantined) {
-		t.Errorf("in quarantine it ran: %v", err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		ctx := t.Context()
+		name := strings.Repeat("ü", hawser.MaxAgentName/2)
+		cfg, _ := config(name)
+		if err := agent.Run(ctx, c, cfg, func(context.Context, *agent.Turn[tally]) error { return agent.Done }); err != nil {
+			t.Fatal(err)
+		}
+		if err := agent.Quarantine(ctx, c, name, "ann", "spends too much"); err != nil {
+			t.Fatal(err)
+		}
+		var quarantined *agent.QuarantinedError
+		if err := agent.Run(ctx, c, cfg, func(context.Context, *agent.Turn[tally]) error { return agent.Done }); !errors.As(err, &quarantined) {
+			t.Errorf("in quarantine it ran: %v", err)
+		}
+	})
 }

@@ -18,8 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // logged passes on the lines of a log, and drops the lines that nobody waits for.
@@ -35,77 +34,78 @@ func (l logged) Write(line []byte) (int, error) {
 
 // Claim: an agent that is started before its cluster says why it waits.
 func TestRun_SaysThatNoNodeAnswers(t *testing.T) {
-	t.Parallel()
-	refuse := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New("connection refused") })
-	for _, endpoints := range [][]string{{"n1.test:1"}, {"n1.test:1", "n2.test:1", "n3.test:1"}} {
-		c, err := client.Dial(client.Config{Endpoints: endpoints, RequestTimeout: 300 * time.Millisecond, DialOptions: []grpc.DialOption{refuse}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = c.Close() })
-		lines := make(logged, 16)
-		cfg := agent.Config[tally]{Name: "early", Logger: slog.New(slog.NewTextHandler(lines, nil))}
-		ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
-		var running sync.WaitGroup
-		running.Go(func() { _ = agent.Run(ctx, c, cfg, upTo(1)) })
-		for line := ""; !strings.Contains(line, "no node answers; is the cluster running?") && !t.Failed(); {
-			select {
-			case line = <-lines:
-			case <-ctx.Done():
-				t.Errorf("with %v the log does not say that no node answers", endpoints)
+	simtest.Run(t, func(t *testing.T) {
+		refuse := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New("connection refused") })
+		for _, endpoints := range [][]string{{"n1.test:1"}, {"n1.test:1", "n2.test:1", "n3.test:1"}} {
+			c, err := simtest.Client(client.Config{Endpoints: endpoints, RequestTimeout: 300 * time.Millisecond, DialOptions: []grpc.DialOption{refuse}})
+			if err != nil {
+				t.Fatal(err)
 			}
+			t.Cleanup(func() { _ = c.Close() })
+			lines := make(logged, 16)
+			cfg := agent.Config[tally]{Name: "early", Logger: slog.New(slog.NewTextHandler(lines, nil))}
+			ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+			var running sync.WaitGroup
+			running.Go(func() { _ = agent.Run(ctx, c, cfg, upTo(1)) })
+			for line := ""; !strings.Contains(line, "no node answers; is the cluster running?") && !t.Failed(); {
+				select {
+				case line = <-lines:
+				case <-ctx.Done():
+					t.Errorf("with %v the log does not say that no node answers", endpoints)
+				}
+			}
+			stop()
+			running.Wait()
 		}
-		stop()
-		running.Wait()
-	}
+	})
 }
 
 // Claim: the owner of an agent, a process that waits for it, and a pool all end when their cluster
 // on this machine is replaced. They say so, and start nothing in the new cluster.
 func TestRun_EndsWhenItsClusterIsReplaced(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	ctx, stop := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer stop()
-	dial := func() *client.Client {
-		c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}})
-		if err != nil {
-			t.Fatal(err)
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1)
+		ctx, stop := context.WithTimeout(t.Context(), 4*time.Minute)
+		defer stop()
+		dial := func() *client.Client {
+			c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = c.Close() })
+			if _, err := c.Agent("counter").Show(ctx); err != nil && !errors.Is(err, hawser.ErrNotFound) { // now it knows its cluster
+				t.Fatal(err)
+			}
+			return c
 		}
-		t.Cleanup(func() { _ = c.Close() })
-		if _, err := c.Agent("counter").Show(ctx); err != nil && !errors.Is(err, hawser.ErrNotFound) { // now it knows its cluster
-			t.Fatal(err)
+		step := func(_ context.Context, turn *agent.Turn[tally]) error {
+			turn.State.N++
+			time.Sleep(100 * time.Millisecond)
+			return nil
 		}
-		return c
-	}
-	step := func(_ context.Context, turn *agent.Turn[tally]) error {
-		turn.State.N++
-		time.Sleep(100 * time.Millisecond)
-		return nil
-	}
-	ended := make(chan error, 3)
-	for _, kind := range []agent.EventKind{agent.Owned, agent.Waiting} {
+		ended := make(chan error, 3)
+		for _, kind := range []agent.EventKind{agent.Owned, agent.Waiting} {
+			c := dial()
+			cfg, events := config("counter")
+			go func() { ended <- agent.Run(ctx, c, cfg, step) }()
+			eventually(t, "the process runs", func() bool { return len(events.of(kind)) > 0 })
+		}
 		c := dial()
-		cfg, events := config("counter")
-		go func() { ended <- agent.Run(ctx, c, cfg, step) }()
-		eventually(t, "the process runs", func() bool { return len(events.of(kind)) > 0 })
-	}
-	c := dial()
-	pool := agent.Pool[tally]{Prefix: "crew", Logger: slog.New(slog.DiscardHandler), New: func(name string) (agent.Config[tally], agent.Step[tally]) {
-		return agent.Config[tally]{Name: name}, step
-	}}
-	go func() { ended <- agent.RunPool(ctx, c, pool) }()
+		pool := agent.Pool[tally]{Prefix: "crew", Logger: slog.New(slog.DiscardHandler), New: func(name string) (agent.Config[tally], agent.Step[tally]) {
+			return agent.Config[tally]{Name: name}, step
+		}}
+		go func() { ended <- agent.RunPool(ctx, c, pool) }()
 
-	cluster.Stop(0)
-	cluster.Wipe(0)
-	cluster.Restart(0)
-	for range cap(ended) {
-		if err := <-ended; !errors.Is(err, hawser.ErrWrongCluster) || !strings.Contains(err.Error(), "the cluster was replaced") {
-			t.Errorf("ended with %v", err)
+		cluster.Stop(0)
+		cluster.Wipe(0)
+		cluster.Restart(0)
+		for range cap(ended) {
+			if err := <-ended; !errors.Is(err, hawser.ErrWrongCluster) || !strings.Contains(err.Error(), "the cluster was replaced") {
+				t.Errorf("ended with %v", err)
+			}
 		}
-	}
-	if _, err := dial().Agent("counter").Show(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
-		t.Errorf("the agent in the new cluster: %v", err)
-	}
+		if _, err := dial().Agent("counter").Show(t.Context()); !errors.Is(err, hawser.ErrNotFound) {
+			t.Errorf("the agent in the new cluster: %v", err)
+		}
+	})
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // instance is a process that runs agents.
@@ -31,7 +32,7 @@ func instance(t *testing.T, cluster *hawsertest.Cluster, name string) *client.Cl
 	for i := range cluster.Size() {
 		endpoints = append(endpoints, cluster.Endpoint(i))
 	}
-	c, err := client.Dial(client.Config{Endpoints: endpoints, Instance: name})
+	c, err := simtest.Client(client.Config{Endpoints: endpoints, Instance: name})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,221 +96,225 @@ func ownerOf(t *testing.T, c *client.Client, name string) string {
 // Claim: instances report with their signs of life, the leader judges them, the log is
 // told of a change, and after a change of the leader all is unknown first.
 func TestReport_JudgedByTheLeader(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 3)
-	c := cluster.Client()
-	monitor, ill := ailing(t)
-	cfg, _ := config("a", func(cfg *agent.Config[tally]) {
-		cfg.Health = monitor
-		cfg.Report = func(r *hawser.HealthReport) { r.Metrics = []hawser.Metric{{Name: "tokens", Value: 7}} }
-	})
-	start(t, instance(t, cluster, "worker"), cfg, idle)
-	metrics := []hawser.Metric{{Name: "tokens", Value: 7}, {Name: "lung breaths", Value: 12}}
-	eventually(t, "it reports", func() bool {
-		h := stateOf(t, c, "a", "worker")
-		return h.Report.Steps > 0 && len(h.Results) > 1 && slices.Equal(h.Report.Metrics, metrics) && h.State == hawser.HealthUnknown && h.Token != 0
-	})
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	changed := make(chan hawser.Event, 1)
-	go func() {
-		for b, err := range c.Watch(ctx, client.Name("a"), client.Kinds(hawser.EventHealthChanged)) {
-			if err == nil && len(b.Events) > 0 {
-				changed <- b.Events[0]
-				return
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
+		c := cluster.Client()
+		monitor, ill := ailing(t)
+		cfg, _ := config("a", func(cfg *agent.Config[tally]) {
+			cfg.Health = monitor
+			cfg.Report = func(r *hawser.HealthReport) { r.Metrics = []hawser.Metric{{Name: "tokens", Value: 7}} }
+		})
+		start(t, instance(t, cluster, "worker"), cfg, idle)
+		metrics := []hawser.Metric{{Name: "tokens", Value: 7}, {Name: "lung breaths", Value: 12}}
+		eventually(t, "it reports", func() bool {
+			h := stateOf(t, c, "a", "worker")
+			return h.Report.Steps > 0 && len(h.Results) > 1 && slices.Equal(h.Report.Metrics, metrics) && h.State == hawser.HealthUnknown && h.Token != 0
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		changed := make(chan hawser.Event, 1)
+		go func() {
+			for b, err := range c.Watch(ctx, client.Name("a"), client.Kinds(hawser.EventHealthChanged)) {
+				if err == nil && len(b.Events) > 0 {
+					changed <- b.Events[0]
+					return
+				}
 			}
+		}()
+		ill.Store(true)
+		eventually(t, "it is unhealthy", func() bool {
+			h := stateOf(t, c, "a", "worker")
+			return h.State == hawser.HealthUnhealthy && strings.Contains(h.Reasons[0], "failures in a row: lung: ")
+		})
+		eventually(t, "the log says so", func() bool {
+			h, err := c.Agent("a").Owner(t.Context())
+			return err == nil && len(h.Holders) == 1 && h.Holders[0].Health == hawser.HealthUnhealthy
+		})
+		select {
+		case e := <-changed:
+			if hawser.HealthState(e.Number) != hawser.HealthUnhealthy || e.Instance != "worker" || !strings.Contains(e.Reason, "short of breath") {
+				t.Errorf("%+v", e)
+			}
+		case <-ctx.Done():
+			t.Error("no event")
 		}
-	}()
-	ill.Store(true)
-	eventually(t, "it is unhealthy", func() bool {
-		h := stateOf(t, c, "a", "worker")
-		return h.State == hawser.HealthUnhealthy && strings.Contains(h.Reasons[0], "failures in a row: lung: ")
+		cluster.KillLeader()
+		eventually(t, "a new leader judges anew", func() bool {
+			list, err := c.Agent("a").Health(t.Context())
+			return err == nil && len(list) == 1 && list[0].State == hawser.HealthUnknown && len(list[0].Results) < 3
+		})
+		eventually(t, "it is unhealthy again", func() bool { return stateOf(t, c, "a", "worker").State == hawser.HealthUnhealthy })
 	})
-	eventually(t, "the log says so", func() bool {
-		h, err := c.Agent("a").Owner(t.Context())
-		return err == nil && len(h.Holders) == 1 && h.Holders[0].Health == hawser.HealthUnhealthy
-	})
-	select {
-	case e := <-changed:
-		if hawser.HealthState(e.Number) != hawser.HealthUnhealthy || e.Instance != "worker" || !strings.Contains(e.Reason, "short of breath") {
-			t.Errorf("%+v", e)
-		}
-	case <-ctx.Done():
-		t.Error("no event")
-	}
-	cluster.KillLeader()
-	eventually(t, "a new leader judges anew", func() bool {
-		list, err := c.Agent("a").Health(t.Context())
-		return err == nil && len(list) == 1 && list[0].State == hawser.HealthUnknown && len(list[0].Results) < 3
-	})
-	eventually(t, "it is unhealthy again", func() bool { return stateOf(t, c, "a", "worker").State == hawser.HealthUnhealthy })
 }
 
 // Claim: of two instances that wait the one that does better gets the agent, though the
 // other has waited for longer; and an unhealthy owner that has asked for it is relieved.
 func TestReport_PromotesTheHealthiest(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 3)
-	c := cluster.Client()
-	yield := func(m *health.Monitor) func(*agent.Config[tally]) {
-		return func(cfg *agent.Config[tally]) { // on a busy machine a second may be lost
-			cfg.Health, cfg.Yield, cfg.TTL = m, true, hawser.DefaultTTL
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
+		c := cluster.Client()
+		yield := func(m *health.Monitor) func(*agent.Config[tally]) {
+			return func(cfg *agent.Config[tally]) { // on a busy machine a second may be lost
+				cfg.Health, cfg.Yield, cfg.TTL = m, true, hawser.DefaultTTL
+			}
 		}
-	}
-	first, firstIll := ailing(t)
-	cfg, _ := config("a", yield(first))
-	start(t, instance(t, cluster, "first"), cfg, idle)
-	eventually(t, "the first owns it", func() bool { return ownerOf(t, c, "a") == "first" })
-	second, secondIll := ailing(t)
-	cfg, _ = config("a", yield(second))
-	start(t, instance(t, cluster, "second"), cfg, idle)
-	eventually(t, "the second waits", func() bool { return stateOf(t, c, "a", "second").Report.Waiting })
-	third, _ := ailing(t)
-	cfg, _ = config("a", yield(third))
-	start(t, instance(t, cluster, "third"), cfg, idle)
-	secondIll.Store(true)
-	eventually(t, "the leader knows the passives", func() bool {
-		return stateOf(t, c, "a", "second").State == hawser.HealthUnhealthy && stateOf(t, c, "a", "third").State == hawser.HealthHealthy
+		first, firstIll := ailing(t)
+		cfg, _ := config("a", yield(first))
+		start(t, instance(t, cluster, "first"), cfg, idle)
+		eventually(t, "the first owns it", func() bool { return ownerOf(t, c, "a") == "first" })
+		second, secondIll := ailing(t)
+		cfg, _ = config("a", yield(second))
+		start(t, instance(t, cluster, "second"), cfg, idle)
+		eventually(t, "the second waits", func() bool { return stateOf(t, c, "a", "second").Report.Waiting })
+		third, _ := ailing(t)
+		cfg, _ = config("a", yield(third))
+		start(t, instance(t, cluster, "third"), cfg, idle)
+		secondIll.Store(true)
+		eventually(t, "the leader knows the passives", func() bool {
+			return stateOf(t, c, "a", "second").State == hawser.HealthUnhealthy && stateOf(t, c, "a", "third").State == hawser.HealthHealthy
+		})
+		if owner := ownerOf(t, c, "a"); owner != "first" {
+			t.Fatalf("%q owns it before anything is wrong", owner)
+		}
+		firstIll.Store(true)
+		began := time.Now()
+		eventually(t, "the third owns it", func() bool { return ownerOf(t, c, "a") == "third" })
+		t.Logf("relieved %v after its first failed check", time.Since(began).Round(10*time.Millisecond))
 	})
-	if owner := ownerOf(t, c, "a"); owner != "first" {
-		t.Fatalf("%q owns it before anything is wrong", owner)
-	}
-	firstIll.Store(true)
-	began := time.Now()
-	eventually(t, "the third owns it", func() bool { return ownerOf(t, c, "a") == "third" })
-	t.Logf("relieved %v after its first failed check", time.Since(began).Round(10*time.Millisecond))
 }
 
 // Claim: with Failover an owner whose step hangs is relieved by an instance that waits; one
 // whose step works for long, and shows it, is not.
 func TestReport_FailsOver(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	c := cluster.Client()
-	failover := func(cfg *agent.Config[tally]) {
-		cfg.Failover, cfg.StepLimit, cfg.Grace, cfg.TTL = true, time.Second, time.Millisecond, 20*time.Second
-	}
-	var hangs atomic.Bool
-	cfg, _ := config("works-long", failover)
-	start(t, instance(t, cluster, "first"), cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		for ctx.Err() == nil {
-			if !hangs.Load() {
-				turn.Progress(0)
-			}
-			time.Sleep(10 * time.Millisecond)
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		c := cluster.Client()
+		failover := func(cfg *agent.Config[tally]) {
+			cfg.Failover, cfg.StepLimit, cfg.Grace, cfg.TTL = true, time.Second, time.Millisecond, 20*time.Second
 		}
-		return ctx.Err()
+		var hangs atomic.Bool
+		cfg, _ := config("works-long", failover)
+		start(t, instance(t, cluster, "first"), cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			for ctx.Err() == nil {
+				if !hangs.Load() {
+					turn.Progress(0)
+				}
+				time.Sleep(10 * time.Millisecond)
+			}
+			return ctx.Err()
+		})
+		eventually(t, "the first owns it", func() bool { return ownerOf(t, c, "works-long") == "first" })
+		cfg, _ = config("works-long", failover)
+		start(t, instance(t, cluster, "second"), cfg, idle)
+		eventually(t, "the second is healthy", func() bool { return stateOf(t, c, "works-long", "second").State == hawser.HealthHealthy })
+		if h := stateOf(t, c, "works-long", "first"); ownerOf(t, c, "works-long") != "first" || h.State == hawser.HealthUnhealthy {
+			t.Fatalf("a step that shows progress is taken for hung: %+v", h)
+		}
+		hangs.Store(true)
+		eventually(t, "the second owns it", func() bool { return ownerOf(t, c, "works-long") == "second" })
 	})
-	eventually(t, "the first owns it", func() bool { return ownerOf(t, c, "works-long") == "first" })
-	cfg, _ = config("works-long", failover)
-	start(t, instance(t, cluster, "second"), cfg, idle)
-	eventually(t, "the second is healthy", func() bool { return stateOf(t, c, "works-long", "second").State == hawser.HealthHealthy })
-	if h := stateOf(t, c, "works-long", "first"); ownerOf(t, c, "works-long") != "first" || h.State == hawser.HealthUnhealthy {
-		t.Fatalf("a step that shows progress is taken for hung: %+v", h)
-	}
-	hangs.Store(true)
-	eventually(t, "the second owns it", func() bool { return ownerOf(t, c, "works-long") == "second" })
 }
 
 // Claim: a metric that cannot be reported, such as a mean of nothing, is left out: it costs
 // neither the other metrics nor the ownership.
 func TestReport_BadMetrics(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	cfg, events := config("a", func(cfg *agent.Config[tally]) {
-		cfg.Report = func(r *hawser.HealthReport) {
-			r.Metrics = append(r.Metrics,
-				hawser.Metric{Name: "mean", Value: math.NaN()}, hawser.Metric{Name: "rate", Value: math.Inf(1)}, hawser.Metric{Value: 1},
-				hawser.Metric{Name: strings.Repeat("é", hawser.MaxMetricName), Value: 2}, hawser.Metric{Name: "tokens", Value: 7})
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		cfg, events := config("a", func(cfg *agent.Config[tally]) {
+			cfg.Report = func(r *hawser.HealthReport) {
+				r.Metrics = append(r.Metrics,
+					hawser.Metric{Name: "mean", Value: math.NaN()}, hawser.Metric{Name: "rate", Value: math.Inf(1)}, hawser.Metric{Value: 1},
+					hawser.Metric{Name: strings.Repeat("é", hawser.MaxMetricName), Value: 2}, hawser.Metric{Name: "tokens", Value: 7})
+			}
+		})
+		start(t, instance(t, cluster, "worker"), cfg, idle)
+		var metrics []hawser.Metric
+		eventually(t, "it reports again and again", func() bool {
+			h := stateOf(t, cluster.Client(), "a", "worker")
+			metrics = h.Report.Metrics
+			return len(h.Results) > 2
+		})
+		if want := []hawser.Metric{{Name: strings.Repeat("é", hawser.MaxMetricName/2), Value: 2}, {Name: "tokens", Value: 7}}; !reflect.DeepEqual(metrics, want) {
+			t.Errorf("%+v", metrics)
+		}
+		if n := len(events.of(agent.Lost)); n > 0 {
+			t.Errorf("the ownership was lost %d times", n)
 		}
 	})
-	start(t, instance(t, cluster, "worker"), cfg, idle)
-	var metrics []hawser.Metric
-	eventually(t, "it reports again and again", func() bool {
-		h := stateOf(t, cluster.Client(), "a", "worker")
-		metrics = h.Report.Metrics
-		return len(h.Results) > 2
-	})
-	if want := []hawser.Metric{{Name: strings.Repeat("é", hawser.MaxMetricName/2), Value: 2}, {Name: "tokens", Value: 7}}; !reflect.DeepEqual(metrics, want) {
-		t.Errorf("%+v", metrics)
-	}
-	if n := len(events.of(agent.Lost)); n > 0 {
-		t.Errorf("the ownership was lost %d times", n)
-	}
 }
 
 // Claim: with defaults a step that follows quick steps and is silent for too long moves to the
 // instance that waits, and finishes there. A payment that takes as long stays where it is.
 func TestReport_LongSilentStepFinishes(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	c := cluster.Client()
-	var paid, worked atomic.Int32
-	work := func(ctx context.Context, _ string) ([]byte, error) {
-		select {
-		case <-time.After(40 * time.Second):
-			return nil, nil
-		case <-ctx.Done():
-			return nil, ctx.Err()
+	long.Medium(t)
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		c := cluster.Client()
+		var paid, worked atomic.Int32
+		work := func(ctx context.Context, _ string) ([]byte, error) {
+			select {
+			case <-time.After(40 * time.Second):
+				return nil, nil
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
 		}
-	}
-	step := func(ctx context.Context, turn *agent.Turn[tally]) (err error) {
-		if turn.State.N++; turn.State.N < 3 {
-			return nil
+		step := func(ctx context.Context, turn *agent.Turn[tally]) (err error) {
+			if turn.State.N++; turn.State.N < 3 {
+				return nil
+			}
+			if turn.Claim().Agent().ID().Name == "pays" {
+				paid.Add(1)
+				_, err = turn.Effect(ctx, "pay", hawser.OnUnknownAsk, work)
+			} else if worked.Add(1) == 1 { // however late a starved machine is with the takeover
+				<-ctx.Done()
+				err = ctx.Err()
+			} else {
+				_, err = work(ctx, "")
+			}
+			return cmp.Or(err, agent.Done)
 		}
-		if turn.Claim().Agent().ID().Name == "pays" {
-			paid.Add(1)
-			_, err = turn.Effect(ctx, "pay", hawser.OnUnknownAsk, work)
-		} else if worked.Add(1) == 1 { // however late a starved machine is with the takeover
-			<-ctx.Done()
-			err = ctx.Err()
-		} else {
-			_, err = work(ctx, "")
+		for _, name := range []string{"works", "pays"} {
+			cfg, _ := config(name, func(cfg *agent.Config[tally]) { cfg.TTL = 20 * time.Second })
+			start(t, instance(t, cluster, "first"), cfg, step)
+			eventually(t, "the first owns it", func() bool { return ownerOf(t, c, name) == "first" })
+			start(t, instance(t, cluster, "second"), cfg, step)
 		}
-		return cmp.Or(err, agent.Done)
-	}
-	for _, name := range []string{"works", "pays"} {
-		cfg, _ := config(name, func(cfg *agent.Config[tally]) { cfg.TTL = 20 * time.Second })
-		start(t, instance(t, cluster, "first"), cfg, step)
-		eventually(t, "the first owns it", func() bool { return ownerOf(t, c, name) == "first" })
-		start(t, instance(t, cluster, "second"), cfg, step)
-	}
-	for name, by := range map[string]string{"works": "second", "pays": "first"} {
-		eventually(t, name+" is done", func() bool {
-			v, err := c.Agent(name).ShowVersion(t.Context(), 0)
-			return err == nil && client.Finished(v)
-		})
-		if _, v := head(t, c, name); v.Instance != by || paid.Load() != 1 {
-			t.Errorf("%s was finished by %s, after %d payments", name, v.Instance, paid.Load())
+		for name, by := range map[string]string{"works": "second", "pays": "first"} {
+			eventually(t, name+" is done", func() bool {
+				v, err := c.Agent(name).ShowVersion(t.Context(), 0)
+				return err == nil && client.Finished(v)
+			})
+			if _, v := head(t, c, name); v.Instance != by || paid.Load() != 1 {
+				t.Errorf("%s was finished by %s, after %d payments", name, v.Instance, paid.Load())
+			}
 		}
-	}
+	})
 }
 
 // Claim: an agent whose step goes on after the claim was lost is listed as unhealthy, and another
 // process gets the agent all the same.
 func TestReport_HungAgentStaysListed(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	c := cluster.Client()
-	cfg, _ := config("a", func(cfg *agent.Config[tally]) { cfg.TTL, cfg.Grace = hawser.DefaultTTL, time.Millisecond })
-	began, deaf := make(chan struct{}), make(chan struct{})
-	defer close(deaf)
-	hang := sync.OnceFunc(func() { close(began); <-deaf })
-	start(t, instance(t, cluster, "hung"), cfg, func(context.Context, *agent.Turn[tally]) error { hang(); return agent.Done })
-	<-began
-	if err := c.Agent("a").Unclaim(t.Context(), "as after an outage"); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "it is listed", func() bool {
-		h := stateOf(t, c, "a", "hung")
-		return h.State == hawser.HealthUnhealthy && strings.Contains(h.Report.Problem, "its claim was lost")
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		c := cluster.Client()
+		cfg, _ := config("a", func(cfg *agent.Config[tally]) { cfg.TTL, cfg.Grace = hawser.DefaultTTL, time.Millisecond })
+		began, deaf := make(chan struct{}), make(chan struct{})
+		defer close(deaf)
+		hang := sync.OnceFunc(func() { close(began); <-deaf })
+		start(t, instance(t, cluster, "hung"), cfg, func(context.Context, *agent.Turn[tally]) error { hang(); return agent.Done })
+		<-began
+		if err := c.Agent("a").Unclaim(t.Context(), "as after an outage"); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "it is listed", func() bool {
+			h := stateOf(t, c, "a", "hung")
+			return h.State == hawser.HealthUnhealthy && strings.Contains(h.Report.Problem, "its claim was lost")
+		})
+		start(t, instance(t, cluster, "next"), cfg, idle)
+		eventually(t, "the next owns it", func() bool { return ownerOf(t, c, "a") == "next" })
 	})
-	start(t, instance(t, cluster, "next"), cfg, idle)
-	eventually(t, "the next owns it", func() bool { return ownerOf(t, c, "a") == "next" })
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/internal/lossy"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -91,7 +91,7 @@ func head(t *testing.T, c *client.Client, name string) (tally, hawser.Version) {
 
 func dial(t *testing.T, cluster *hawsertest.Cluster) *client.Client {
 	t.Helper()
-	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}})
+	c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,120 +160,124 @@ func TestRun_Saves(t *testing.T) {
 // Claim: what a step that fails has done to the state is dropped, what the steps
 // before it came to is kept by the next run, and the error says whose it is.
 func TestRun_StepFails(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	cfg, events := config("a")
-	broken := errors.New("broken")
-	err := agent.Run(t.Context(), c, cfg, func(_ context.Context, t *agent.Turn[tally]) error {
-		if t.State.N++; t.State.N == 3 {
-			t.Send("nobody", nil)
-			return broken
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		cfg, events := config("a")
+		broken := errors.New("broken")
+		err := agent.Run(t.Context(), c, cfg, func(_ context.Context, t *agent.Turn[tally]) error {
+			if t.State.N++; t.State.N == 3 {
+				t.Send("nobody", nil)
+				return broken
+			}
+			return nil
+		})
+		if !errors.Is(err, broken) || !strings.Contains(err.Error(), `agent "a": step`) {
+			t.Fatalf("ended with %v", err)
 		}
-		return nil
+		if state, v := head(t, c, "a"); state.N != 2 || v.Number != 2 {
+			t.Errorf("saved %+v as version %d", state, v.Number)
+		}
+		if ended := events.of(agent.Ended); len(ended) != 1 || !errors.Is(ended[0].Err, broken) {
+			t.Errorf("ended: %v", ended)
+		}
 	})
-	if !errors.Is(err, broken) || !strings.Contains(err.Error(), `agent "a": step`) {
-		t.Fatalf("ended with %v", err)
-	}
-	if state, v := head(t, c, "a"); state.N != 2 || v.Number != 2 {
-		t.Errorf("saved %+v as version %d", state, v.Number)
-	}
-	if ended := events.of(agent.Ended); len(ended) != 1 || !errors.Is(ended[0].Err, broken) {
-		t.Errorf("ended: %v", ended)
-	}
 }
 
 // Claim: of a state that cannot be decoded, or does not pass the check, the run
 // goes back to the newest that can, by a version of its own; what is bad stays, and
 // its newest is pinned.
 func TestRun_WalksBack(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	cfg, events := config("a", func(c *agent.Config[tally]) {
-		c.Check = func(s *tally) error {
-			if s.N < 0 {
-				return errors.New("less than nothing")
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		cfg, events := config("a", func(c *agent.Config[tally]) {
+			c.Check = func(s *tally) error {
+				if s.N < 0 {
+					return errors.New("less than nothing")
+				}
+				return nil
 			}
-			return nil
-		}
-	})
-	if err := agent.Run(t.Context(), c, cfg, upTo(3)); err != nil { // versions 1 to 4
-		t.Fatal(err)
-	}
-	for _, bad := range []string{`{"N":-5}`, `{"N":`} {
-		if _, err := c.Agent("a").Save(t.Context(), []byte(bad), client.Overwrite(), client.Force()); err != nil {
+		})
+		if err := agent.Run(t.Context(), c, cfg, upTo(3)); err != nil { // versions 1 to 4
 			t.Fatal(err)
 		}
-	}
-	if err := agent.Run(t.Context(), c, cfg, upTo(4)); err != nil {
-		t.Fatal(err)
-	}
-	bad, rolled := events.of(agent.Bad), events.of(agent.RolledBack)
-	if len(bad) != 2 || bad[0].Version != 6 || bad[1].Version != 5 || len(rolled) != 1 || rolled[0].Version != 7 {
-		t.Errorf("bad %v, rolled back %v", bad, rolled)
-	}
-	state, v := head(t, c, "a")
-	if state.N != 4 || v.Number != 9 {
-		t.Errorf("went on to %+v, version %d", state, v.Number)
-	}
-	if v, err := c.Agent("a").ShowVersion(t.Context(), 6); err != nil || !v.Pinned {
-		t.Errorf("the bad version: %+v, %v", v, err)
-	}
+		for _, bad := range []string{`{"N":-5}`, `{"N":`} {
+			if _, err := c.Agent("a").Save(t.Context(), []byte(bad), client.Overwrite(), client.Force()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := agent.Run(t.Context(), c, cfg, upTo(4)); err != nil {
+			t.Fatal(err)
+		}
+		bad, rolled := events.of(agent.Bad), events.of(agent.RolledBack)
+		if len(bad) != 2 || bad[0].Version != 6 || bad[1].Version != 5 || len(rolled) != 1 || rolled[0].Version != 7 {
+			t.Errorf("bad %v, rolled back %v", bad, rolled)
+		}
+		state, v := head(t, c, "a")
+		if state.N != 4 || v.Number != 9 {
+			t.Errorf("went on to %+v, version %d", state, v.Number)
+		}
+		if v, err := c.Agent("a").ShowVersion(t.Context(), 6); err != nil || !v.Pinned {
+			t.Errorf("the bad version: %+v, %v", v, err)
+		}
+	})
 }
 
 // Claim: an agent of which no version is good is left as it is.
 func TestRun_NothingGood(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	if _, err := c.Agent("a").Save(t.Context(), []byte("no JSON")); err != nil {
-		t.Fatal(err)
-	}
-	cfg, _ := config("a")
-	err := agent.Run(t.Context(), c, cfg, upTo(3))
-	if !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "decode") {
-		t.Fatalf("ended with %v", err)
-	}
-	if a, err := c.Agent("a").Show(t.Context()); err != nil || a.Head != 1 {
-		t.Errorf("the agent: %+v, %v", a, err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		if _, err := c.Agent("a").Save(t.Context(), []byte("no JSON")); err != nil {
+			t.Fatal(err)
+		}
+		cfg, _ := config("a")
+		err := agent.Run(t.Context(), c, cfg, upTo(3))
+		if !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "decode") {
+			t.Fatalf("ended with %v", err)
+		}
+		if a, err := c.Agent("a").Show(t.Context()); err != nil || a.Head != 1 {
+			t.Errorf("the agent: %+v, %v", a, err)
+		}
+	})
 }
 
 // Claim: states of older schemas are migrated, over several steps if need be; one
 // that no migration leads from stops the run, and nothing is written.
 func TestRun_Migrates(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	if _, err := c.Agent("a").Save(t.Context(), []byte(`3`), client.Schema("number")); err != nil {
-		t.Fatal(err)
-	}
-	wrap := func(from, to, format string) agent.Migration {
-		return agent.Migration{From: from, To: to, Migrate: func(data []byte) ([]byte, error) { return fmt.Appendf(nil, format, data), nil }}
-	}
-	cfg, _ := config("a", func(c *agent.Config[tally]) {
-		c.Schema, c.Migrations = "v2", []agent.Migration{wrap("list", "v2", "%s"), wrap("number", "list", "[%s]")}
-	})
-	cfg.Migrations[0].Migrate = func(data []byte) ([]byte, error) {
-		var list []int
-		if err := json.Unmarshal(data, &list); err != nil {
-			return nil, err
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		if _, err := c.Agent("a").Save(t.Context(), []byte(`3`), client.Schema("number")); err != nil {
+			t.Fatal(err)
 		}
-		return json.Marshal(tally{N: list[0]})
-	}
-	if err := agent.Run(t.Context(), c, cfg, upTo(4)); err != nil {
-		t.Fatal(err)
-	}
-	state, v := head(t, c, "a")
-	if state.N != 4 || v.Schema != "v2" {
-		t.Errorf("%+v, schema %q", state, v.Schema)
-	}
-	cfg.Schema, cfg.Migrations = "v1", nil
-	err := agent.Run(t.Context(), c, cfg, upTo(9))
-	var schema *agent.SchemaError
-	if !errors.As(err, &schema) || schema.Version != v.Number || schema.Schema != "v2" || schema.Want != "v1" {
-		t.Fatalf("an older build ended with %v", err)
-	}
-	if _, after := head(t, c, "a"); after.Number != v.Number {
-		t.Errorf("version %d was written", after.Number)
-	}
+		wrap := func(from, to, format string) agent.Migration {
+			return agent.Migration{From: from, To: to, Migrate: func(data []byte) ([]byte, error) { return fmt.Appendf(nil, format, data), nil }}
+		}
+		cfg, _ := config("a", func(c *agent.Config[tally]) {
+			c.Schema, c.Migrations = "v2", []agent.Migration{wrap("list", "v2", "%s"), wrap("number", "list", "[%s]")}
+		})
+		cfg.Migrations[0].Migrate = func(data []byte) ([]byte, error) {
+			var list []int
+			if err := json.Unmarshal(data, &list); err != nil {
+				return nil, err
+			}
+			return json.Marshal(tally{N: list[0]})
+		}
+		if err := agent.Run(t.Context(), c, cfg, upTo(4)); err != nil {
+			t.Fatal(err)
+		}
+		state, v := head(t, c, "a")
+		if state.N != 4 || v.Schema != "v2" {
+			t.Errorf("%+v, schema %q", state, v.Schema)
+		}
+		cfg.Schema, cfg.Migrations = "v1", nil
+		err := agent.Run(t.Context(), c, cfg, upTo(9))
+		var schema *agent.SchemaError
+		if !errors.As(err, &schema) || schema.Version != v.Number || schema.Schema != "v2" || schema.Want != "v1" {
+			t.Fatalf("an older build ended with %v", err)
+		}
+		if _, after := head(t, c, "a"); after.Number != v.Number {
+			t.Errorf("version %d was written", after.Number)
+		}
+	})
 }
 
 // Claim: of two that run an agent one does its steps; when it is stopped the other
@@ -324,137 +328,139 @@ func TestRun_Takeover(t *testing.T) {
 // Claim: when the ownership is taken away the step's context ends, nothing of that
 // step is saved, and the run waits and goes on.
 func TestRun_LosesOwnership(t *testing.T) {
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	c := cluster.Client()
-	cfg, events := config("a")
-	cut, once := make(chan error, 1), true
-	stop := start(t, dial(t, cluster), cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		if turn.State.N == 2 && once {
-			once, turn.State.N = false, 100
-			<-ctx.Done()
-			cut <- context.Cause(ctx)
-			return ctx.Err()
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		c := cluster.Client()
+		cfg, events := config("a")
+		cut, once := make(chan error, 1), true
+		stop := start(t, dial(t, cluster), cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			if turn.State.N == 2 && once {
+				once, turn.State.N = false, 100
+				<-ctx.Done()
+				cut <- context.Cause(ctx)
+				return ctx.Err()
+			}
+			if turn.State.N < 5 {
+				turn.State.N++
+			}
+			time.Sleep(5 * time.Millisecond)
+			return nil
+		})
+		eventually(t, "it works", func() bool { return len(events.of(agent.Saved)) == 2 })
+		if err := c.Agent("a").Unclaim(t.Context(), "a test"); err != nil {
+			t.Fatal(err)
 		}
-		if turn.State.N < 5 {
-			turn.State.N++
+		if err := <-cut; !errors.Is(err, hawser.ErrOwnershipLost) {
+			t.Errorf("the step's context ended with %v", err)
 		}
-		time.Sleep(5 * time.Millisecond)
-		return nil
+		eventually(t, "it goes on", func() bool { state, _ := head(t, c, "a"); return state.N == 5 })
+		if err := stop(); err != nil {
+			t.Fatal(err)
+		}
+		if n := len(events.of(agent.Lost)); n != 1 {
+			t.Errorf("lost %d times", n)
+		}
 	})
-	eventually(t, "it works", func() bool { return len(events.of(agent.Saved)) == 2 })
-	if err := c.Agent("a").Unclaim(t.Context(), "a test"); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-cut; !errors.Is(err, hawser.ErrOwnershipLost) {
-		t.Errorf("the step's context ended with %v", err)
-	}
-	eventually(t, "it goes on", func() bool { state, _ := head(t, c, "a"); return state.N == 5 })
-	if err := stop(); err != nil {
-		t.Fatal(err)
-	}
-	if n := len(events.of(agent.Lost)); n != 1 {
-		t.Errorf("lost %d times", n)
-	}
 }
 
 // Claim: what is finished is saved in time though a step goes on, and when the run
 // is stopped in the middle of one, which gets its grace.
 func TestRun_Interval(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	cfg, events := config("a", func(c *agent.Config[tally]) {
-		c.Every, c.Interval, c.Grace = 100, 300*time.Millisecond, 100*time.Millisecond
-	})
-	blocked, ended := make(chan struct{}), make(chan time.Duration, 1)
-	step := func(ctx context.Context, turn *agent.Turn[tally]) error {
-		if turn.State.N < 2 {
-			turn.State.N++
-			return nil
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		cfg, events := config("a", func(c *agent.Config[tally]) {
+			c.Every, c.Interval, c.Grace = 100, 300*time.Millisecond, 100*time.Millisecond
+		})
+		blocked, ended := make(chan struct{}), make(chan time.Duration, 1)
+		step := func(ctx context.Context, turn *agent.Turn[tally]) error {
+			if turn.State.N < 2 {
+				turn.State.N++
+				return nil
+			}
+			turn.State.N = 100
+			close(blocked)
+			<-ctx.Done()
+			ended <- 0
+			return ctx.Err()
 		}
-		turn.State.N = 100
-		close(blocked)
-		<-ctx.Done()
-		ended <- 0
-		return ctx.Err()
-	}
-	stop := start(t, c, cfg, step)
-	<-blocked
-	eventually(t, "it is saved in time", func() bool { return len(events.of(agent.Saved)) == 1 })
-	begin := time.Now()
-	if err := stop(); err != nil {
-		t.Fatal(err)
-	}
-	if took := time.Since(begin); took < 100*time.Millisecond {
-		t.Errorf("the step's context ended after %v", took)
-	}
-	if state, v := head(t, c, "a"); state.N != 2 || v.Number != 1 {
-		t.Errorf("%+v, version %d", state, v.Number)
-	}
+		stop := start(t, c, cfg, step)
+		<-blocked
+		eventually(t, "it is saved in time", func() bool { return len(events.of(agent.Saved)) == 1 })
+		begin := time.Now()
+		if err := stop(); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(begin); took < 100*time.Millisecond {
+			t.Errorf("the step's context ended after %v", took)
+		}
+		if state, v := head(t, c, "a"); state.N != 2 || v.Number != 1 {
+			t.Errorf("%+v, version %d", state, v.Number)
+		}
+	})
 }
 
 // Claim: an agent of which something else has saved a version under its fence finds that
 // out while a step goes on, which is ended, and goes on from that version.
 func TestRun_ChangedByOthersDuringAStep(t *testing.T) {
-	long.Medium(t)
-	t.Parallel()
-	c := hawsertest.Start(t)
-	cfg, events := config("a", func(c *agent.Config[tally]) { c.Every, c.Interval = 100, 500*time.Millisecond })
-	blocked, from := make(chan uint64, 1), make(chan int, 10)
-	start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		switch turn.State.N {
-		case 0: // to be saved during the next step
-			turn.State.N++
-			return nil
-		case 1:
-			blocked <- turn.Claim().Fence().Token
-		default:
-			from <- turn.State.N
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		cfg, events := config("a", func(c *agent.Config[tally]) { c.Every, c.Interval = 100, 500*time.Millisecond })
+		blocked, from := make(chan uint64, 1), make(chan int, 10)
+		start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			switch turn.State.N {
+			case 0: // to be saved during the next step
+				turn.State.N++
+				return nil
+			case 1:
+				blocked <- turn.Claim().Fence().Token
+			default:
+				from <- turn.State.N
+			}
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		if _, err := c.Agent("a").Save(t.Context(), []byte(`{"N":50}`), client.Overwrite(), client.WithFence(<-blocked)); err != nil {
+			t.Fatal(err)
 		}
-		<-ctx.Done()
-		return ctx.Err()
+		select {
+		case n := <-from:
+			if lost := events.of(agent.Lost); n != 50 || len(lost) != 1 || !errors.Is(lost[0].Err, hawser.ErrConflict) {
+				t.Errorf("it goes on from %d; lost: %v", n, lost)
+			}
+		case <-time.After(2 * time.Minute):
+			t.Fatal("the step goes on with a state that is not the agent's")
+		}
 	})
-	if _, err := c.Agent("a").Save(t.Context(), []byte(`{"N":50}`), client.Overwrite(), client.WithFence(<-blocked)); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case n := <-from:
-		if lost := events.of(agent.Lost); n != 50 || len(lost) != 1 || !errors.Is(lost[0].Err, hawser.ErrConflict) {
-			t.Errorf("it goes on from %d; lost: %v", n, lost)
-		}
-	case <-time.After(2 * time.Minute):
-		t.Fatal("the step goes on with a state that is not the agent's")
-	}
 }
 
 // Claim: a save that fails for good while a step goes on is told, and tried again later
 // each time; the step is left alone.
 func TestRun_SaveFailsDuringAStep(t *testing.T) {
-	long.Medium(t)
-	t.Parallel()
-	c := hawsertest.Start(t)
-	cfg, events := config("a", func(c *agent.Config[tally]) {
-		c.Every, c.Interval, c.Schema = 100, 500*time.Millisecond, strings.Repeat("too long", hawser.MaxSchema)
-	})
-	stop := start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		if turn.State.N++; turn.State.N > 1 {
-			<-ctx.Done()
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		cfg, events := config("a", func(c *agent.Config[tally]) {
+			c.Every, c.Interval, c.Schema = 100, 500*time.Millisecond, strings.Repeat("too long", hawser.MaxSchema)
+		})
+		stop := start(t, c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			if turn.State.N++; turn.State.N > 1 {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		})
+		eventually(t, "it is told", func() bool { return len(events.of(agent.SaveFailed)) == 4 })
+		failed := events.of(agent.SaveFailed)
+		if !errors.Is(failed[0].Err, hawser.ErrInvalid) || len(events.of(agent.Lost)) > 0 {
+			t.Errorf("failed: %v", failed)
 		}
-		return ctx.Err()
-	})
-	eventually(t, "it is told", func() bool { return len(events.of(agent.SaveFailed)) == 4 })
-	failed := events.of(agent.SaveFailed)
-	if !errors.Is(failed[0].Err, hawser.ErrInvalid) || len(events.of(agent.Lost)) > 0 {
-		t.Errorf("failed: %v", failed)
-	}
-	for i, least := range []time.Duration{100 * time.Millisecond, 200 * time.Millisecond, 400 * time.Millisecond} {
-		if pause := failed[i+1].At.Sub(failed[i].At); pause < least {
-			t.Errorf("attempt %d came %v after the one before", i+2, pause)
+		for i, least := range []time.Duration{100 * time.Millisecond, 200 * time.Millisecond, 400 * time.Millisecond} {
+			if pause := failed[i+1].At.Sub(failed[i].At); pause < least {
+				t.Errorf("attempt %d came %v after the one before", i+2, pause)
+			}
 		}
-	}
-	if err := stop(); !errors.Is(err, hawser.ErrInvalid) {
-		t.Errorf("ended with %v", err)
-	}
+		if err := stop(); !errors.Is(err, hawser.ErrInvalid) {
+			t.Errorf("ended with %v", err)
+		}
+	})
 }
 
 // Claim: messages are consumed and sent with the save after the step, and an effect
@@ -531,278 +537,282 @@ func TestRun_MessagesAndEffects(t *testing.T) {
 // Claim: steps that take and send more than one save carries are saved in between, each
 // as it was at its end.
 func TestRun_FullSaves(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	for _, name := range []string{"a", "out"} {
-		if _, err := c.Agent(name).Save(t.Context(), []byte("{}")); err != nil {
-			t.Fatal(err)
-		}
-	}
-	const messages = 250
-	for i := range messages {
-		if _, err := c.Send(t.Context(), "a", fmt.Append(nil, i)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	cfg, events := config("a", func(c *agent.Config[tally]) { c.Every = 1000 })
-	err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		if turn.State.N == messages {
-			return agent.Done
-		}
-		for range 10 {
-			m, err := turn.Message(ctx)
-			if err != nil {
-				return err
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		for _, name := range []string{"a", "out"} {
+			if _, err := c.Agent(name).Save(t.Context(), []byte("{}")); err != nil {
+				t.Fatal(err)
 			}
-			turn.Send("out", append(m.Payload, make([]byte, 1<<10)...))
-			turn.State.N++
 		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	state, _ := head(t, c, "a")
-	sent := 0
-	for _, err := range c.Agent("out").Messages(t.Context()) {
+		const messages = 250
+		for i := range messages {
+			if _, err := c.Send(t.Context(), "a", fmt.Append(nil, i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		cfg, events := config("a", func(c *agent.Config[tally]) { c.Every = 1000 })
+		err := agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			if turn.State.N == messages {
+				return agent.Done
+			}
+			for range 10 {
+				m, err := turn.Message(ctx)
+				if err != nil {
+					return err
+				}
+				turn.Send("out", append(m.Payload, make([]byte, 1<<10)...))
+				turn.State.N++
+			}
+			return nil
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		sent++
-	}
-	if saves := len(events.of(agent.Saved)); state.N != messages || sent != messages || saves < 4 || saves > 12 {
-		t.Errorf("counted %d, sent %d, in %d saves", state.N, sent, saves)
-	}
+		state, _ := head(t, c, "a")
+		sent := 0
+		for _, err := range c.Agent("out").Messages(t.Context()) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			sent++
+		}
+		if saves := len(events.of(agent.Saved)); state.N != messages || sent != messages || saves < 4 || saves > 12 {
+			t.Errorf("counted %d, sent %d, in %d saves", state.N, sent, saves)
+		}
+	})
 }
 
 // Claim: what a step sends goes out once, and all of it, though nobody knows for a while
 // what became of the save in its middle that sent the first part.
 func TestRun_SaveWithoutAnswer(t *testing.T) {
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	var line lossy.Line
-	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}, DialOptions: []grpc.DialOption{line.Option()}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	if _, err := c.Agent("out").Save(t.Context(), []byte("{}")); err != nil {
-		t.Fatal(err)
-	}
-	cfg, _ := config("a", func(c *agent.Config[tally]) { c.TTL = 5 * time.Second })
-	err = agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-		if turn.State.N++; turn.State.N > 3 {
-			return agent.Done
-		}
-		turn.Send("out", fmt.Appendf(nil, "%d, first", turn.State.N))
-		if turn.State.N == 2 {
-			line.Lose("Save")
-			short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
-			defer cancel()
-			ctx = short
-		}
-		if _, err := turn.Save(ctx); errors.Is(err, hawser.ErrOutcomeUnknown) != (turn.State.N == 2) {
-			t.Errorf("save in step %d: %v", turn.State.N, err)
-		}
-		line.Lose("")
-		turn.Send("out", fmt.Appendf(nil, "%d, second", turn.State.N))
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var sent []string
-	for m, err := range c.Agent("out").Messages(t.Context()) {
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		var line lossy.Line
+		c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, DialOptions: []grpc.DialOption{line.Option()}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		sent = append(sent, string(m.Payload))
-	}
-	if want := []string{"1, first", "1, second", "2, first", "2, second", "3, first", "3, second"}; !slices.Equal(sent, want) {
-		t.Errorf("sent %q, want %q", sent, want)
-	}
+		t.Cleanup(func() { _ = c.Close() })
+		if _, err := c.Agent("out").Save(t.Context(), []byte("{}")); err != nil {
+			t.Fatal(err)
+		}
+		cfg, _ := config("a", func(c *agent.Config[tally]) { c.TTL = 5 * time.Second })
+		err = agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+			if turn.State.N++; turn.State.N > 3 {
+				return agent.Done
+			}
+			turn.Send("out", fmt.Appendf(nil, "%d, first", turn.State.N))
+			if turn.State.N == 2 {
+				line.Lose("Save")
+				short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+				defer cancel()
+				ctx = short
+			}
+			if _, err := turn.Save(ctx); errors.Is(err, hawser.ErrOutcomeUnknown) != (turn.State.N == 2) {
+				t.Errorf("save in step %d: %v", turn.State.N, err)
+			}
+			line.Lose("")
+			turn.Send("out", fmt.Appendf(nil, "%d, second", turn.State.N))
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var sent []string
+		for m, err := range c.Agent("out").Messages(t.Context()) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			sent = append(sent, string(m.Payload))
+		}
+		if want := []string{"1, first", "1, second", "2, first", "2, second", "3, first", "3, second"}; !slices.Equal(sent, want) {
+			t.Errorf("sent %q, want %q", sent, want)
+		}
+	})
 }
 
 // Claim: an agent ends when it is told to, also while the store refuses its saves.
 func TestRun_StopsWhileSavesAreRefused(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	c, err := client.Dial(client.Config{
-		Endpoints: []string{cluster.Endpoint(0)},
-		DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(
-			func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-				if strings.HasSuffix(method, "/Save") {
-					return wire.ToStatus(&hawser.Error{Code: hawser.CodeStorageFull, Op: "save", Key: "a"}, wire.Leader{})
-				}
-				return invoke(ctx, method, req, reply, conn, opts...)
-			})},
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		c, err := simtest.Client(client.Config{
+			Endpoints: []string{cluster.Endpoint(0)},
+			DialOptions: []grpc.DialOption{grpc.WithUnaryInterceptor(
+				func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+					if strings.HasSuffix(method, "/Save") {
+						return wire.ToStatus(&hawser.Error{Code: hawser.CodeStorageFull, Op: "save", Key: "a"}, wire.Leader{})
+					}
+					return invoke(ctx, method, req, reply, conn, opts...)
+				})},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		cfg, events := config("refused", func(c *agent.Config[tally]) { c.Grace = 100 * time.Millisecond })
+		stop := start(t, c, cfg, upTo(10))
+		eventually(t, "saves are refused", func() bool { return len(events.of(agent.SaveFailed)) > 1 })
+		if code, s := probe(t, "/ready", "refused"); code != 503 || s.Ready || s.Problem == "" {
+			t.Errorf("ready: %d, %+v", code, s)
+		}
+		began := time.Now()
+		if err := stop(); !errors.Is(err, hawser.ErrStorageFull) || time.Since(began) > time.Minute {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	cfg, events := config("refused", func(c *agent.Config[tally]) { c.Grace = 100 * time.Millisecond })
-	stop := start(t, c, cfg, upTo(10))
-	eventually(t, "saves are refused", func() bool { return len(events.of(agent.SaveFailed)) > 1 })
-	if code, s := probe(t, "/ready", "refused"); code != 503 || s.Ready || s.Problem == "" {
-		t.Errorf("ready: %d, %+v", code, s)
-	}
-	began := time.Now()
-	if err := stop(); !errors.Is(err, hawser.ErrStorageFull) || time.Since(began) > time.Minute {
-		t.Errorf("after %v: %v", time.Since(began), err)
-	}
 }
 
 // Claim: a state that a step has put in the place of the one before stays while it waits
 // for a message.
 func TestRun_MessageKeepsTheState(t *testing.T) {
-	t.Parallel()
-	c := hawsertest.Start(t)
-	cfg, _ := config("a")
-	replaced, done := make(chan struct{}), make(chan error, 1)
-	go func() {
-		done <- agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
-			turn.State = &tally{N: 7}
-			close(replaced)
-			if _, err := turn.Message(ctx); err != nil {
-				return err
-			}
-			return agent.Done
-		})
-	}()
-	<-replaced
-	if _, err := c.Send(t.Context(), "a", []byte("x")); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
-	if state, _ := head(t, c, "a"); state.N != 7 {
-		t.Errorf("saved %+v", state)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		cfg, _ := config("a")
+		replaced, done := make(chan struct{}), make(chan error, 1)
+		go func() {
+			done <- agent.Run(t.Context(), c, cfg, func(ctx context.Context, turn *agent.Turn[tally]) error {
+				turn.State = &tally{N: 7}
+				close(replaced)
+				if _, err := turn.Message(ctx); err != nil {
+					return err
+				}
+				return agent.Done
+			})
+		}()
+		<-replaced
+		if _, err := c.Send(t.Context(), "a", []byte("x")); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		if state, _ := head(t, c, "a"); state.N != 7 {
+			t.Errorf("saved %+v", state)
+		}
+	})
 }
 
 // Claim: transactions change the states of agents between their steps, those that
 // wait for messages too; nothing of either is lost.
 func TestRun_Transactions(t *testing.T) {
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	c := cluster.Client()
-	participant := agent.Participant[tally]{
-		Prepare: func(_ context.Context, state *tally, req client.TxnRequest) (*tally, error) {
-			switch string(req.Payload) {
-			case "no":
-				return nil, client.VoteNo("it does not want to")
-			case "as it is":
-				return nil, nil
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		c := cluster.Client()
+		participant := agent.Participant[tally]{
+			Prepare: func(_ context.Context, state *tally, req client.TxnRequest) (*tally, error) {
+				switch string(req.Payload) {
+				case "no":
+					return nil, client.VoteNo("it does not want to")
+				case "as it is":
+					return nil, nil
+				}
+				state.Heard = append(state.Heard, string(req.Payload))
+				return state, nil
+			},
+		}
+		var taken atomic.Int64
+		counts := func(_ context.Context, turn *agent.Turn[tally]) error {
+			turn.State.N++
+			time.Sleep(2 * time.Millisecond)
+			return nil
+		}
+		waits := func(ctx context.Context, turn *agent.Turn[tally]) error {
+			if _, err := turn.Message(ctx); err != nil {
+				return err
 			}
-			state.Heard = append(state.Heard, string(req.Payload))
-			return state, nil
-		},
-	}
-	var taken atomic.Int64
-	counts := func(_ context.Context, turn *agent.Turn[tally]) error {
-		turn.State.N++
-		time.Sleep(2 * time.Millisecond)
-		return nil
-	}
-	waits := func(ctx context.Context, turn *agent.Turn[tally]) error {
-		if _, err := turn.Message(ctx); err != nil {
-			return err
+			turn.State.N++
+			taken.Add(1)
+			return nil
 		}
-		turn.State.N++
-		taken.Add(1)
-		return nil
-	}
-	stops := map[string]func() error{}
-	for name, step := range map[string]agent.Step[tally]{"counts": counts, "waits": waits} {
-		cfg, events := config(name, func(c *agent.Config[tally]) {
-			c.Participant, c.Every, c.Schema = participant, 5, "v1"
-		})
-		stops[name] = start(t, dial(t, cluster), cfg, step)
-		eventually(t, "it works", func() bool { return len(events.of(agent.Restored)) == 1 })
-	}
-	const txns = 20
-	for i := range txns {
-		payload := fmt.Appendf(nil, "t%d", i)
-		switch i % 5 {
-		case 3:
-			payload = []byte("as it is")
-		case 4:
-			payload = []byte("no")
+		stops := map[string]func() error{}
+		for name, step := range map[string]agent.Step[tally]{"counts": counts, "waits": waits} {
+			cfg, events := config(name, func(c *agent.Config[tally]) {
+				c.Participant, c.Every, c.Schema = participant, 5, "v1"
+			})
+			stops[name] = start(t, dial(t, cluster), cfg, step)
+			eventually(t, "it works", func() bool { return len(events.of(agent.Restored)) == 1 })
 		}
-		info, err := c.Transact(t.Context(), client.Txn{
-			Participants: []client.TxnTask{{Agent: "counts", Payload: payload}, {Agent: "waits", Payload: payload}},
-		})
-		if (err == nil) == (i%5 == 4) {
-			t.Fatalf("transaction %d: %+v, %v", i, info, err)
-		}
-		if _, err := c.Send(t.Context(), "waits", payload); err != nil {
-			t.Fatal(err)
-		}
-	}
-	eventually(t, "messages are taken", func() bool { return taken.Load() == txns })
-	for name, stop := range stops {
-		if err := stop(); err != nil {
-			t.Fatal(err)
-		}
-		state, _ := head(t, c, name)
-		var want []string
+		const txns = 20
 		for i := range txns {
-			if i%5 < 3 {
-				want = append(want, fmt.Sprint("t", i))
+			payload := fmt.Appendf(nil, "t%d", i)
+			switch i % 5 {
+			case 3:
+				payload = []byte("as it is")
+			case 4:
+				payload = []byte("no")
+			}
+			info, err := c.Transact(t.Context(), client.Txn{
+				Participants: []client.TxnTask{{Agent: "counts", Payload: payload}, {Agent: "waits", Payload: payload}},
+			})
+			if (err == nil) == (i%5 == 4) {
+				t.Fatalf("transaction %d: %+v, %v", i, info, err)
+			}
+			if _, err := c.Send(t.Context(), "waits", payload); err != nil {
+				t.Fatal(err)
 			}
 		}
-		if !slices.Equal(state.Heard, want) {
-			t.Errorf("%s heard %q", name, state.Heard)
-		}
-		if name == "waits" && state.N != txns || name == "counts" && state.N == 0 {
-			t.Errorf("%s counted to %d", name, state.N)
-		}
-		for v, err := range c.Agent(name).Versions(t.Context()) {
-			if err != nil || v.Schema != "v1" || v.ContentType != agent.JSON.ContentType() {
-				t.Fatalf("version %d of %s, made by transaction %q: schema %q, type %q, %v", v.Number, name, v.Txn, v.Schema, v.ContentType, err)
+		eventually(t, "messages are taken", func() bool { return taken.Load() == txns })
+		for name, stop := range stops {
+			if err := stop(); err != nil {
+				t.Fatal(err)
+			}
+			state, _ := head(t, c, name)
+			var want []string
+			for i := range txns {
+				if i%5 < 3 {
+					want = append(want, fmt.Sprint("t", i))
+				}
+			}
+			if !slices.Equal(state.Heard, want) {
+				t.Errorf("%s heard %q", name, state.Heard)
+			}
+			if name == "waits" && state.N != txns || name == "counts" && state.N == 0 {
+				t.Errorf("%s counted to %d", name, state.N)
+			}
+			for v, err := range c.Agent(name).Versions(t.Context()) {
+				if err != nil || v.Schema != "v1" || v.ContentType != agent.JSON.ContentType() {
+					t.Fatalf("version %d of %s, made by transaction %q: schema %q, type %q, %v", v.Number, name, v.Txn, v.Schema, v.ContentType, err)
+				}
 			}
 		}
-	}
+	})
 }
 
 // Claim: while the store is away an agent does no step that could be lost, and goes on
 // when it is back, from what was saved last.
 func TestRun_Outage(t *testing.T) {
-	long.Medium(t)
-	t.Parallel()
-	cluster := hawsertest.StartCluster(t, 1)
-	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}, RequestTimeout: 2 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	cfg, events := config("a")
-	var steps atomic.Int64
-	stop := start(t, c, cfg, func(_ context.Context, turn *agent.Turn[tally]) error {
-		turn.State.N++
-		steps.Add(1)
-		time.Sleep(10 * time.Millisecond)
-		return nil
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, RequestTimeout: 2 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		cfg, events := config("a")
+		var steps atomic.Int64
+		stop := start(t, c, cfg, func(_ context.Context, turn *agent.Turn[tally]) error {
+			turn.State.N++
+			steps.Add(1)
+			time.Sleep(10 * time.Millisecond)
+			return nil
+		})
+		eventually(t, "it works", func() bool { return len(events.of(agent.Saved)) > 5 })
+		cluster.Kill(0)
+		time.Sleep(3 * time.Second)
+		before := steps.Load()
+		saved := len(events.of(agent.Saved))
+		cluster.Restart(0)
+		eventually(t, "it goes on", func() bool { return len(events.of(agent.Saved)) > saved+5 })
+		if err := stop(); err != nil {
+			t.Fatal(err)
+		}
+		// One step may have been done before the end of the ownership was known, and was
+		// dropped or saved.
+		state, _ := head(t, cluster.Client(), "a")
+		if lost := steps.Load() - int64(state.N); lost < 0 || lost > 2 || before > int64(saved)+2 {
+			t.Errorf("%d steps were done, %d of them before the store was back, of which %d were saved; %d are in the state", steps.Load(), before, saved, state.N)
+		}
 	})
-	eventually(t, "it works", func() bool { return len(events.of(agent.Saved)) > 5 })
-	cluster.Kill(0)
-	time.Sleep(3 * time.Second)
-	before := steps.Load()
-	saved := len(events.of(agent.Saved))
-	cluster.Restart(0)
-	eventually(t, "it goes on", func() bool { return len(events.of(agent.Saved)) > saved+5 })
-	if err := stop(); err != nil {
-		t.Fatal(err)
-	}
-	// One step may have been done before the end of the ownership was known, and was
-	// dropped or saved.
-	state, _ := head(t, cluster.Client(), "a")
-	if lost := steps.Load() - int64(state.N); lost < 0 || lost > 2 || before > int64(saved)+2 {
-		t.Errorf("%d steps were done, %d of them before the store was back, of which %d were saved; %d are in the state", steps.Load(), before, saved, state.N)
-	}
 }
 
 func TestRun_RefusesBadConfigs(t *testing.T) {

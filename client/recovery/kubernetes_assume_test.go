@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: a crash after good work is a crash, a registry that is away is none, and the container
@@ -77,19 +77,21 @@ func TestKubernetes_RedeployAfterShed(t *testing.T) {
 // Claim: an agent that is done gets no replicas, because its deployment would start it again;
 // the API server is asked once a second.
 func TestKubernetes_Done(t *testing.T) {
-	a := &apiServer{pods: podOf("new", "2026-01-01T10:00:00Z", `{"name":"reader","ready":true,"state":{"running":{}}}`)}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	began := time.Now()
-	a.onAsked = func() {
-		if a.asked == 4 {
-			a.pods = podOf("new", "2026-01-01T10:00:00Z", `{"name":"reader","state":{"terminated":{"exitCode":0}}}`)
+	simtest.Run(t, func(t *testing.T) {
+		a := &apiServer{pods: podOf("new", "2026-01-01T10:00:00Z", `{"name":"reader","ready":true,"state":{"running":{}}}`)}
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		began := time.Now()
+		a.onAsked = func() {
+			if a.asked == 4 {
+				a.pods = podOf("new", "2026-01-01T10:00:00Z", `{"name":"reader","state":{"terminated":{"exitCode":0}}}`)
+			}
 		}
-	}
-	if err := Supervise(ctx, Config{Agent: "reader", Client: hawsertest.Start(t), Subject: cluster(t, a), Logger: slog.New(slog.DiscardHandler)}); err != nil {
-		t.Fatal(err)
-	}
-	if did := a.done(); len(did) != 1 || !strings.HasSuffix(did[0], `{"spec":{"replicas":0}}`) || time.Since(began) < 3*time.Second {
-		t.Errorf("after %v and %d questions: did %q", time.Since(began), a.asked, did)
-	}
+		if err := Supervise(ctx, Config{Agent: "reader", Client: simtest.Start(t), Subject: cluster(t, a), Logger: slog.New(slog.DiscardHandler)}); err != nil {
+			t.Fatal(err)
+		}
+		if did := a.done(); len(did) != 1 || !strings.HasSuffix(did[0], `{"spec":{"replicas":0}}`) || time.Since(began) < 3*time.Second {
+			t.Errorf("after %v and %d questions: did %q", time.Since(began), a.asked, did)
+		}
+	})
 }

@@ -9,7 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -18,8 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // apiServer is a fake one: it answers from its texts, and notes what changes things.
@@ -65,10 +63,8 @@ func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func cluster(t *testing.T, a *apiServer) *Kubernetes {
 	t.Helper()
-	server := httptest.NewServer(a)
-	t.Cleanup(server.Close)
 	return &Kubernetes{
-		Server: server.URL, Namespace: "crew", Deployment: "reader", Selector: "app=reader",
+		Server: simtest.Serve(t, a), Namespace: "crew", Deployment: "reader", Selector: "app=reader",
 		Token: func() (string, error) { return "secret\n", nil },
 	}
 }
@@ -171,78 +167,81 @@ func TestKubernetes_Act(t *testing.T) {
 // Claim: a build that crashes is left once, although its pod is there for a while after
 // that; when the one before crashes, too, the deployment goes to an older one, not back.
 func TestKubernetes_RedeploysTheLastGood(t *testing.T) {
-	long.Test(t)
-	const crashes = `{"restartCount":3,"state":{"waiting":{"reason":"CrashLoopBackOff"}},"lastState":{"terminated":{"exitCode":1}}}`
-	a := &apiServer{
-		pods:        podOf("pod-43", "2026-01-01T10:00:00Z", crashes),
-		replicasets: replica(9, "41") + "," + replica(10, "42") + "," + replica(11, "43"),
-	}
-	changed := 0
-	a.onChange = func() { changed = a.asked }
-	a.onAsked = func() {
-		if len(a.did) == 0 || a.asked < changed+2 {
-			return // it takes Kubernetes a while
+	simtest.Run(t, func(t *testing.T) {
+		const crashes = `{"restartCount":3,"state":{"waiting":{"reason":"CrashLoopBackOff"}},"lastState":{"terminated":{"exitCode":1}}}`
+		a := &apiServer{
+			pods:        podOf("pod-43", "2026-01-01T10:00:00Z", crashes),
+			replicasets: replica(9, "41") + "," + replica(10, "42") + "," + replica(11, "43"),
 		}
-		switch len(a.did) {
-		case 1: // the revision that it went to is the newest now, and says what it was
-			again := strings.Replace(replica(12, "42"), `"annotations":{`, `"annotations":{"`+revisionHistory+`":"10",`, 1)
-			a.replicasets = replica(9, "41") + "," + again + "," + replica(11, "43")
-			a.pods = podOf("pod-42", "2026-01-01T11:00:00Z", crashes)
-		case 2:
-			a.pods = podOf("pod-41", "2026-01-01T12:00:00Z", `{"ready":true,"state":{"running":{}}}`)
+		changed := 0
+		a.onChange = func() { changed = a.asked }
+		a.onAsked = func() {
+			if len(a.did) == 0 || a.asked < changed+2 {
+				return // it takes Kubernetes a while
+			}
+			switch len(a.did) {
+			case 1: // the revision that it went to is the newest now, and says what it was
+				again := strings.Replace(replica(12, "42"), `"annotations":{`, `"annotations":{"`+revisionHistory+`":"10",`, 1)
+				a.replicasets = replica(9, "41") + "," + again + "," + replica(11, "43")
+				a.pods = podOf("pod-42", "2026-01-01T11:00:00Z", crashes)
+			case 2:
+				a.pods = podOf("pod-41", "2026-01-01T12:00:00Z", `{"ready":true,"state":{"running":{}}}`)
+			}
 		}
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	outcomes := []string{}
-	err := Supervise(ctx, Config{
-		Agent: "reader", Client: hawsertest.Start(t), Subject: cluster(t, a), Pause: time.Millisecond, VerifyWithin: 8 * time.Second, Logger: slog.New(slog.DiscardHandler),
-		OnDecision: func(d agent.Decision) {
-			if d.Outcome != "" {
-				outcomes = append(outcomes, d.Outcome)
-			}
-			if len(outcomes) == 2 {
-				cancel()
-			}
-		},
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		outcomes := []string{}
+		err := Supervise(ctx, Config{
+			Agent: "reader", Client: simtest.Start(t), Subject: cluster(t, a), Pause: time.Millisecond, VerifyWithin: 8 * time.Second, Logger: slog.New(slog.DiscardHandler),
+			OnDecision: func(d agent.Decision) {
+				if d.Outcome != "" {
+					outcomes = append(outcomes, d.Outcome)
+				}
+				if len(outcomes) == 2 {
+					cancel()
+				}
+			},
+		})
+		if err != nil {
+			t.Error(err)
+		}
+		if did := a.done(); len(did) != 2 || !strings.Contains(did[0], `"image":"42"`) || !strings.Contains(did[1], `"image":"41"`) {
+			t.Errorf("did %q", did)
+		}
+		if len(outcomes) != 2 || !strings.HasPrefix(outcomes[0], "failed: failed deployment") || !strings.HasPrefix(outcomes[1], "not known: it runs") {
+			t.Errorf("outcomes %q", outcomes)
+		}
 	})
-	if err != nil {
-		t.Error(err)
-	}
-	if did := a.done(); len(did) != 2 || !strings.Contains(did[0], `"image":"42"`) || !strings.Contains(did[1], `"image":"41"`) {
-		t.Errorf("did %q", did)
-	}
-	if len(outcomes) != 2 || !strings.HasPrefix(outcomes[0], "failed: failed deployment") || !strings.HasPrefix(outcomes[1], "not known: it runs") {
-		t.Errorf("outcomes %q", outcomes)
-	}
 }
 
 // Claim: an agent that hangs in its pod is found, by what the store says of the instance
 // that is named after the pod.
 func TestKubernetes_Stuck(t *testing.T) {
-	store := hawsertest.StartCluster(t, 1)
-	inPod, err := client.Dial(client.Config{Endpoints: []string{store.Endpoint(0)}, Instance: "pod-1-77-abc"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = inPod.Close() }()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	var running sync.WaitGroup
-	defer running.Wait()
-	running.Go(func() {
-		cfg := agent.Config[int]{Name: "reader", Grace: time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
-		_ = agent.Run(ctx, inPod, cfg, func(ctx context.Context, _ *agent.Turn[int]) error {
-			<-ctx.Done()
-			return ctx.Err()
+	simtest.Run(t, func(t *testing.T) {
+		store := simtest.StartCluster(t, 1, simtest.InMemory)
+		inPod, err := simtest.Client(client.Config{Endpoints: []string{store.Endpoint(0)}, Instance: "pod-1-77-abc"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = inPod.Close() }()
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		var running sync.WaitGroup
+		defer running.Wait()
+		running.Go(func() {
+			cfg := agent.Config[int]{Name: "reader", Grace: time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
+			_ = agent.Run(ctx, inPod, cfg, func(ctx context.Context, _ *agent.Turn[int]) error {
+				<-ctx.Done()
+				return ctx.Err()
+			})
 		})
+		a := &apiServer{pods: podOf("pod-1", "2026-01-01T10:00:00Z", `{"ready":true,"state":{"running":{}}}`)}
+		err = Supervise(ctx, Config{
+			Agent: "reader", Client: store.Client(), Subject: cluster(t, a), Limits: Limits{IdleAfter: time.Second}, Logger: slog.New(slog.DiscardHandler),
+			OnDecision: func(agent.Decision) { cancel() },
+		})
+		if did := a.done(); err != nil || len(did) != 1 || !strings.HasPrefix(did[0], "DELETE") {
+			t.Errorf("did %q, %v", did, err)
+		}
 	})
-	a := &apiServer{pods: podOf("pod-1", "2026-01-01T10:00:00Z", `{"ready":true,"state":{"running":{}}}`)}
-	err = Supervise(ctx, Config{
-		Agent: "reader", Client: store.Client(), Subject: cluster(t, a), Limits: Limits{IdleAfter: time.Second}, Logger: slog.New(slog.DiscardHandler),
-		OnDecision: func(agent.Decision) { cancel() },
-	})
-	if did := a.done(); err != nil || len(did) != 1 || !strings.HasPrefix(did[0], "DELETE") {
-		t.Errorf("did %q, %v", did, err)
-	}
 }

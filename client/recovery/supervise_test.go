@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // patient is a subject that becomes well after some actions.
@@ -112,100 +112,106 @@ func supervise(t *testing.T, c *client.Client, name string, p *patient) (stop fu
 // the evidence; after some attempts in vain the agent is in quarantine, where a run
 // leaves it alone until it is released.
 func TestSupervise(t *testing.T) {
-	c := hawsertest.Start(t)
-	healed := &patient{is: crashed(2), healsAt: 2}
-	stop, decisions := supervise(t, c, "healed", healed)
-	deadline := time.Now().Add(30 * time.Second)
-	for len(decisions()) < 4 && time.Now().Before(deadline) {
-		time.Sleep(10 * time.Millisecond)
-	}
-	if got := healed.actions(); !slices.Equal(got, []recovery.Action{recovery.Restart, recovery.Restart}) {
-		t.Errorf("actions %v", got)
-	}
-	if d := decisions(); len(d) != 4 || d[1].Outcome == "recovered" || d[3].Outcome != "recovered" || d[3].Attempt != 2 || d[3].Failure != "crash" {
-		t.Errorf("decisions %+v", d)
-	}
-	records, err := agent.Records(t.Context(), c, "healed", 10)
-	for len(records) < 4 && err == nil && time.Now().Before(deadline) { // the last one may be on its way
-		records, err = agent.Records(t.Context(), c, "healed", 10)
-	}
-	if err != nil || len(records) != 4 || records[0].Last.Outcome != "recovered" || records[0].Quarantined {
-		t.Errorf("records %+v, %v", records, err)
-	}
-	if err := stop(); err != nil {
-		t.Error(err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		healed := &patient{is: crashed(2), healsAt: 2}
+		stop, decisions := supervise(t, c, "healed", healed)
+		deadline := time.Now().Add(30 * time.Second)
+		for len(decisions()) < 4 && time.Now().Before(deadline) {
+			time.Sleep(10 * time.Millisecond)
+		}
+		if got := healed.actions(); !slices.Equal(got, []recovery.Action{recovery.Restart, recovery.Restart}) {
+			t.Errorf("actions %v", got)
+		}
+		if d := decisions(); len(d) != 4 || d[1].Outcome == "recovered" || d[3].Outcome != "recovered" || d[3].Attempt != 2 || d[3].Failure != "crash" {
+			t.Errorf("decisions %+v", d)
+		}
+		records, err := agent.Records(t.Context(), c, "healed", 10)
+		for len(records) < 4 && err == nil && time.Now().Before(deadline) { // the last one may be on its way
+			records, err = agent.Records(t.Context(), c, "healed", 10)
+		}
+		if err != nil || len(records) != 4 || records[0].Last.Outcome != "recovered" || records[0].Quarantined {
+			t.Errorf("records %+v, %v", records, err)
+		}
+		if err := stop(); err != nil {
+			t.Error(err)
+		}
 
-	hopeless := &patient{is: crashed(1), ends: true}
-	stop, _ = supervise(t, c, "hopeless", hopeless)
-	err = stop()
-	var quarantined *agent.QuarantinedError
-	if !errors.As(err, &quarantined) {
-		t.Fatalf("ended with %v", err)
-	}
-	if got := hopeless.actions(); !slices.Equal(got, []recovery.Action{recovery.Restart, recovery.Restart, recovery.Restart, recovery.Stop}) {
-		t.Errorf("actions %v", got)
-	}
-	cfg := agent.Config[int]{Name: "hopeless", Logger: slog.New(slog.DiscardHandler)}
-	step := func(context.Context, *agent.Turn[int]) error { return agent.Done }
-	if err := agent.Run(t.Context(), c, cfg, step); !errors.As(err, &quarantined) {
-		t.Errorf("run in quarantine: %v", err)
-	}
-	if err := agent.Unquarantine(t.Context(), c, "hopeless", "me", "it is mended"); err != nil {
-		t.Fatal(err)
-	}
-	if err := agent.Run(t.Context(), c, cfg, step); err != nil {
-		t.Errorf("run after the release: %v", err)
-	}
-	if err := agent.Unquarantine(t.Context(), c, "hopeless", "me", "again"); err == nil {
-		t.Error("released twice")
-	}
+		hopeless := &patient{is: crashed(1), ends: true}
+		stop, _ = supervise(t, c, "hopeless", hopeless)
+		err = stop()
+		var quarantined *agent.QuarantinedError
+		if !errors.As(err, &quarantined) {
+			t.Fatalf("ended with %v", err)
+		}
+		if got := hopeless.actions(); !slices.Equal(got, []recovery.Action{recovery.Restart, recovery.Restart, recovery.Restart, recovery.Stop}) {
+			t.Errorf("actions %v", got)
+		}
+		cfg := agent.Config[int]{Name: "hopeless", Logger: slog.New(slog.DiscardHandler)}
+		step := func(context.Context, *agent.Turn[int]) error { return agent.Done }
+		if err := agent.Run(t.Context(), c, cfg, step); !errors.As(err, &quarantined) {
+			t.Errorf("run in quarantine: %v", err)
+		}
+		if err := agent.Unquarantine(t.Context(), c, "hopeless", "me", "it is mended"); err != nil {
+			t.Fatal(err)
+		}
+		if err := agent.Run(t.Context(), c, cfg, step); err != nil {
+			t.Errorf("run after the release: %v", err)
+		}
+		if err := agent.Unquarantine(t.Context(), c, "hopeless", "me", "again"); err == nil {
+			t.Error("released twice")
+		}
+	})
 }
 
 // Claim: an agent that shows a sign of life is not killed; one that is done is left.
 func TestSupervise_Vetoes(t *testing.T) {
-	c := hawsertest.Start(t)
-	alive := &patient{is: recovery.Evidence{Ready: true, Idle: time.Minute}, vetoes: true}
-	stop, decisions := supervise(t, c, "alive", alive)
-	for end := time.Now().Add(30 * time.Second); len(decisions()) == 0 && time.Now().Before(end); {
-		time.Sleep(time.Millisecond)
-	}
-	if err := stop(); err != nil {
-		t.Error(err)
-	}
-	if d := decisions(); len(alive.actions()) != 0 || len(d) != 1 || d[0].Action != "none" {
-		t.Errorf("actions %v, decisions %+v", alive.actions(), d)
-	}
-	done := &patient{is: crashed(0)}
-	stop, _ = supervise(t, c, "done", done)
-	if err := stop(); err != nil || len(done.actions()) != 0 {
-		t.Errorf("actions %v, %v", done.actions(), err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		alive := &patient{is: recovery.Evidence{Ready: true, Idle: time.Minute}, vetoes: true}
+		stop, decisions := supervise(t, c, "alive", alive)
+		for end := time.Now().Add(30 * time.Second); len(decisions()) == 0 && time.Now().Before(end); {
+			time.Sleep(time.Millisecond)
+		}
+		if err := stop(); err != nil {
+			t.Error(err)
+		}
+		if d := decisions(); len(alive.actions()) != 0 || len(d) != 1 || d[0].Action != "none" {
+			t.Errorf("actions %v, decisions %+v", alive.actions(), d)
+		}
+		done := &patient{is: crashed(0)}
+		stop, _ = supervise(t, c, "done", done)
+		if err := stop(); err != nil || len(done.actions()) != 0 {
+			t.Errorf("actions %v, %v", done.actions(), err)
+		}
+	})
 }
 
 // Claim: an agent that somebody has put into quarantine while it ran is not started again
 // when it crashes, and stays in there for the same reason.
 func TestSupervise_KeepsQuarantine(t *testing.T) {
-	c := hawsertest.Start(t)
-	p := &patient{is: recovery.Evidence{Ready: true, Well: true}, ends: true}
-	stop, _ := supervise(t, c, "a", p)
-	if err := agent.Quarantine(t.Context(), c, "a", "me", "spends too much"); err != nil {
-		t.Fatal(err)
-	}
-	p.mu.Lock()
-	p.is = crashed(1)
-	p.mu.Unlock()
-	var quarantined *agent.QuarantinedError
-	if err := stop(); !errors.As(err, &quarantined) || quarantined.Record.Reason != "spends too much" {
-		t.Errorf("ended with %v", err)
-	}
-	if got := p.actions(); !slices.Equal(got, []recovery.Action{recovery.Stop}) {
-		t.Errorf("actions %v", got)
-	}
-	r, err := agent.ReadRecord(t.Context(), c, "a")
-	if err != nil || !r.Quarantined || r.Reason != "spends too much" || r.Last.Failure != "crash" {
-		t.Errorf("record %+v, %v", r, err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		p := &patient{is: recovery.Evidence{Ready: true, Well: true}, ends: true}
+		stop, _ := supervise(t, c, "a", p)
+		if err := agent.Quarantine(t.Context(), c, "a", "me", "spends too much"); err != nil {
+			t.Fatal(err)
+		}
+		p.mu.Lock()
+		p.is = crashed(1)
+		p.mu.Unlock()
+		var quarantined *agent.QuarantinedError
+		if err := stop(); !errors.As(err, &quarantined) || quarantined.Record.Reason != "spends too much" {
+			t.Errorf("ended with %v", err)
+		}
+		if got := p.actions(); !slices.Equal(got, []recovery.Action{recovery.Stop}) {
+			t.Errorf("actions %v", got)
+		}
+		r, err := agent.ReadRecord(t.Context(), c, "a")
+		if err != nil || !r.Quarantined || r.Reason != "spends too much" || r.Last.Failure != "crash" {
+			t.Errorf("record %+v, %v", r, err)
+		}
+	})
 }
 
 // Claim: a decision about an agent leaves the quarantine alone that somebody has put it
@@ -233,78 +239,83 @@ func TestSupervise_QuarantinedMeanwhile(t *testing.T) {
 // Claim: nobody is put into quarantine for an outage of others, and what has crashed after it
 // has all its attempts.
 func TestSupervise_Outage(t *testing.T) {
-	long.Medium(t)
-	c := hawsertest.Start(t)
-	p := &patient{is: crashed(recovery.ExitOutage), healsAt: 6}
-	stop, decisions := supervise(t, c, "a", p)
-	deadline := time.Now().Add(30 * time.Second)
-	for len(p.actions()) < 6 && time.Now().Before(deadline) {
-		time.Sleep(10 * time.Millisecond)
-	}
-	if err := stop(); err != nil {
-		t.Error(err)
-	}
-	if d := decisions(); len(p.actions()) != 6 || d[0].Failure != "outage of others" || d[0].Action != "restart" {
-		t.Errorf("actions %v, decisions %+v", p.actions(), d)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.Start(t)
+		p := &patient{is: crashed(recovery.ExitOutage), healsAt: 6}
+		stop, decisions := supervise(t, c, "a", p)
+		deadline := time.Now().Add(30 * time.Second)
+		for len(p.actions()) < 6 && time.Now().Before(deadline) {
+			time.Sleep(10 * time.Millisecond)
+		}
+		if err := stop(); err != nil {
+			t.Error(err)
+		}
+		if d := decisions(); len(p.actions()) != 6 || d[0].Failure != "outage of others" || d[0].Action != "restart" {
+			t.Errorf("actions %v, decisions %+v", p.actions(), d)
+		}
+	})
 }
 
 // Claim: a process that stays when its agent is done, so that nobody starts it again, is not
 // stuck.
 func TestSupervise_StaysWhenDone(t *testing.T) {
-	cluster := hawsertest.StartCluster(t, 1)
-	c, err := client.Dial(client.Config{Endpoints: []string{cluster.Endpoint(0)}, Instance: "pod-1"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = c.Close() }()
-	cfg := agent.Config[int]{Name: "a", Logger: slog.New(slog.DiscardHandler)}
-	if err := agent.Run(t.Context(), c, cfg, func(context.Context, *agent.Turn[int]) error { return agent.Done }); err != nil {
-		t.Fatal(err)
-	}
-	p := &patient{is: recovery.Evidence{Instance: "pod-1", Ready: true}}
-	err = recovery.Supervise(t.Context(), recovery.Config{Agent: "a", Client: cluster.Client(), Subject: p, Limits: recovery.Limits{IdleAfter: time.Second}, Logger: cfg.Logger})
-	if err != nil || len(p.actions()) != 0 {
-		t.Errorf("actions %v, %v", p.actions(), err)
-	}
+	simtest.Run(t, func(t *testing.T) {
+		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
+		c, err := simtest.Client(client.Config{Endpoints: []string{cluster.Endpoint(0)}, Instance: "pod-1"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = c.Close() }()
+		cfg := agent.Config[int]{Name: "a", Logger: slog.New(slog.DiscardHandler)}
+		if err := agent.Run(t.Context(), c, cfg, func(context.Context, *agent.Turn[int]) error { return agent.Done }); err != nil {
+			t.Fatal(err)
+		}
+		p := &patient{is: recovery.Evidence{Instance: "pod-1", Ready: true}}
+		err = recovery.Supervise(t.Context(), recovery.Config{Agent: "a", Client: cluster.Client(), Subject: p, Limits: recovery.Limits{IdleAfter: time.Second}, Logger: cfg.Logger})
+		if err != nil || len(p.actions()) != 0 {
+			t.Errorf("actions %v, %v", p.actions(), err)
+		}
+	})
 }
 
 // Claim: an action that cannot begin because somebody else is away is no attempt: nobody is put
 // into quarantine for that.
 func TestSupervise_ActsWhenItCan(t *testing.T) {
-	var acts atomic.Int32
-	decided := make(chan agent.Decision, 100)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	err := recovery.Supervise(ctx, recovery.Config{
-		Agent: "a", Client: hawsertest.Start(t), Attempts: 2, Pause: time.Millisecond, Logger: slog.New(slog.DiscardHandler),
-		Subject: recovery.Custom{
-			Look: func(context.Context) (recovery.Evidence, error) {
-				if acts.Load() > 5 {
-					return recovery.Evidence{Ready: true, Well: true}, nil
-				}
-				return crashed(1), nil
+	simtest.Run(t, func(t *testing.T) {
+		var acts atomic.Int32
+		decided := make(chan agent.Decision, 100)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		err := recovery.Supervise(ctx, recovery.Config{
+			Agent: "a", Client: simtest.Start(t), Attempts: 2, Pause: time.Millisecond, Logger: slog.New(slog.DiscardHandler),
+			Subject: recovery.Custom{
+				Look: func(context.Context) (recovery.Evidence, error) {
+					if acts.Load() > 5 {
+						return recovery.Evidence{Ready: true, Well: true}, nil
+					}
+					return crashed(1), nil
+				},
+				Do: func(context.Context, recovery.Action, agent.Decision) error {
+					if acts.Add(1) <= 5 {
+						return fmt.Errorf("ask whoever runs it: %w", syscall.ECONNREFUSED)
+					}
+					return nil
+				},
 			},
-			Do: func(context.Context, recovery.Action, agent.Decision) error {
-				if acts.Add(1) <= 5 {
-					return fmt.Errorf("ask whoever runs it: %w", syscall.ECONNREFUSED)
+			OnDecision: func(d agent.Decision) {
+				if decided <- d; d.Outcome == "recovered" {
+					cancel()
 				}
-				return nil
 			},
-		},
-		OnDecision: func(d agent.Decision) {
-			if decided <- d; d.Outcome == "recovered" {
-				cancel()
-			}
-		},
-	})
-	if err != nil || acts.Load() != 6 {
-		t.Errorf("%d actions, %v", acts.Load(), err)
-	}
-	close(decided)
-	for d := range decided {
-		if d.Attempt != 1 || d.Action != "restart" {
-			t.Errorf("decided %v", d)
+		})
+		if err != nil || acts.Load() != 6 {
+			t.Errorf("%d actions, %v", acts.Load(), err)
 		}
-	}
+		close(decided)
+		for d := range decided {
+			if d.Attempt != 1 || d.Action != "restart" {
+				t.Errorf("decided %v", d)
+			}
+		}
+	})
 }

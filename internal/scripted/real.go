@@ -22,7 +22,6 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/simdisk"
 	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/wire"
 )
@@ -30,11 +29,8 @@ import (
 // startReal starts the real node, and returns a connection to it and the id of its cluster.
 func startReal(t testing.TB) (*grpc.ClientConn, wire.ClusterID) {
 	t.Helper()
-	running := simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
-		cfg.Tuning.FS = simdisk.New(0).FS()
+	running := simtest.StartCluster(t, 1, simtest.InMemory, func(cfg *cluster.Config) {
 		cfg.Tuning.Raft = consensus.Timeouts{Heartbeat: 100 * time.Millisecond, Lease: 100 * time.Millisecond}
-		cfg.Tuning.Retention.SegmentBytes = 1 << 20
-		cfg.Tuning.CacheBytes, cfg.Tuning.MemTableBytes = 4<<20, 4<<20
 	})
 	conn, err := grpc.NewClient("passthrough:real", grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return running.Node(0).DialClient(ctx) }))

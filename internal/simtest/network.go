@@ -6,6 +6,8 @@ package simtest
 import (
 	"context"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -14,12 +16,13 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simdisk"
 )
 
-// Start is hawsertest.Start on the network of the bubble.
+// Start is hawsertest.Start on the network of the bubble, with [InMemory].
 func Start(t testing.TB) *client.Client {
 	t.Helper()
-	return StartCluster(t, 1).Client()
+	return StartCluster(t, 1, InMemory).Client()
 }
 
 // StartCluster is hawsertest.StartCluster on the network of the bubble.
@@ -32,6 +35,14 @@ func StartCluster(t testing.TB, n int, options ...hawsertest.Option) *hawsertest
 func PrepareCluster(t testing.TB, n int, options ...hawsertest.Option) *hawsertest.Cluster {
 	t.Helper()
 	return hawsertest.PrepareCluster(t, n, append(options, simulate)...)
+}
+
+// InMemory is an option that gives each node a simulated disk and small caches. Such a node starts
+// faster and waits for no fsync. The test cannot reach its files, nor wipe them.
+func InMemory(cfg *cluster.Config) {
+	cfg.Tuning.FS = simdisk.New(0).FS()
+	cfg.Tuning.Retention.SegmentBytes = 1 << 20
+	cfg.Tuning.CacheBytes, cfg.Tuning.MemTableBytes = 4<<20, 4<<20
 }
 
 func simulate(cfg *cluster.Config) {
@@ -56,10 +67,31 @@ func withDialer(options []grpc.DialOption) []grpc.DialOption {
 	if loopback.Load() == nil {
 		return options
 	}
-	dialer := grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return dial(ctx, "tcp", address) })
+	dialer := grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return DialContext(ctx, "tcp", address) })
 	return append([]grpc.DialOption{dialer}, options...)
 }
 
-func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return loopback.Load().DialContext(ctx, network, address)
+// DialContext is that of net.Dialer, on the network of the bubble.
+func DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if host := loopback.Load(); host != nil {
+		return host.DialContext(ctx, network, address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+// Serve serves HTTP on the network of the bubble until the test ends, and returns the server's URL.
+func Serve(t testing.TB, handler http.Handler) string {
+	t.Helper()
+	listen := new(net.ListenConfig).Listen
+	if host := loopback.Load(); host != nil {
+		listen = host.Listen
+	}
+	l, err := listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &httptest.Server{Listener: l, Config: &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}}
+	server.Start()
+	t.Cleanup(server.Close)
+	return server.URL
 }

@@ -12,7 +12,7 @@
 //	}
 //
 // Virtual time stands still while a goroutine waits for a real socket, a process or a mutex. So a
-// test reaches its nodes through [Client], [Conn] or http.DefaultClient, and holds no mutex while it
+// test reaches its nodes through [Client], [Conn], [DialContext] or http.DefaultClient, and holds no mutex while it
 // sleeps. Outside a bubble every function of this package uses the machine's network.
 package simtest
 
@@ -42,7 +42,7 @@ func Run(t *testing.T, f func(t *testing.T)) {
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}
 	machine := http.DefaultClient.Transport
-	http.DefaultClient.Transport = &http.Transport{DialContext: dial, DisableKeepAlives: true, DisableCompression: true}
+	http.DefaultClient.Transport = &http.Transport{DialContext: DialContext, DisableKeepAlives: true, DisableCompression: true}
 	virtual.Time = true
 	defer func() {
 		http.DefaultClient.Transport = machine
