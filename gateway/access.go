@@ -102,11 +102,7 @@ type explainRequest struct {
 }
 
 func (s *Server) explain(ctx context.Context, in *explainRequest) (*view.Explanation, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
-	x, err := c.Access().Explain(ctx, in.Identity, in.Action, in.Name)
+	x, err := in.client.Access().Explain(ctx, in.Identity, in.Action, in.Name)
 	return new(view.OfExplanation(x)), err
 }
 

@@ -4,6 +4,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -15,24 +16,39 @@ import (
 // space names a namespace.
 type space struct {
 	Namespace string `query:"namespace" doc:"the agents' namespace; default: default"`
+	// client works in the namespace, as the caller's instance. open sets it before the route runs.
+	client *client.Client
+}
+
+// open implements opener.
+func (in *space) open(s *Server, instance string) (err error) {
+	in.client, err = s.client.As(in.Namespace, instance)
+	return err
 }
 
 // named names an agent.
 type named struct {
 	space
 	Name string `path:"name" doc:"the agent's name; its segments are percent-encoded, the slashes between them are not"`
+	id   hawser.AgentID
 }
 
-// handle returns a new handle for the agent, which saves under an instance.
-func (n named) handle(s *Server, instance string) (*client.Agent, error) {
-	c, err := s.client.As(n.Namespace, instance)
-	if err != nil {
-		return nil, err
+// open implements opener. It also checks the name.
+func (in *named) open(s *Server, instance string) (err error) {
+	if err = in.space.open(s, instance); err == nil {
+		in.id, err = hawser.NewAgentID(in.Namespace, in.Name)
 	}
-	if _, err := hawser.NewAgentID(c.Namespace(), n.Name); err != nil {
-		return nil, err
-	}
-	return c.Agent(n.Name), nil
+	return err
+}
+
+// agent returns a new handle for the agent.
+func (in *named) agent() *client.Agent { return in.client.Agent(in.Name) }
+
+// openRef opens an agent that a body names. The agent is in the request's namespace, unless ref names another.
+func (in *space) openRef(s *Server, ref view.Ref, instance string) (named, error) {
+	n := named{space: space{Namespace: cmp.Or(ref.Namespace, in.Namespace)}, Name: ref.Agent}
+	err := n.open(s, instance)
+	return n, err
 }
 
 // reading is how fresh an answer is.
@@ -53,14 +69,14 @@ func (p paged) size() int {
 	return int(min(p.Limit, hawser.MaxPage))
 }
 
-// collect returns one page of a list and where the next begins, "" for nowhere.
-func collect[T, V any](items func(yield func(T, error) bool), view func(T) V) ([]V, error) {
+// collect returns the views of all items, up to the first error.
+func collect[T, V any](items func(yield func(T, error) bool), of func(T) V) ([]V, error) {
 	views := []V{}
 	for item, err := range items {
 		if err != nil {
 			return nil, err
 		}
-		views = append(views, view(item))
+		views = append(views, of(item))
 	}
 	return views, nil
 }
@@ -80,10 +96,6 @@ type agentsAnswer struct {
 }
 
 func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
 	if in.Detail {
 		in.Limit = min(uint64(in.size()), hawser.DefaultPage)
 	}
@@ -94,7 +106,7 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 	}
 	for looked := 0; looked < mostLooked; looked += together {
 		before, found := out.Next, []listedAgent{}
-		for a, err := range c.Agents(ctx, in.Prefix, in.listOptions(paged{Limit: uint64(together)}, &out.Next)...) {
+		for a, err := range in.client.Agents(ctx, in.Prefix, in.listOptions(paged{Limit: uint64(together)}, &out.Next)...) {
 			if err != nil {
 				return nil, err
 			}
@@ -118,9 +130,9 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 		}
 	}
 	if in.Detail {
-		err = s.detail(ctx, c, out.Agents)
+		return out, s.detail(ctx, in.client, out.Agents)
 	}
-	return out, err
+	return out, nil
 }
 
 func (r reading) listOptions(p paged, next *string) []client.ListOption {
@@ -145,14 +157,11 @@ type versionsAnswer struct {
 }
 
 func (s *Server) versions(ctx context.Context, in *versionsRequest) (*versionsAnswer, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
 	out := &versionsAnswer{Versions: []view.Version{}, Next: in.Page}
 	options := append(in.listOptions(in.paged, &out.Next), in.Labels.options()...)
 	options = append(options, client.Before(in.Before))
-	out.Versions, err = collect(a.Versions(ctx, options...), view.OfVersion)
+	var err error
+	out.Versions, err = collect(in.agent().Versions(ctx, options...), view.OfVersion)
 	return out, err
 }
 
@@ -167,15 +176,8 @@ type showAnswer struct {
 }
 
 func (s *Server) show(ctx context.Context, in *showRequest) (*showAnswer, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
-	found, err := a.Show(ctx, in.Consistency.options()...)
-	if err != nil {
-		return nil, err
-	}
-	return &showAnswer{view.OfAgent(found), seen{s.client.Generation(), found.Head}}, nil
+	found, err := in.agent().Show(ctx, in.Consistency.options()...)
+	return &showAnswer{view.OfAgent(found), seen{s.client.Generation(), found.Head}}, err
 }
 
 type removeRequest struct {
@@ -189,14 +191,11 @@ type removeAnswer struct {
 }
 
 func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
+	a := in.agent()
 	if _, isOne := in.Match.one(); in.Key != nil && !isOne {
 		return nil, invalid("Idempotency-Key", "a delete with a key needs If-Match with one version: otherwise a retry could delete an agent that was created in between")
 	}
-	err = in.perform(ctx, s, hawser.RequestDelete, a, func(options []client.WriteOption) error {
+	err := in.perform(ctx, s, hawser.RequestDelete, a, func(options []client.WriteOption) error {
 		deletes := make([]client.DeleteOption, len(options))
 		for i, o := range options {
 			deletes[i] = o
@@ -206,22 +205,12 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 		}
 		return a.Delete(ctx, deletes...)
 	})
-	if err != nil {
-		return nil, err
-	}
-	return &removeAnswer{seenBy(a)}, nil
+	return &removeAnswer{seenBy(a)}, err
 }
 
 func (s *Server) undelete(ctx context.Context, in *named) (*view.Version, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
-	v, err := a.Undelete(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return new(view.OfVersion(v)), nil
+	v, err := in.agent().Undelete(ctx)
+	return new(view.OfVersion(v)), err
 }
 
 func invalid(what, why string) error {

@@ -38,15 +38,11 @@ type metricVerdict struct {
 }
 
 func (s *Server) observeMetrics(ctx context.Context, in *observeRequest) (*metricVerdict, error) {
-	agent, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
 	set := make(map[string]float64, len(in.Body.Metrics))
 	for name, value := range in.Body.Metrics {
 		set[name] = float64(value)
 	}
-	verdicts, err := agent.ObserveMetrics(ctx, set)
+	verdicts, err := in.agent().ObserveMetrics(ctx, set)
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,6 @@ type answerRequest struct {
 
 // answer answers a question that waits for a person.
 func (s *Server) answer(ctx context.Context, in *answerRequest) (*nothing, error) {
-	c, err := s.client.As(in.Namespace, in.Instance)
 	named := 0
 	for _, isNamed := range []bool{in.Reply.Message != 0, in.Reply.Question != "", in.Reply.Version != 0} {
 		if isNamed {
@@ -38,8 +37,6 @@ func (s *Server) answer(ctx context.Context, in *answerRequest) (*nothing, error
 		}
 	}
 	switch {
-	case err != nil:
-		return nil, err
 	case len(in.Reply.Answer) == 0:
 		return nil, invalid("answer", "is missing")
 	case named != 1:
@@ -47,16 +44,16 @@ func (s *Server) answer(ctx context.Context, in *answerRequest) (*nothing, error
 	case in.Reply.Version != 0 && string(in.Reply.Answer) == "null":
 		return nil, invalid("answer", "is null, which LangGraph takes for none")
 	case in.Reply.Version != 0:
-		return nil, answerThread(ctx, c, in.Name, in.Reply.Version, in.Reply.Answer)
+		return nil, answerThread(ctx, in.client, in.Name, in.Reply.Version, in.Reply.Answer)
 	case in.Reply.Question != "":
-		return nil, answerRun(ctx, c, in.Name, in.Reply.Question, in.Reply.Answer)
+		return nil, answerRun(ctx, in.client, in.Name, in.Reply.Question, in.Reply.Answer)
 	}
 	payload := []byte(in.Reply.Answer)
 	var text string
 	if json.Unmarshal(payload, &text) == nil {
 		payload = []byte(text)
 	}
-	return nil, runner.Answer(ctx, c, in.Name, in.Reply.Message, payload)
+	return nil, runner.Answer(ctx, in.client, in.Name, in.Reply.Message, payload)
 }
 
 // answerRun records an answer in the state of a durable run, as hawserdb.durable does, and has a worker

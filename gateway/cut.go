@@ -10,8 +10,13 @@ import (
 	"github.com/hawserdb/hawser/internal/view"
 )
 
+type cutName struct {
+	space
+	Name string `path:"name" doc:"the name of the cut; its segments are percent-encoded, the slashes between them are not"`
+}
+
 type cutRequest struct {
-	named
+	cutName
 	Of struct {
 		Agents []string `json:"agents,omitempty" exact:"true" doc:"up to 250"`
 		Prefix *string  `json:"prefix,omitempty" exact:"true" doc:"in their place: all agents below it"`
@@ -21,33 +26,21 @@ type cutRequest struct {
 
 // makeCut notes which versions are the newest now. A cut that is there stays as it is.
 func (s *Server) makeCut(ctx context.Context, in *cutRequest) (*view.Cut, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
 	options := []client.CutOption{client.CutAgents(in.Of.Agents...), client.CutLabel(in.Of.Label)}
 	if in.Of.Prefix != nil {
 		options = append(options, client.CutPrefix(*in.Of.Prefix))
 	}
-	made, err := c.Cut(ctx, in.Name, options...)
+	made, err := in.client.Cut(ctx, in.Name, options...)
 	return new(view.OfCut(made)), err
 }
 
-func (s *Server) showCut(ctx context.Context, in *named) (*view.Cut, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
-	found, err := c.ShowCut(ctx, in.Name)
+func (s *Server) showCut(ctx context.Context, in *cutName) (*view.Cut, error) {
+	found, err := in.client.ShowCut(ctx, in.Name)
 	return new(view.OfCut(found)), err
 }
 
-func (s *Server) deleteCut(ctx context.Context, in *named) (*nothing, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
-	return nil, c.DeleteCut(ctx, in.Name)
+func (s *Server) deleteCut(ctx context.Context, in *cutName) (*nothing, error) {
+	return nil, in.client.DeleteCut(ctx, in.Name)
 }
 
 type listRequest struct {
@@ -62,17 +55,13 @@ type cutsAnswer struct {
 }
 
 func (s *Server) cuts(ctx context.Context, in *listRequest) (*cutsAnswer, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
 	next := in.Page
-	found, err := collect(c.Cuts(ctx, in.listOptions(in.paged, &next)...), view.OfCut)
+	found, err := collect(in.client.Cuts(ctx, in.listOptions(in.paged, &next)...), view.OfCut)
 	return &cutsAnswer{found, next}, err
 }
 
 type rollbackToRequest struct {
-	named
+	cutName
 	Instance string `header:"Hawser-Instance" doc:"who does it"`
 	How      struct {
 		DryRun   bool   `json:"dry_run,omitempty" doc:"only say what would happen"`
@@ -82,10 +71,6 @@ type rollbackToRequest struct {
 }
 
 func (s *Server) rollbackTo(ctx context.Context, in *rollbackToRequest) (*view.RollbackReport, error) {
-	c, err := s.client.As(in.Namespace, in.Instance)
-	if err != nil {
-		return nil, err
-	}
 	options := []client.RollbackOption{client.BecauseOf(in.How.Reason)}
 	if in.How.DryRun {
 		options = append(options, client.DryRun())
@@ -93,6 +78,6 @@ func (s *Server) rollbackTo(ctx context.Context, in *rollbackToRequest) (*view.R
 	if in.How.LeaveOut {
 		options = append(options, client.LeaveOut())
 	}
-	r, err := c.RollbackTo(ctx, in.Name, options...)
+	r, err := in.client.RollbackTo(ctx, in.Name, options...)
 	return new(view.OfRollbackReport(r)), err
 }

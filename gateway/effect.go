@@ -51,15 +51,11 @@ type beginAnswer struct {
 }
 
 func (s *Server) beginEffect(ctx context.Context, in *beginRequest) (*beginAnswer, error) {
-	a, err := in.handle(s, in.Instance)
-	if err != nil {
-		return nil, err
-	}
 	options := []client.EffectOption{client.WithFence(uint64(in.Fence)), client.EffectDescription(in.Description), client.EffectNonce(hawser.Nonce(in.Key))}
 	if len(in.Input) > 0 {
 		options = append(options, client.EffectInput(in.Input))
 	}
-	e, run, err := a.BeginEffect(ctx, in.ID, hawser.EffectPolicy(cmp.Or(in.Policy, onUnknown(hawser.OnUnknownAsk))), options...)
+	e, run, err := in.agent().BeginEffect(ctx, in.ID, hawser.EffectPolicy(cmp.Or(in.Policy, onUnknown(hawser.OnUnknownAsk))), options...)
 	return &beginAnswer{run, view.OfEffectWithResult(e)}, err
 }
 
@@ -71,13 +67,11 @@ type finishRequest struct {
 }
 
 func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*view.Effect, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
+	a := in.agent()
 	// A nonce that began nothing only allows a long result.
 	options := []client.EffectOption{client.WithFence(uint64(in.Fence)), client.EffectNonce(cmp.Or(hawser.Nonce(in.Key), hawser.NewNonce()))}
 	var e hawser.Effect
+	var err error
 	if in.Failed != "" {
 		e, err = a.FailEffect(ctx, in.ID, in.Failed, options...)
 	} else {
@@ -113,10 +107,7 @@ type effectsAnswer struct {
 }
 
 func (s *Server) effects(ctx context.Context, in *effectsRequest) (*effectsAnswer, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
+	a := in.agent()
 	if in.ID != "" {
 		e, err := a.ShowEffect(ctx, in.ID)
 		return &effectsAnswer{Effects: []view.Effect{view.OfEffectWithResult(e)}}, err
@@ -139,10 +130,6 @@ type resolveRequest struct {
 
 // resolveEffect records what somebody has found out about an effect that was unknown.
 func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*view.Effect, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
 	r := client.Resolution{Reason: in.Resolution.Reason, Force: in.Resolution.Force}
 	switch in.Resolution.State {
 	case "done":
@@ -154,6 +141,6 @@ func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*view.E
 	default:
 		return nil, invalid("state", "must be done, failed or retry")
 	}
-	e, err := a.ResolveEffect(ctx, in.Resolution.ID, r)
+	e, err := in.agent().ResolveEffect(ctx, in.Resolution.ID, r)
 	return new(view.OfEffectWithResult(e)), err
 }

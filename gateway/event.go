@@ -64,10 +64,6 @@ type stream struct {
 }
 
 func (s *Server) events(ctx context.Context, in *eventsRequest) (*stream, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
 	prefix, err := hawser.NewPrefix(in.Prefix)
 	if err != nil {
 		return nil, err
@@ -79,7 +75,7 @@ func (s *Server) events(ctx context.Context, in *eventsRequest) (*stream, error)
 		options = append(options, client.After(after))
 	}
 	ctx, end := s.untilClosing(ctx)
-	next, stop := iter.Pull2(c.Watch(ctx, options...))
+	next, stop := iter.Pull2(in.client.Watch(ctx, options...))
 	out := &stream{next: next, stop: func() { end(); stop() }}
 	var ok bool
 	if out.first, err, ok = next(); err != nil || !ok {

@@ -62,14 +62,10 @@ type groupsAnswer struct {
 
 // groups sums up agents by the segment that follows the prefix.
 func (s *Server) groups(ctx context.Context, in *groupsRequest) (*groupsAnswer, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
 	out := &groupsAnswer{Groups: []group{}, Next: in.Page}
 	places, largest := map[string]int{}, []hawser.Agent{}
 	for looked := 0; looked < mostLooked && len(out.Groups) < mostGroups; {
-		for a, err := range c.Agents(ctx, in.Prefix, in.listOptions(paged{Limit: hawser.MaxPage}, &out.Next)...) {
+		for a, err := range in.client.Agents(ctx, in.Prefix, in.listOptions(paged{Limit: hawser.MaxPage}, &out.Next)...) {
 			if err != nil {
 				return nil, err
 			}

@@ -72,16 +72,12 @@ type healthAnswer struct {
 const mostInstances = 10_000
 
 func (s *Server) health(ctx context.Context, in *healthRequest) (*healthAnswer, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
 	prefix, err := hawser.NewPrefix(in.Prefix)
 	if err != nil {
 		return nil, err
 	}
 	out := &healthAnswer{Instances: []view.Health{}, Owners: map[string]int{}}
-	for h, err := range c.Health(ctx, prefix) {
+	for h, err := range in.client.Health(ctx, prefix) {
 		if err != nil {
 			return nil, err
 		}

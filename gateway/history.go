@@ -4,7 +4,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/hawserdb/hawser"
@@ -23,22 +22,16 @@ type rollbackRequest struct {
 }
 
 func (s *Server) rollback(ctx context.Context, in *rollbackRequest) (*madeAnswer, error) {
-	a, err := in.handle(s, in.Instance)
-	if err != nil {
-		return nil, err
-	}
+	a := in.agent()
 	var v hawser.Version
-	err = in.perform(ctx, s, hawser.RequestRollback, a, func(options []client.WriteOption) (err error) {
+	err := in.perform(ctx, s, hawser.RequestRollback, a, func(options []client.WriteOption) (err error) {
 		if in.To.Force {
 			options = append(options, client.Force())
 		}
 		v, err = a.Rollback(ctx, in.To.Version, options...)
 		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return made(a, v), nil
+	return made(a, v), err
 }
 
 type forkRequest struct {
@@ -56,27 +49,22 @@ type forkRequest struct {
 
 // fork makes the agent of the path. It must not exist.
 func (s *Server) fork(ctx context.Context, in *forkRequest) (*madeAnswer, error) {
-	target, err := in.handle(s, in.Instance)
+	source, err := in.openRef(s, in.Fork.From, in.Instance)
 	if err != nil {
 		return nil, err
 	}
-	from := in.Fork.From
-	source, err := named{space: space{Namespace: cmp.Or(from.Namespace, in.Namespace)}, Name: from.Agent}.handle(s, in.Instance)
-	if err != nil {
-		return nil, err
-	}
-	if source.ID().Namespace != target.ID().Namespace {
+	if source.id.Namespace != in.id.Namespace {
 		return nil, invalid("from", "a fork stays in the namespace of its source")
 	}
 	if in.Match != nil {
-		return nil, &hawser.Error{Code: hawser.CodeConflict, Op: "fork", Key: target.ID().String(), Msg: "If-Match needs a version, and a fork needs a target without versions"}
+		return nil, &hawser.Error{Code: hawser.CodeConflict, Op: "fork", Key: in.id.String(), Msg: "If-Match needs a version, and a fork needs a target without versions"}
 	}
-	options := []client.ForkOption{client.AtVersion(from.Version), client.WithFence(uint64(in.Fence))}
+	options := []client.ForkOption{client.AtVersion(in.Fork.From.Version), client.WithFence(uint64(in.Fence))}
 	if in.Key != nil {
 		w := writing{Key: in.Key, Seen: in.Seen, Attempt: in.Attempt}
-		options = append(options, w.request(s, hawser.RequestFork, target.ID(), new(uint64)))
+		options = append(options, w.request(s, hawser.RequestFork, in.id, new(uint64)))
 	}
-	v, err := source.Fork(ctx, target.ID().Name, options...)
+	v, err := source.agent().Fork(ctx, in.id.Name, options...)
 	if err != nil {
 		return nil, err
 	}
@@ -92,10 +80,7 @@ type pinRequest struct {
 }
 
 func (s *Server) pin(ctx context.Context, in *pinRequest) (*view.Version, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
+	a := in.agent()
 	change := a.Unpin
 	if in.Pin.Pinned {
 		change = a.Pin
@@ -112,11 +97,7 @@ type removeVersionsRequest struct {
 }
 
 func (s *Server) removeVersions(ctx context.Context, in *removeVersionsRequest) (*nothing, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
-	return &nothing{}, a.RemoveVersions(ctx, in.Remove.Versions...)
+	return &nothing{}, in.agent().RemoveVersions(ctx, in.Remove.Versions...)
 }
 
 type diffRequest struct {
@@ -128,10 +109,6 @@ type diffRequest struct {
 }
 
 func (s *Server) diff(ctx context.Context, in *diffRequest) (*view.Difference, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
-	d, err := a.Diff(ctx, in.From, in.To, in.Consistency.options()...)
+	d, err := in.agent().Diff(ctx, in.From, in.To, in.Consistency.options()...)
 	return new(view.OfDifference(d)), err
 }

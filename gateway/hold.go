@@ -8,6 +8,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/internal/view"
 	"github.com/hawserdb/hawser/internal/wire"
 )
@@ -18,9 +19,8 @@ const (
 )
 
 // resource returns what a request names.
-func (n named) resource(kind hawserv1.ResourceKind) (*hawserv1.Resource, error) {
-	id, err := hawser.NewAgentID(n.Namespace, n.Name)
-	return &hawserv1.Resource{Kind: kind, Name: wire.AgentToProto(id)}, err
+func (in *named) resource(kind hawserv1.ResourceKind) *hawserv1.Resource {
+	return &hawserv1.Resource{Kind: kind, Name: wire.AgentToProto(in.id)}
 }
 
 type acquireRequest struct {
@@ -55,10 +55,7 @@ func (s *Server) lock(ctx context.Context, in *lockRequest) (*holdAnswer, error)
 // acquire asks for a claim or a lock, and waits for it if it has to. Without a time to wait
 // the lease is not queued.
 func (s *Server) acquire(ctx context.Context, kind hawserv1.ResourceKind, in *acquireRequest, capacity uint64) (*holdAnswer, error) {
-	of, err := in.resource(kind)
-	if err != nil {
-		return nil, err
-	}
+	of := in.resource(kind)
 	if capacity > hawser.MaxCapacity {
 		return nil, invalid("capacity", "at most 1000 can hold a lock")
 	}
@@ -106,7 +103,8 @@ func (s *Server) await(ctx context.Context, of *hawserv1.Resource, lease nonce) 
 	if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever && hawser.CodeOf(err) != hawser.CodeDeadline {
 		return err
 	}
-	return breathe(ctx, firstPause) // whoever asks again meets the node, or its successor, in a moment
+	sleep.For(ctx, firstPause) // whoever asks again meets the node, or its successor, in a moment
+	return ctx.Err()
 }
 
 type releaseRequest struct {
@@ -116,10 +114,7 @@ type releaseRequest struct {
 }
 
 func (s *Server) release(ctx context.Context, kind hawserv1.ResourceKind, in *releaseRequest) (*nothing, error) {
-	of, err := in.resource(kind)
-	if err == nil {
-		_, err = ask(ctx, s.coordination.Release, &hawserv1.ReleaseRequest{Resource: of, Lease: in.Lease[:], Token: uint64(in.Fence)})
-	}
+	_, err := ask(ctx, s.coordination.Release, &hawserv1.ReleaseRequest{Resource: in.resource(kind), Lease: in.Lease[:], Token: uint64(in.Fence)})
 	return nil, err
 }
 

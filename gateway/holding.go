@@ -4,7 +4,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 
 	"google.golang.org/grpc"
@@ -33,7 +32,7 @@ func (s *Server) holdings(ctx context.Context, kind hawserv1.ResourceKind, in *h
 		return nil, err
 	}
 	resp, err := ask(ctx, s.coordination.Holdings, &hawserv1.HoldingsRequest{
-		Kind: kind, Namespace: cmp.Or(in.Namespace, hawser.DefaultNamespace), Prefix: prefix, Limit: uint32(in.size()), PageToken: in.Page, Read: &hawserv1.ReadOptions{},
+		Kind: kind, Namespace: in.client.Namespace(), Prefix: prefix, Limit: uint32(in.size()), PageToken: in.Page, Read: &hawserv1.ReadOptions{},
 	})
 	if err != nil {
 		return nil, err
@@ -53,11 +52,7 @@ func (s *Server) lockList(ctx context.Context, in *holdingsRequest) (*holdingsAn
 
 // holding shows one claim or lock, whether somebody holds it or not.
 func (s *Server) holding(ctx context.Context, kind hawserv1.ResourceKind, in *named) (*view.Holding, error) {
-	of, err := in.resource(kind)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := ask(ctx, s.observeOnce, &hawserv1.ObserveRequest{Resource: of, Read: &hawserv1.ReadOptions{}})
+	resp, err := ask(ctx, s.observeOnce, &hawserv1.ObserveRequest{Resource: in.resource(kind), Read: &hawserv1.ReadOptions{}})
 	if err != nil {
 		return nil, err
 	}

@@ -44,9 +44,5 @@ func (s *Server) changeLimits(ctx context.Context, of limitsRequest, l hawser.Li
 		}
 		return s.client.Cluster().LimitIdentity(ctx, *of.Identity, l)
 	}
-	namespace := of.Namespace
-	if namespace == "" {
-		namespace = hawser.DefaultNamespace
-	}
-	return s.client.Cluster().LimitNamespace(ctx, namespace, l)
+	return s.client.Cluster().LimitNamespace(ctx, of.client.Namespace(), l)
 }

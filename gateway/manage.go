@@ -27,11 +27,7 @@ type handoverRequest struct {
 }
 
 func (s *Server) handover(ctx context.Context, in *handoverRequest) (*nothing, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
-	return nil, a.Handover(ctx, in.Handover.To, in.Handover.Reason)
+	return nil, in.agent().Handover(ctx, in.Handover.To, in.Handover.Reason)
 }
 
 type reasonRequest struct {
@@ -42,29 +38,15 @@ type reasonRequest struct {
 
 // open lets everybody write to an agent until it is claimed again.
 func (s *Server) open(ctx context.Context, in *reasonRequest) (*nothing, error) {
-	a, err := in.handle(s, in.Instance)
-	if err != nil {
-		return nil, err
-	}
-	return nil, a.Unclaim(ctx, in.Why.Reason)
+	return nil, in.agent().Unclaim(ctx, in.Why.Reason)
 }
 
 func (s *Server) quarantine(ctx context.Context, in *reasonRequest) (*nothing, error) {
-	return s.supervise(ctx, in, runner.Quarantine)
+	return nil, runner.Quarantine(ctx, in.client, in.Name, in.client.Instance(), in.Why.Reason)
 }
 
 func (s *Server) unquarantine(ctx context.Context, in *reasonRequest) (*nothing, error) {
-	return s.supervise(ctx, in, runner.Unquarantine)
-}
-
-func (s *Server) supervise(
-	ctx context.Context, in *reasonRequest, change func(ctx context.Context, c *client.Client, name, by, reason string) error,
-) (*nothing, error) {
-	c, err := s.client.As(in.Namespace, in.Instance)
-	if err != nil {
-		return nil, err
-	}
-	return nil, change(ctx, c, in.Name, c.Instance(), in.Why.Reason)
+	return nil, runner.Unquarantine(ctx, in.client, in.Name, in.client.Instance(), in.Why.Reason)
 }
 
 type retentionRequest struct {
@@ -73,18 +55,25 @@ type retentionRequest struct {
 }
 
 func (s *Server) retention(ctx context.Context, in *retentionRequest) (*view.Retention, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
-	r, err := c.Retention(ctx, in.Prefix)
+	r, err := in.client.Retention(ctx, in.Prefix)
 	return new(view.OfRetention(r)), err
 }
 
-type setRetentionRequest struct {
+type changeRetentionRequest struct {
 	retentionRequest
-	DryRun bool       `query:"dry_run" doc:"true only says what would go"`
-	Rules  view.Rules `body:"json"`
+	DryRun bool `query:"dry_run" doc:"true only says what would go"`
+}
+
+func (in *changeRetentionRequest) options() []client.RetentionOption {
+	if in.DryRun {
+		return []client.RetentionOption{client.DryRun()}
+	}
+	return nil
+}
+
+type setRetentionRequest struct {
+	changeRetentionRequest
+	Rules view.Rules `body:"json"`
 }
 
 func (s *Server) setRetention(ctx context.Context, in *setRetentionRequest) (*view.Pruning, error) {
@@ -96,36 +85,14 @@ func (s *Server) setRetention(ctx context.Context, in *setRetentionRequest) (*vi
 	if err != nil {
 		return nil, invalid("expire_after", "is no duration such as 720h")
 	}
-	return s.changeRetention(ctx, in.retentionRequest, in.DryRun, func(c *client.Client, options ...client.RetentionOption) (client.Pruning, error) {
-		return c.SetRetention(ctx, in.Prefix, hawser.Retention{
-			KeepLast: in.Rules.KeepLast, KeepWithin: within, KeepHourly: in.Rules.KeepHourly, KeepDaily: in.Rules.KeepDaily, KeepWeekly: in.Rules.KeepWeekly,
-			ExpireAfter: expire,
-		}, options...)
-	})
+	p, err := in.client.SetRetention(ctx, in.Prefix, hawser.Retention{
+		KeepLast: in.Rules.KeepLast, KeepWithin: within, KeepHourly: in.Rules.KeepHourly, KeepDaily: in.Rules.KeepDaily, KeepWeekly: in.Rules.KeepWeekly,
+		ExpireAfter: expire,
+	}, in.options()...)
+	return new(view.OfPruning(p, in.DryRun)), err
 }
 
-type removeRetentionRequest struct {
-	retentionRequest
-	DryRun bool `query:"dry_run" doc:"true only says what would go"`
-}
-
-func (s *Server) removeRetention(ctx context.Context, in *removeRetentionRequest) (*view.Pruning, error) {
-	return s.changeRetention(ctx, in.retentionRequest, in.DryRun, func(c *client.Client, options ...client.RetentionOption) (client.Pruning, error) {
-		return c.RemoveRetention(ctx, in.Prefix, options...)
-	})
-}
-
-func (s *Server) changeRetention(
-	_ context.Context, in retentionRequest, dryRun bool, change func(*client.Client, ...client.RetentionOption) (client.Pruning, error),
-) (*view.Pruning, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
-	var options []client.RetentionOption
-	if dryRun {
-		options = append(options, client.DryRun())
-	}
-	p, err := change(c, options...)
-	return new(view.OfPruning(p, dryRun)), err
+func (s *Server) removeRetention(ctx context.Context, in *changeRetentionRequest) (*view.Pruning, error) {
+	p, err := in.client.RemoveRetention(ctx, in.Prefix, in.options()...)
+	return new(view.OfPruning(p, in.DryRun)), err
 }

@@ -4,7 +4,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -32,17 +31,13 @@ type sentAnswer struct {
 }
 
 func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error) {
-	c, err := s.client.As(in.Namespace, in.Instance)
-	if err != nil {
-		return nil, err
-	}
-	options := []client.MessageOption{client.Labels(in.Labels)}
+	send, options := in.client.Send, []client.MessageOption{client.Labels(in.Labels)}
 	if id := (hawser.MessageID{Session: hawser.SessionID(in.Session), Sequence: in.Sequence}); !id.Session.IsZero() {
 		if id.Sequence == 0 {
 			return nil, invalid("session", "sequence is missing; it counts from 1")
 		}
 		if id.Sequence == 1 {
-			if err := c.OpenSession(ctx, id.Session); err != nil {
+			if err := in.client.OpenSession(ctx, id.Session); err != nil {
 				return nil, err
 			}
 		}
@@ -51,11 +46,11 @@ func (s *Server) send(ctx context.Context, in *sendRequest) (*sentAnswer, error)
 		} else {
 			options = append(options, client.WithNewMessageID(id))
 		}
-		m, err := c.Sender().Send(ctx, in.Name, in.Payload, options...)
-		return &sentAnswer{m.Number, m.ID.String(), m.SentAt.UTC()}, err
+		send = in.client.Sender().Send
+	} else {
+		defer func() { _ = in.client.Close() }() // and with it the session that this one message has
 	}
-	defer func() { _ = c.Close() }() // and with it the session that this one message has
-	m, err := c.Send(ctx, in.Name, in.Payload, options...)
+	m, err := send(ctx, in.Name, in.Payload, options...)
 	return &sentAnswer{m.Number, m.ID.String(), m.SentAt.UTC()}, err
 }
 
@@ -66,7 +61,7 @@ type sessionRequest struct {
 
 func (s *Server) endSession(ctx context.Context, in *sessionRequest) (*nothing, error) {
 	_, err := ask(ctx, s.messages.CloseSession, &hawserv1.CloseSessionRequest{
-		Namespace: cmp.Or(in.Namespace, hawser.DefaultNamespace), Session: in.ID[:],
+		Namespace: in.client.Namespace(), Session: in.ID[:],
 	})
 	return nil, err
 }
@@ -81,17 +76,14 @@ type endedAnswer struct {
 	Ended uint64 `json:"ended"`
 }
 
-func (s *Server) endSessions(ctx context.Context, in *endSessionsRequest) (*endedAnswer, error) {
-	c, err := s.client.As(in.Namespace, "")
-	out := &endedAnswer{}
+func (s *Server) endSessions(ctx context.Context, in *endSessionsRequest) (out endedAnswer, err error) {
 	switch {
-	case err != nil:
 	case in.Anonymous == (in.Identity != ""):
 		err = invalid("identity", "name either an identity, or anonymous=true")
 	case in.Anonymous:
-		out.Ended, err = c.EndAnonymousSessions(ctx)
+		out.Ended, err = in.client.EndAnonymousSessions(ctx)
 	default:
-		out.Ended, err = c.EndSessions(ctx, in.Identity)
+		out.Ended, err = in.client.EndSessions(ctx, in.Identity)
 	}
 	return out, err
 }
@@ -108,22 +100,9 @@ type receiveAnswer struct {
 
 // receive returns what an inbox has, and waits if that is nothing.
 func (s *Server) receive(ctx context.Context, in *receiveRequest) (*receiveAnswer, error) {
-	id, err := hawser.NewAgentID(in.Namespace, in.Name)
-	if err != nil {
-		return nil, err
-	}
-	req := &hawserv1.InboxRequest{Agent: wire.AgentToProto(id), After: in.After}
-	waiting, cancel := s.waiting(ctx, in.Wait)
-	defer cancel()
-	for {
-		found, err := s.inbox(ctx, waiting, req)
-		if err == nil {
-			return &receiveAnswer{view.All(found, func(m *hawserv1.Message) view.Message { return view.OfMessage(wire.MessageFromProto(m)) })}, nil
-		}
-		if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever || breathe(waiting, firstPause) != nil {
-			return nil, err
-		}
-	}
+	req := &hawserv1.InboxRequest{Agent: wire.AgentToProto(in.id), After: in.After}
+	found, err := poll(ctx, s, in.Wait, func(waiting context.Context) ([]*hawserv1.Message, error) { return s.inbox(ctx, waiting, req) })
+	return &receiveAnswer{view.All(view.All(found, wire.MessageFromProto), view.OfMessage)}, err
 }
 
 // inbox returns the oldest messages, or the first that come while waiting lasts.

@@ -28,14 +28,12 @@ type momentsAnswer struct {
 // moments lists what happened by itself.
 func (s *Server) moments(ctx context.Context, in *momentsRequest) (*momentsAnswer, error) {
 	q := client.HistoryQuery{After: in.After, Namespace: in.Namespace, Agent: in.Agent}
-	for _, bound := range []struct {
-		name, text string
-		to         *time.Time
-	}{{"since", in.Since, &q.Since}, {"until", in.Until, &q.Before}} {
-		var err error
-		if *bound.to, err = timeOrAge(bound.name, bound.text); err != nil {
-			return nil, err
-		}
+	var err error
+	if q.Since, err = timeOrAge("since", in.Since); err != nil {
+		return nil, err
+	}
+	if q.Before, err = timeOrAge("until", in.Until); err != nil {
+		return nil, err
 	}
 	limit := paged{Limit: in.Limit}.size()
 	out := &momentsAnswer{Moments: []view.Moment{}}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -35,21 +36,24 @@ func ask[Req, Resp any](ctx context.Context, call func(context.Context, Req, ...
 			return resp, nil
 		}
 		err = wire.FromStatus(err)
-		if hawser.CodeOf(err).Retry() == hawser.RetryNever {
-			return resp, err
-		}
-		if breathe(ctx, pause) != nil {
+		if hawser.CodeOf(err).Retry() == hawser.RetryNever || !sleep.For(ctx, pause) {
 			return resp, err
 		}
 	}
 }
 
-func breathe(ctx context.Context, pause time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(pause):
-		return nil
+// poll calls look until it answers, fails for good, or has waited for d. look gets a context that ends with the wait.
+func poll[T any](ctx context.Context, s *Server, d millis, look func(waiting context.Context) (T, error)) (T, error) {
+	waiting, cancel := s.waiting(ctx, d)
+	defer cancel()
+	for {
+		found, err := look(waiting)
+		if err == nil {
+			return found, nil
+		}
+		if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever || !sleep.For(waiting, firstPause) {
+			return found, err
+		}
 	}
 }
 

@@ -90,18 +90,27 @@ func (p parameters) decode(w http.ResponseWriter, r *http.Request, in reflect.Va
 	return p.readBody(w, r, in, held)
 }
 
-func (p parameters) checkNames(r *http.Request, query url.Values) error {
-	known := func(in, name string) bool {
-		return slices.ContainsFunc(p.list, func(x parameter) bool { return x.in == in && x.name == name })
+func (p parameters) has(in, name string) bool {
+	return slices.ContainsFunc(p.list, func(x parameter) bool { return x.in == in && x.name == name })
+}
+
+// instance returns the caller's instance if the route declares that header. Otherwise only the audit trail notes it.
+func (p parameters) instance(r *http.Request) string {
+	if !p.has("header", "Hawser-Instance") {
+		return ""
 	}
+	return strings.TrimSpace(r.Header.Get("Hawser-Instance"))
+}
+
+func (p parameters) checkNames(r *http.Request, query url.Values) error {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		if !known("query", name) {
+		if !p.has("query", name) {
 			return refuse(hawser.CodeInvalid, r, fmt.Sprintf("this route has no parameter %.40q", name))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
 		isNoted := name == "Hawser-Instance" // of every call, by the audit trail
-		if strings.HasPrefix(name, "Hawser-") && !isNoted && !known("header", name) {
+		if strings.HasPrefix(name, "Hawser-") && !isNoted && !p.has("header", name) {
 			return refuse(hawser.CodeInvalid, r, fmt.Sprintf("this route takes no header %.40s", name))
 		}
 	}

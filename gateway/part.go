@@ -69,19 +69,15 @@ type saveAllAnswer struct {
 
 // saveAll saves all parts at one revision, or none. One part alone may be as long as any state.
 func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswer, error) {
-	c, err := s.client.As(in.Namespace, in.Instance)
-	if err != nil {
-		return nil, err
-	}
 	var saves []client.Saving
 	var agents []*client.Agent
 	for rest := in.Parts; len(rest) > 0; {
-		var p savePart
-		var state []byte
-		if p, state, rest, err = nextPart(rest); err != nil {
+		p, state, after, err := nextPart(rest)
+		if err != nil {
 			return nil, fmt.Errorf("part %d: %w", len(saves)+1, err)
 		}
-		a := c.Agent(p.Agent)
+		rest = after
+		a := in.client.Agent(p.Agent)
 		options, err := p.options(s, in, a)
 		if err != nil {
 			return nil, fmt.Errorf("part %d: %w", len(saves)+1, err)
@@ -92,7 +88,7 @@ func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswe
 		}
 		saves = append(saves, client.SaveOf(a, state, options...))
 	}
-	versions, err := c.SaveAll(ctx, saves...)
+	versions, err := in.client.SaveAll(ctx, saves...)
 	out := &saveAllAnswer{Versions: make([]savedPart, len(versions))}
 	for i, v := range versions {
 		out.Versions[i] = savedPart{view.OfVersion(v), seenBy(agents[i])}
@@ -199,9 +195,9 @@ func (s *Server) pinHeads(ctx context.Context, in *statesRequest) (none map[int]
 	var ids []hawser.AgentID
 	var newest []int
 	for i, of := range in.Which.Get {
-		a, err := named{space{cmp.Or(of.Namespace, in.Namespace)}, of.Agent}.handle(s, "")
+		a, err := in.openRef(s, of, "")
 		if of.Version == 0 && err == nil { // the answer says what is wrong with a name
-			ids, newest = append(ids, a.ID()), append(newest, i)
+			ids, newest = append(ids, a.id), append(newest, i)
 		}
 	}
 	if len(ids) == 0 {
@@ -243,10 +239,12 @@ func (p *parts) write(w http.ResponseWriter, r *http.Request) {
 // fetch returns one of the parts. The error stands in the head too.
 func (p *parts) fetch(ctx context.Context, i int) (restoredPart, []byte, error) {
 	of := p.request.Which.Get[i]
-	in := &restoreRequest{named: named{space{cmp.Or(of.Namespace, p.request.Namespace)}, of.Agent}, reading: p.request.reading, carrying: p.request.carrying, Version: of.Version}
+	name, err := p.request.openRef(p.server, of, "")
+	in := &restoreRequest{named: name, reading: p.request.reading, carrying: p.request.carrying, Version: of.Version}
 	var out *stateAnswer
-	var err error = &hawser.Error{Code: hawser.CodeNotFound, Op: "restore", Key: of.Agent, Msg: "there is no such agent"}
-	if !p.none[i] {
+	if p.none[i] {
+		err = &hawser.Error{Code: hawser.CodeNotFound, Op: "restore", Key: of.Agent, Msg: "there is no such agent"}
+	} else if err == nil {
 		out, err = p.server.restoreFrom(ctx, in, p.last, p.request.Which.Deltas)
 	}
 	if err != nil {

@@ -143,10 +143,7 @@ func (s *shelf) clear() {
 // restorePiece answers a request for a Range. It asks the node for the version every time, so that the node
 // decides whether the caller may read it and whether it is still there. It returns nil if the shelf is of no use.
 func (s *Server) restorePiece(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
+	a := in.agent()
 	v, err := s.find(ctx, a, in)
 	n := min(in.Range.end, v.Size) - in.Range.first
 	if err != nil || v.State != hawser.VersionLive || v.Size < leastShelved || n == v.Size || !keepsRange(in.IfRange, v.Number) {

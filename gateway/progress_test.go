@@ -60,7 +60,7 @@ func TestRoute_SlowLine(t *testing.T) {
 	const size, each = 2 * piece, 10_000
 	for _, status := range []int{http.StatusOK, http.StatusNoContent} {
 		synctest.Test(t, func(t *testing.T) {
-			echo := on("PUT", "/", status, "", func(_ *Server, _ context.Context, in *upload) ([]byte, error) { return in.State, nil })
+			echo := on("PUT", "/", "", status, "", func(_ *Server, _ context.Context, in *upload) ([]byte, error) { return in.State, nil })
 			server := http.Server{Handler: echo.handler(&Server{states: newLoad(1, 4*size)}), ReadTimeout: patience, WriteTimeout: patience}
 			here, there := net.Pipe()
 			connections := make(pipes)

@@ -20,6 +20,8 @@ import (
 // route is one line of the table of routes.
 type route struct {
 	method, path string
+	// call is the gRPC call whose role the route needs; see [Route].
+	call string
 	// status is that of an answer that is no error.
 	status  int
 	summary string
@@ -42,12 +44,12 @@ type route struct {
 //
 // A field of an Out with the tag header is a header of the answer.
 func on[In, Out any](
-	method, path string, status int, summary string, do func(*Server, context.Context, *In) (Out, error), codes ...hawser.Code,
+	method, path, call string, status int, summary string, do func(*Server, context.Context, *In) (Out, error), codes ...hawser.Code,
 ) route {
 	in := reflect.TypeFor[In]()
 	takes, gives := parametersOf(in), headersOf(reflect.TypeFor[Out]())
 	return route{
-		method: method, path: path, status: status, summary: summary, in: in, out: reflect.TypeFor[Out](), codes: codes,
+		method: method, path: path, call: call, status: status, summary: summary, in: in, out: reflect.TypeFor[Out](), codes: codes,
 		handler: func(s *Server) http.Handler {
 			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				in := new(In)
@@ -71,7 +73,11 @@ func on[In, Out any](
 					}
 				}
 				defer held.end()
-				if err := takes.decode(w, r, reflect.ValueOf(in).Elem(), held); err != nil {
+				err = takes.decode(w, r, reflect.ValueOf(in).Elem(), held)
+				if o, ok := any(in).(opener); ok && err == nil {
+					err = o.open(s, takes.instance(r))
+				}
+				if err != nil {
 					fail(w, r, err)
 					return
 				}
@@ -94,6 +100,11 @@ func on[In, Out any](
 			})
 		},
 	}
+}
+
+// opener is an In that embeds space or named. Its route finds a client for the namespace there.
+type opener interface {
+	open(s *Server, instance string) error
 }
 
 // lasting marks an In of a route that always waits for something to happen.

@@ -43,10 +43,7 @@ func made(a *client.Agent, v hawser.Version) *madeAnswer {
 }
 
 func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error) {
-	a, err := in.handle(s, in.Instance)
-	if err != nil {
-		return nil, err
-	}
+	a := in.agent()
 	isDelta := in.ContentType == deltaType
 	if isDelta {
 		if err := s.rebuild(ctx, a, in); err != nil {
@@ -54,7 +51,7 @@ func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error)
 		}
 	}
 	var v hawser.Version
-	err = in.perform(ctx, s, hawser.RequestSave, a, func(writes []client.WriteOption) (err error) {
+	err := in.perform(ctx, s, hawser.RequestSave, a, func(writes []client.WriteOption) (err error) {
 		v, err = a.Save(ctx, in.State, withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema),
 			client.ReadBase(), client.ExpectSHA256(hawser.Hash(in.Digest)))...)
 		return err
@@ -220,10 +217,7 @@ func (s *Server) find(ctx context.Context, a *client.Agent, in *restoreRequest) 
 }
 
 func (s *Server) look(ctx context.Context, in *restoreRequest) (*stateAnswer, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
+	a := in.agent()
 	v, err := s.find(ctx, a, in)
 	if err != nil {
 		return nil, err
@@ -243,12 +237,10 @@ func (s *Server) restore(ctx context.Context, in *restoreRequest) (*stateAnswer,
 // restoreFrom restores a state. It takes little work if base is an earlier version of the agent. If the
 // caller has that too, it gets only what differs, where that can be had.
 func (s *Server) restoreFrom(ctx context.Context, in *restoreRequest, base client.Checkpoint, callerHasBase bool) (*stateAnswer, error) {
-	a, err := in.handle(s, "")
-	if err != nil {
-		return nil, err
-	}
+	a := in.agent()
 	var v hawser.Version
 	if len(in.Labels) > 0 || in.Match != nil || in.NoneMatch != nil {
+		var err error
 		if v, err = s.find(ctx, a, in); err != nil {
 			return nil, err
 		}

@@ -29,16 +29,12 @@ type participates struct {
 
 // transact begins a transaction and answers when it is decided.
 func (s *Server) transact(ctx context.Context, in *transactRequest) (*view.Transaction, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
 	if (in.Txn.ID == "") != in.Txn.Deadline.IsZero() {
 		return nil, invalid("transaction", "give an id and a deadline together: the cluster needs both to recognise a retry")
 	}
 	ctx, end := s.untilClosing(ctx)
 	defer end()
-	t, err := c.Transact(ctx, client.Txn{
+	t, err := in.client.Transact(ctx, client.Txn{
 		ID: in.Txn.ID, Deadline: in.Txn.Deadline,
 		Participants: view.All(in.Txn.Participants, func(p participates) client.TxnTask {
 			return client.TxnTask{Agent: p.Agent, Payload: p.Data()}
@@ -53,11 +49,7 @@ type txnRequest struct {
 }
 
 func (s *Server) showTxn(ctx context.Context, in *txnRequest) (*view.Transaction, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
-	t, err := c.Txn(ctx, in.ID)
+	t, err := in.client.Txn(ctx, in.ID)
 	return new(view.OfTransaction(t)), err
 }
 
@@ -67,11 +59,7 @@ type abortRequest struct {
 }
 
 func (s *Server) abortTxn(ctx context.Context, in *abortRequest) (*view.Transaction, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
-	t, err := c.AbortTxn(ctx, in.ID, in.Reason)
+	t, err := in.client.AbortTxn(ctx, in.ID, in.Reason)
 	return new(view.OfTransaction(t)), err
 }
 
@@ -85,14 +73,10 @@ type resolveTxnRequest struct {
 
 // resolveTxn acknowledges a decision in the place of a participant that nobody owns.
 func (s *Server) resolveTxn(ctx context.Context, in *resolveTxnRequest) (*view.Transaction, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
 	if strings.TrimSpace(in.Resolution.Reason) == "" {
 		return nil, invalid("reason", "is missing: say how the agent's part of the transaction was handled")
 	}
-	t, err := c.ResolveTxn(ctx, in.ID, in.Resolution.Agent, in.Resolution.Reason)
+	t, err := in.client.ResolveTxn(ctx, in.ID, in.Resolution.Agent, in.Resolution.Reason)
 	return new(view.OfTransaction(t)), err
 }
 
@@ -102,11 +86,7 @@ type txnsAnswer struct {
 }
 
 func (s *Server) txns(ctx context.Context, in *listRequest) (*txnsAnswer, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
 	next := in.Page
-	found, err := collect(c.Txns(ctx, in.listOptions(in.paged, &next)...), view.OfTransaction)
+	found, err := collect(in.client.Txns(ctx, in.listOptions(in.paged, &next)...), view.OfTransaction)
 	return &txnsAnswer{found, next}, err
 }

@@ -29,21 +29,7 @@ type dutiesAnswer struct {
 
 // duties returns what transactions want of an agent, and waits if that is nothing.
 func (s *Server) duties(ctx context.Context, in *dutiesRequest) (*dutiesAnswer, error) {
-	id, err := hawser.NewAgentID(in.Namespace, in.Name)
-	if err != nil {
-		return nil, err
-	}
-	waiting, cancel := s.waiting(ctx, in.Wait)
-	defer cancel()
-	for {
-		out, err := s.news(ctx, waiting, id)
-		if err == nil {
-			return out, nil
-		}
-		if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever || breathe(waiting, firstPause) != nil {
-			return nil, err
-		}
-	}
+	return poll(ctx, s, in.Wait, func(waiting context.Context) (*dutiesAnswer, error) { return s.news(ctx, waiting, in.id) })
 }
 
 // news returns what there is to do for an agent, as soon as there is something or waiting ends.
@@ -91,9 +77,8 @@ type inTxn struct {
 	Txn string `query:"txn" required:"true" doc:"the transaction's id"`
 }
 
-func (in inTxn) ids() (txn *hawserv1.TransactionID, agent *hawserv1.Agent, err error) {
-	id, err := hawser.NewAgentID(in.Namespace, in.Name)
-	return wire.TxnIDToProto(hawser.TxnID{Namespace: id.Namespace, ID: in.Txn}), wire.AgentToProto(id), err
+func (in *inTxn) txnID() *hawserv1.TransactionID {
+	return wire.TxnIDToProto(hawser.TxnID{Namespace: in.id.Namespace, ID: in.Txn})
 }
 
 type voteStateRequest struct {
@@ -110,10 +95,7 @@ type voteStateRequest struct {
 
 // voteState votes yes, with the state that the agent gets if the transaction commits.
 func (s *Server) voteState(ctx context.Context, in *voteStateRequest) (*nothing, error) {
-	a, err := in.handle(s, in.Instance)
-	if err != nil {
-		return nil, err
-	}
+	a := in.agent()
 	return nil, in.perform(ctx, s, hawser.RequestTxn, a, func(writes []client.WriteOption) error {
 		options := withWrites(writes, client.Labels(in.Labels), contentType(in.ContentType), client.Schema(in.Schema), client.ReadBase())
 		return a.VoteYes(ctx, in.Txn, in.State, !in.Acknowledges, options...)
@@ -132,15 +114,11 @@ type voteRequest struct {
 
 // vote votes without a state.
 func (s *Server) vote(ctx context.Context, in *voteRequest) (*nothing, error) {
-	txn, agent, err := in.ids()
-	if err != nil {
-		return nil, err
-	}
 	if !in.Vote.Yes && in.Vote.Reason == "" {
 		return nil, invalid("vote", "a no needs a reason, which the others are told")
 	}
-	_, err = ask(ctx, s.transactions.Vote, &hawserv1.VoteRequest{
-		Id: txn, Agent: agent, Yes: in.Vote.Yes, Reason: in.Vote.Reason, Fence: uint64(in.Fence), Quiet: in.Vote.Yes && !in.Vote.Acknowledges,
+	_, err := ask(ctx, s.transactions.Vote, &hawserv1.VoteRequest{
+		Id: in.txnID(), Agent: wire.AgentToProto(in.id), Yes: in.Vote.Yes, Reason: in.Vote.Reason, Fence: uint64(in.Fence), Quiet: in.Vote.Yes && !in.Vote.Acknowledges,
 		Generation: uint64(s.client.Generation()),
 	})
 	return nil, err
@@ -154,11 +132,8 @@ type acknowledgeRequest struct {
 
 // acknowledge ends a duty of an agent.
 func (s *Server) acknowledge(ctx context.Context, in *acknowledgeRequest) (*nothing, error) {
-	txn, agent, err := in.ids()
-	if err == nil {
-		_, err = ask(ctx, s.transactions.Acknowledge, &hawserv1.AcknowledgeRequest{
-			Id: txn, Agent: agent, Committed: in.Committed, Fence: uint64(in.Fence), Generation: uint64(s.client.Generation()),
-		})
-	}
+	_, err := ask(ctx, s.transactions.Acknowledge, &hawserv1.AcknowledgeRequest{
+		Id: in.txnID(), Agent: wire.AgentToProto(in.id), Committed: in.Committed, Fence: uint64(in.Fence), Generation: uint64(s.client.Generation()),
+	})
 	return nil, err
 }

@@ -29,16 +29,13 @@ type waitingAnswer struct {
 
 // waits lists what waits for a person.
 func (s *Server) waits(ctx context.Context, in *waitingRequest) (*waitingAnswer, error) {
-	c, err := s.client.As(in.Namespace, "")
-	if err != nil {
-		return nil, err
-	}
 	answer, begun := &waitingAnswer{Next: in.Page}, time.Now()
 	looked := client.Looked(func(to string) bool {
 		answer.LookedTo = to
 		return time.Since(begun) < lookTime
 	})
-	answer.Waiting, err = collect(c.Waiting(ctx, in.Prefix, append(in.listOptions(in.paged, &answer.Next), looked)...), view.OfWaiting)
+	var err error
+	answer.Waiting, err = collect(in.client.Waiting(ctx, in.Prefix, append(in.listOptions(in.paged, &answer.Next), looked)...), view.OfWaiting)
 	if answer.Next == "" {
 		answer.LookedTo = ""
 	}

@@ -39,7 +39,7 @@ func TestReference_AccessTable(t *testing.T) {
 	for _, route := range gateway.Routes() {
 		row, ok := byCall[route.Call]
 		if !ok && route.Call != "" {
-			t.Errorf("%s %s makes the call %q, which has no role: see gateway/calls.go", route.Method, route.Path, route.Call)
+			t.Errorf("%s %s makes the call %q, which has no role: see gateway/routes.go", route.Method, route.Path, route.Call)
 		}
 		fmt.Fprintf(&text, "| `%s %s` | %s | %s |\n", route.Method, strings.ReplaceAll(route.Path, "...", ""), row.Role, route.Call)
 	}
