@@ -53,13 +53,13 @@ Examples:
    hawser access grant dashboard read --everywhere
    hawser access grant alice admin`,
 		Flags: []cli.Flag{everywhereFlag()},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			rule, err := accessRuleOf(c, c.Args().Get(1), c.Args().Get(2))
 			if err != nil {
 				return err
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error { return conn.Access().Grant(ctx, rule) })
-		},
+			return conn.Access().Grant(ctx, rule)
+		}),
 	}
 }
 
@@ -73,13 +73,13 @@ Examples:
    hawser access revoke ci-runner crew
    hawser access revoke alice --everywhere`,
 		Flags: []cli.Flag{everywhereFlag()},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			rule, err := accessRuleOf(c, "", c.Args().Get(1))
 			if err != nil {
 				return err
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error { return conn.Access().Revoke(ctx, rule) })
-		},
+			return conn.Access().Revoke(ctx, rule)
+		}),
 	}
 }
 
@@ -112,36 +112,34 @@ Examples:
    hawser access list ci-runner
    hawser access list --agent crew/a`,
 		Flags: []cli.Flag{&cli.StringFlag{Name: flagAgent, Usage: "list only identities with a role for this `AGENT`"}},
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				state, err := conn.Access().Show(ctx, c.Args().First())
-				if err != nil {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			state, err := conn.Access().Show(ctx, c.Args().First())
+			if err != nil {
+				return err
+			}
+			if agent := c.String(flagAgent); agent != "" {
+				if state.Rules, err = rulesFor(state.Rules, c.String(flagNamespace), agent); err != nil {
 					return err
 				}
-				if agent := c.String(flagAgent); agent != "" {
-					if state.Rules, err = rulesFor(state.Rules, c.String(flagNamespace), agent); err != nil {
-						return err
-					}
-				}
-				if wantsJSON(c) {
-					return p.writeJSON(struct {
-						Enforced bool              `json:"enforced"`
-						Rules    []view.AccessRule `json:"rules"`
-					}{state.Enforced, view.All(state.Rules, view.OfAccessRule)})
-				}
-				t := newTable("IDENTITY", "ROLE", "AGENTS")
-				for _, rule := range state.Rules {
-					t.add(rule.Identity, rule.Role, placeText(rule))
-				}
-				if err := t.write(p.stdout); err != nil {
-					return err
-				}
-				if !state.Enforced {
-					say(p.stderr, "access control is off: everybody may do everything; \"hawser access enable\" switches it on\n")
-				}
-				return nil
-			})
-		},
+			}
+			if wantsJSON(c) {
+				return p.writeJSON(struct {
+					Enforced bool              `json:"enforced"`
+					Rules    []view.AccessRule `json:"rules"`
+				}{state.Enforced, view.All(state.Rules, view.OfAccessRule)})
+			}
+			t := newTable("IDENTITY", "ROLE", "AGENTS")
+			for _, rule := range state.Rules {
+				t.add(rule.Identity, rule.Role, placeText(rule))
+			}
+			if err := t.write(p.stdout); err != nil {
+				return err
+			}
+			if !state.Enforced {
+				say(p.stderr, "access control is off: everybody may do everything; \"hawser access enable\" switches it on\n")
+			}
+			return nil
+		}),
 	}
 }
 
@@ -156,22 +154,20 @@ Examples:
    hawser access explain --as ci-runner save crew/a
    hawser access explain restore crew/a`,
 		Flags: []cli.Flag{&cli.StringFlag{Name: "as", Usage: "ask about this `IDENTITY`; the default is the caller"}},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			action, agent := c.Args().First(), c.Args().Get(1)
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				x, err := conn.Access().Explain(ctx, c.String("as"), action, agent)
-				if err != nil {
-					return err
-				}
-				if err := p.printExplanation(c, x); err != nil {
-					return err
-				}
-				if !x.Allowed {
-					return &exitError{codeError}
-				}
-				return nil
-			})
-		},
+			x, err := conn.Access().Explain(ctx, c.String("as"), action, agent)
+			if err != nil {
+				return err
+			}
+			if err := p.printExplanation(c, x); err != nil {
+				return err
+			}
+			if !x.Allowed {
+				return &exitError{codeError}
+			}
+			return nil
+		}),
 	}
 }
 
@@ -221,8 +217,8 @@ func (p *program) printExplanation(c *cli.Context, x client.AccessExplanation) e
 	if !x.Allowed {
 		answer += grantFor(x, c.String(flagNamespace), c.Args().Get(1))
 	}
-	if _, err := fmt.Fprintln(p.stdout, escape(answer)); err != nil {
-		return fmt.Errorf("write the result: %w", err)
+	if err := p.printf("%s\n", escape(answer)); err != nil {
+		return err
 	}
 	if !x.Enforced {
 		say(p.stderr, "access control is off: until it is on, everybody may do everything\n")
@@ -237,8 +233,8 @@ func (p *program) accessDisable() *cli.Command {
 
 Example:
    hawser access disable`,
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error { return conn.Access().Enforce(ctx, false) })
-		},
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			return conn.Access().Enforce(ctx, false)
+		}),
 	}
 }

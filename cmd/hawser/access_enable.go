@@ -12,7 +12,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -110,27 +109,18 @@ func (p *program) keepToken(c *cli.Context, secret string) (used string, err err
 	say(p.stderr, "This is the token of the administrator %s. Nobody can show it again: keep it in a safe place.\n"+
 		"Paste the token from that place to switch access control on: ", escape(c.String(flagAdminName)))
 	line, err := bufio.NewReader(io.LimitReader(p.stdin, 1<<10)).ReadString('\n')
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
 	if line = strings.TrimSpace(line); line == "" {
-		return "", errors.Join(errors.New("no token came"), ignoreEOF(err))
+		return "", errors.Join(errors.New("no token came"), err)
 	}
 	return line, nil
 }
 
-func ignoreEOF(err error) error {
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
-}
-
 // useToken switches access control on with a token.
 func useToken(c *cli.Context, token string) error {
-	cfg, err := clientConfig(c, endpoints(c))
-	if err != nil {
-		return err
-	}
-	cfg.Token = token
-	conn, err := client.Dial(cfg)
+	conn, err := dial(c, endpoints(c), func(cfg *client.Config) { cfg.Token = token })
 	if err != nil {
 		return err
 	}
@@ -161,7 +151,7 @@ func (p *program) strangers(c *cli.Context, conn *client.Client, call caller) er
 	}
 	t := newTable("ADDRESS", "INSTANCE", "IDENTITY", "LACKS", "FOR", "LAST SEEN")
 	for _, x := range found {
-		t.add(x.Address, cmp.Or(x.Instance, "-"), cmp.Or(x.Identity, "(none)"), x.Needed, x.Action, x.At.UTC().Format(time.RFC3339))
+		t.add(x.Address, cmp.Or(x.Instance, "-"), cmp.Or(x.Identity, "(none)"), x.Needed, x.Action, clock(x.At))
 	}
 	return t.write(p.stdout)
 }

@@ -9,12 +9,22 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/urfave/cli/v2"
 )
 
 const (
 	day  = 24 * time.Hour
 	week = 7 * day
 )
+
+// ageOf reads a flag with parseAge. A flag that is not set is 0.
+func ageOf(c *cli.Context, flag string) (time.Duration, error) {
+	if !c.IsSet(flag) {
+		return 0, nil
+	}
+	return parseAge(flag, c.String(flag))
+}
 
 // parseAge reads the value of a flag that says how long something is kept:
 // weeks, then days of 24 hours, then what Go reads as a duration, each of which

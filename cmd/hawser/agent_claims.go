@@ -21,29 +21,21 @@ func (p *program) agentClaims() *cli.Command {
 		Description: "PREFIX is whole segments of a name: \"crew\" lists crew and crew/a, not crewman.\n\n" +
 			"Examples:\n   hawser agent claims\n   hawser agent claims crew --locks -o json",
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "locks", Usage: "list locks instead"}},
-		Action: func(c *cli.Context) error {
+		Action: onlineLong(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			kind := hawser.ResourceClaim
 			if c.Bool("locks") {
 				kind = hawser.ResourceLock
 			}
-			return withAnswers(c, func(ctx context.Context, conn *client.Client) error {
-				holdings := []hawser.Holding{}
-				for h, err := range conn.Holdings(ctx, kind, c.Args().First()) {
-					if err != nil {
-						return err
-					}
-					holdings = append(holdings, h)
-				}
-				if wantsJSON(c) {
-					return p.writeJSON(view.All(holdings, viewHolding))
-				}
-				return p.printHoldings(holdings)
-			})
-		},
+			holdings, err := collect(conn.Holdings(ctx, kind, c.Args().First()))
+			if err != nil {
+				return err
+			}
+			return p.resultTable(c, view.All(holdings, viewHolding), holdingsTable(holdings))
+		}),
 	}
 }
 
-func (p *program) printHoldings(holdings []hawser.Holding) error {
+func holdingsTable(holdings []hawser.Holding) *table {
 	t := newTable("NAME", "HOLDER", "FENCE", "SINCE", "TTL", "STATE", "WAITING")
 	for _, h := range holdings {
 		name, waiting := h.Resource.Name.Name, strconv.Itoa(h.Waiting)
@@ -61,7 +53,7 @@ func (p *program) printHoldings(holdings []hawser.Holding) error {
 			t.add(name, w.Instance, "", clock(w.Since), "", fmt.Sprintf("waits, priority %d", w.Priority), "")
 		}
 	}
-	return t.write(p.stdout)
+	return t
 }
 
 const flagReason = "reason"
@@ -72,16 +64,13 @@ func (p *program) agentHandover() *cli.Command {
 		Description: "The owner's writes are refused at once; INSTANCE gets the agent when the owner has\n" +
 			"stopped, or its time to live is over.\n\nExamples:\n   hawser agent handover researcher-7 worker-b --reason drained",
 		Flags: []cli.Flag{&cli.StringFlag{Name: flagReason, Usage: "tell the owner why: `TEXT`"}},
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				agent, to := conn.Agent(c.Args().First()), c.Args().Get(1)
-				if err := agent.Handover(ctx, to, c.String(flagReason)); err != nil {
-					return err
-				}
-				_, err := fmt.Fprintf(p.stdout, "%s goes to %s\n", escape(agent.ID().String()), escape(to))
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			agent, to := conn.Agent(c.Args().First()), c.Args().Get(1)
+			if err := agent.Handover(ctx, to, c.String(flagReason)); err != nil {
 				return err
-			})
-		},
+			}
+			return p.printf("%s goes to %s\n", escape(agent.ID().String()), escape(to))
+		}),
 	}
 }
 
@@ -91,15 +80,12 @@ func (p *program) agentUnclaim() *cli.Command {
 		Description: "Ends the current claim, if any. A waiting process still gets the agent, and\n" +
 			"closes it again.\n\nExamples:\n   hawser agent unclaim researcher-7 --reason mended",
 		Flags: []cli.Flag{&cli.StringFlag{Name: flagReason, Usage: "tell the owner why: `TEXT`"}},
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				agent := conn.Agent(c.Args().First())
-				if err := agent.Unclaim(ctx, c.String(flagReason)); err != nil {
-					return err
-				}
-				_, err := fmt.Fprintf(p.stdout, "%s takes writes without a claim\n", escape(agent.ID().String()))
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			agent := conn.Agent(c.Args().First())
+			if err := agent.Unclaim(ctx, c.String(flagReason)); err != nil {
 				return err
-			})
-		},
+			}
+			return p.printf("%s takes writes without a claim\n", escape(agent.ID().String()))
+		}),
 	}
 }

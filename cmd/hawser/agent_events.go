@@ -28,28 +28,23 @@ Examples:
    hawser agent events researcher-7
    hawser agent events researcher-7 --limit 3 -o json`,
 		Flags: []cli.Flag{&cli.IntFlag{Name: flagLimit, Value: 20, Usage: "list the newest `N`"}},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if c.Int(flagLimit) < 1 {
 				return usageErrorf("--%s %d: must be 1 or more", flagLimit, c.Int(flagLimit))
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				records, err := agent.Records(ctx, conn, c.Args().First(), c.Int(flagLimit))
-				if err != nil {
-					return err
-				}
-				if wantsJSON(c) {
-					if records == nil {
-						records = []agent.Record{}
-					}
-					return p.writeJSON(records)
-				}
-				if len(records) == 0 {
-					say(p.stderr, "hawser: nothing was ever decided about agent %q\n", c.Args().First())
-					return nil
-				}
-				return p.printRecords(records)
-			})
-		},
+			records, err := agent.Records(ctx, conn, c.Args().First(), c.Int(flagLimit))
+			if err != nil {
+				return err
+			}
+			if wantsJSON(c) {
+				return p.writeJSON(append([]agent.Record{}, records...))
+			}
+			if len(records) == 0 {
+				say(p.stderr, "hawser: nothing was ever decided about agent %q\n", c.Args().First())
+				return nil
+			}
+			return p.printRecords(records)
+		}),
 	}
 }
 

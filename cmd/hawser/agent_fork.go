@@ -6,7 +6,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -26,27 +25,21 @@ Examples:
    hawser agent fork researcher-7 researcher-7b
    hawser agent fork researcher-7@1 researcher-7c`,
 		Flags: []cli.Flag{&cli.StringFlag{Name: flagRequestID, Usage: "repeat the fork that printed this `ID`, unchanged"}},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			source, options, err := forkSource(c)
 			if err != nil {
 				return err
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				v, err := conn.Agent(source).Fork(ctx, c.Args().Get(1), options...)
-				switch {
-				case errors.Is(err, hawser.ErrConflict):
-					return hint(err, "the target exists already: choose another name, or delete it first")
-				case err != nil:
-					return err
-				}
-				if wantsJSON(c) {
-					return p.writeJSON(viewVersion(v))
-				}
-				_, err = fmt.Fprintf(p.stdout, "version %d of %s is %s: %d bytes, sha256 %s\n",
-					v.Number, escape(v.Agent.String()), escape(v.Origin.String()), v.Size, v.SHA256)
+			v, err := conn.Agent(source).Fork(ctx, c.Args().Get(1), options...)
+			switch {
+			case errors.Is(err, hawser.ErrConflict):
+				return hint(err, "the target exists already: choose another name, or delete it first")
+			case err != nil:
 				return err
-			})
-		},
+			}
+			return p.result(c, viewVersion(v), "version %d of %s is %s: %d bytes, sha256 %s\n",
+				v.Number, escape(v.Agent.String()), escape(v.Origin.String()), v.Size, v.SHA256)
+		}),
 	}
 }
 

@@ -35,40 +35,32 @@ Examples:
    hawser agent health crew -o json
    hawser agent health researcher-7 --results`,
 		Flags: []cli.Flag{&cli.BoolFlag{Name: flagResults, Usage: "show the newest results of each instance of the agent named PREFIX"}},
-		Action: func(c *cli.Context) error {
+		Action: onlineLong(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if c.Bool(flagResults) && c.Args().First() == "" {
 				return usageErrorf("--%s needs the name of an agent", flagResults)
 			}
-			return withAnswers(c, func(ctx context.Context, conn *client.Client) error {
-				list, err := listHealth(ctx, conn, c.Args().First(), c.Bool(flagResults))
-				switch {
-				case err != nil:
-					return err
-				case wantsJSON(c):
-					return p.writeJSON(view.All(list, viewHealth))
-				case len(list) == 0:
-					say(p.stderr, "hawser: no running process reports its health\n")
-					return nil
-				case c.Bool(flagResults):
-					return p.printResults(list)
-				}
-				return p.printHealth(list)
-			})
-		},
+			list, err := listHealth(ctx, conn, c.Args().First(), c.Bool(flagResults))
+			switch {
+			case err != nil:
+				return err
+			case wantsJSON(c):
+				return p.writeJSON(view.All(list, viewHealth))
+			case len(list) == 0:
+				say(p.stderr, "hawser: no running process reports its health\n")
+				return nil
+			case c.Bool(flagResults):
+				return p.printResults(list)
+			}
+			return p.printHealth(list)
+		}),
 	}
 }
 
-func listHealth(ctx context.Context, conn *client.Client, prefix string, results bool) (list []hawser.InstanceHealth, err error) {
+func listHealth(ctx context.Context, conn *client.Client, prefix string, results bool) ([]hawser.InstanceHealth, error) {
 	if results {
 		return conn.Agent(prefix).Health(ctx)
 	}
-	for h, err := range conn.Health(ctx, prefix) {
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, h)
-	}
-	return list, nil
+	return collect(conn.Health(ctx, prefix))
 }
 
 func (p *program) printHealth(list []hawser.InstanceHealth) error {
@@ -123,22 +115,17 @@ listed has no anomaly.
 Examples:
    hawser agent anomalies
    hawser agent anomalies crew -o json`,
-		Action: func(c *cli.Context) error {
-			return withAnswers(c, func(ctx context.Context, conn *client.Client) error {
-				list, err := listAnomalies(ctx, conn, c.Args().First())
-				switch {
-				case err != nil:
-					return err
-				case wantsJSON(c):
-					return p.writeJSON(list)
-				}
-				t := newTable("AGENT", "DETECTOR", "INSTANCE", "SINCE", "WHAT")
-				for _, a := range list {
-					t.add(a.Agent, a.Detector, a.Instance, clock(a.Since), a.What)
-				}
-				return t.write(p.stdout)
-			})
-		},
+		Action: onlineLong(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			list, err := listAnomalies(ctx, conn, c.Args().First())
+			if err != nil {
+				return err
+			}
+			t := newTable("AGENT", "DETECTOR", "INSTANCE", "SINCE", "WHAT")
+			for _, a := range list {
+				t.add(a.Agent, a.Detector, a.Instance, clock(a.Since), a.What)
+			}
+			return p.resultTable(c, list, t)
+		}),
 	}
 }
 

@@ -110,10 +110,6 @@ func first[T any](limit int, items iter.Seq2[T, error], compare func(a, b T) int
 var agentColumns = columns[hawser.Agent]{
 	[]string{"AGENT", "HEAD", "VERSIONS", "STORED", "CREATED", "SAVED"},
 	func(a hawser.Agent) []string {
-		saved := ""
-		if a.Version != nil {
-			saved = clock(a.Version.CreatedAt)
-		}
-		return []string{a.ID.Name, number(a.Head), number(a.Versions), strconv.FormatInt(a.StoredSize, 10), clock(a.CreatedAt), saved}
+		return []string{a.ID.Name, number(a.Head), number(a.Versions), strconv.FormatInt(a.StoredSize, 10), clock(a.CreatedAt), clock(savedAt(a))}
 	},
 }

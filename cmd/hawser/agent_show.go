@@ -5,44 +5,69 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"reflect"
+	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 func (p *program) agentShow() *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "describe an agent", ArgsUsage: "AGENT",
 		Description: "Example:\n   hawser agent show researcher-7",
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				a, err := conn.Agent(c.Args().First()).Show(ctx)
-				if err != nil {
-					return err
-				}
-				if wantsJSON(c) {
-					return p.writeJSON(viewAgent(a))
-				}
-				return p.printAgent(a)
-			})
-		},
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			a, err := conn.Agent(c.Args().First()).Show(ctx)
+			if err != nil {
+				return err
+			}
+			if wantsJSON(c) {
+				return p.writeJSON(viewAgent(a))
+			}
+			return p.printAgent(a)
+		}),
 	}
 }
 
+// printAgent prints a line for each plain key of the agent's view, and some lines about its head.
 func (p *program) printAgent(a hawser.Agent) error {
-	pairs := []string{
-		"agent", a.ID.String(), "head", number(a.Head), "versions", number(a.Versions),
-		"stored size", strconv.FormatInt(a.StoredSize, 10), "created at", timestamp(a.CreatedAt), "epoch", optional(a.Epoch),
+	pairs := append([]string{"agent", a.ID.String()}, plainKeys(view.OfAgent(a), "namespace", "agent")...)
+	v := a.Version
+	if v == nil {
+		return fields(p.stdout, append(pairs, "state", "deleted")...)
 	}
-	if a.Version == nil {
-		pairs = append(pairs, "state", "deleted")
+	return fields(p.stdout, append(pairs, "head size", strconv.FormatInt(v.Size, 10), "head sha256", v.SHA256.String(),
+		"head saved at", timestamp(v.CreatedAt), "head instance", v.Instance, "head labels", labelList(v.Labels))...)
+}
+
+// plainKeys returns the keys of a view with their values, as pairs for [fields]. It leaves out objects, lists,
+// values that are false, and the keys in except.
+func plainKeys(of any, except ...string) (pairs []string) {
+	for field, value := range reflect.ValueOf(of).Fields() {
+		key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		text := ""
+		switch v := value.Interface().(type) {
+		case time.Time:
+			text = timestamp(v)
+		case bool:
+			if v {
+				text = "yes"
+			}
+		default:
+			if value.CanInt() || value.CanUint() || value.CanFloat() || value.Kind() == reflect.String {
+				text = fmt.Sprint(v)
+			}
+		}
+		if !slices.Contains(except, key) {
+			pairs = append(pairs, strings.ReplaceAll(key, "_", " "), text)
+		}
 	}
-	if v := a.Version; v != nil {
-		pairs = append(pairs, "head size", strconv.FormatInt(v.Size, 10), "head sha256", v.SHA256.String(),
-			"head saved at", timestamp(v.CreatedAt), "head instance", v.Instance, "head labels", labelList(v.Labels))
-	}
-	return fields(p.stdout, pairs...)
+	return pairs
 }

@@ -15,6 +15,13 @@ import (
 	"github.com/hawserdb/hawser/client"
 )
 
+// onlineLong is online for a command whose answer may be long: see withAnswers.
+func onlineLong(do action) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		return withAnswers(c, func(ctx context.Context, conn *client.Client) error { return do(ctx, c, conn) })
+	}
+}
+
 // withAnswers is withClient for a command whose answer may be long: --timeout is for each
 // message of it, not for all of them together, nor for whoever reads them slowly.
 func withAnswers(c *cli.Context, f func(context.Context, *client.Client) error) error {

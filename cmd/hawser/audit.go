@@ -6,8 +6,8 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -65,49 +65,33 @@ func (p *program) runAudit(c *cli.Context) error {
 	if !q.Follow {
 		return withAnswers(c, func(ctx context.Context, conn *client.Client) error { return p.printAudit(ctx, c, conn, q) })
 	}
-	conn, err := dial(c, endpoints(c))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }()
-	return explain(p.printAudit(c.Context, c, conn, q), endpoints(c))
+	return withoutTimeout(c, func(conn *client.Client) error { return p.printAudit(c.Context, c, conn, q) })
 }
 
 // printAudit prints entries as they come, a line each.
 func (p *program) printAudit(ctx context.Context, c *cli.Context, conn *client.Client, q client.AuditQuery) error {
-	asJSON, rows := wantsJSON(c), newRows("TIME", "IDENTITY", "FROM", "INSTANCE", "ACTION", "ON", "DETAIL", "RESULT")
+	t, hasRows := newTable("TIME", "IDENTITY", "FROM", "INSTANCE", "ACTION", "ON", "DETAIL", "RESULT"), false
 	for e, err := range conn.Cluster().Audit(ctx, q) {
-		if q.Follow && ctx.Err() != nil {
+		switch {
+		case q.Follow && ctx.Err() != nil:
 			return nil // it was interrupted, which is how it ends
-		}
-		if err != nil {
-			return err
-		}
-		if asJSON {
+		case err != nil:
+		case wantsJSON(c):
 			err = p.writeLine(view.OfAuditEntry(e, hawser.Code.String))
-		} else if err = rows.add(p.stdout, auditRow(e)...); err == nil && q.Follow {
-			err = rows.flush(p.stdout)
+		case q.Follow:
+			t.add(auditRow(e)...)
+			err = t.write(p.stdout)
+		default:
+			hasRows, err = true, t.stream(p.stdout, auditRow(e)...)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	if asJSON {
+	if !hasRows {
 		return nil
 	}
-	return rows.flush(p.stdout)
-}
-
-// writeLine writes a value as JSON on one line.
-func (p *program) writeLine(value any) error {
-	line, err := json.Marshal(value)
-	if err == nil {
-		_, err = fmt.Fprintln(p.stdout, escapeJSON(string(line)))
-	}
-	if err != nil {
-		return fmt.Errorf("write the result: %w", err)
-	}
-	return nil
+	return t.write(p.stdout)
 }
 
 func auditRow(e client.AuditEntry) []string {
@@ -156,42 +140,34 @@ Examples:
 			&cli.Uint64Flag{Name: "max-mib", Usage: "limit the entries to `N` MiB"},
 			&cli.BoolFlag{Name: "reads", Usage: "record who restores states; --reads=false turns that off"},
 		},
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				s, err := conn.Cluster().AuditSettings(ctx)
-				if err != nil {
-					return err
-				}
-				changed, err := changeAudit(c, &s)
-				if err == nil && changed {
-					err = conn.Cluster().SetAuditSettings(ctx, s)
-				}
-				if err != nil {
-					return err
-				}
-				return p.printAuditSettings(c, s)
-			})
-		},
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			s, err := conn.Cluster().AuditSettings(ctx)
+			if err != nil {
+				return err
+			}
+			if err = changeAudit(c, &s); err == nil && slices.ContainsFunc([]string{"keep", "max-mib", "reads"}, c.IsSet) {
+				err = conn.Cluster().SetAuditSettings(ctx, s)
+			}
+			if err != nil {
+				return err
+			}
+			return p.printAuditSettings(c, s)
+		}),
 	}
 }
 
-// changeAudit puts what the flags say into s, and reports whether they say anything.
-func changeAudit(c *cli.Context, s *client.AuditSettings) (changed bool, err error) {
+// changeAudit puts what the flags say into s.
+func changeAudit(c *cli.Context, s *client.AuditSettings) (err error) {
 	if c.IsSet("keep") {
-		changed = true
-		if s.MaxAge, err = parseAge("keep", c.String("keep")); err != nil {
-			return false, err
-		}
+		s.MaxAge, err = parseAge("keep", c.String("keep"))
 	}
 	if c.IsSet("max-mib") {
-		changed = true
 		s.MaxBytes = min(c.Uint64("max-mib"), 1<<40) << 20
 	}
 	if c.IsSet("reads") {
-		changed = true
 		s.Reads = c.Bool("reads")
 	}
-	return changed, nil
+	return err
 }
 
 func (p *program) printAuditSettings(c *cli.Context, s client.AuditSettings) error {

@@ -68,9 +68,8 @@ Examples:
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(p.stdout, "restored %s with %s from %s in %.1f s: it is all there\n",
+			return p.printf("restored %s with %s from %s in %.1f s: it is all there\n",
 				agentCount(view.Agents, view.Deleted), contentText(view.summary), view.Archive, view.Seconds)
-			return err
 		},
 	}
 }
@@ -112,17 +111,8 @@ func (v drillView) metrics(at time.Time) string {
 // writeTextfile replaces a file at once, so that nobody reads half of it. Everybody may read
 // it: a node exporter is another user.
 func writeTextfile(path, text string) error {
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
+	if err := replaceFile(path, []byte(text), 0o644); err != nil {
 		return fmt.Errorf("--%s: %w", flagTextfile, err)
-	}
-	_, err = f.WriteString(text)
-	err = errors.Join(err, f.Chmod(0o644), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("--%s: %w", flagTextfile, err), os.Remove(f.Name()))
 	}
 	return nil
 }

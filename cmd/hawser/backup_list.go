@@ -33,9 +33,6 @@ Examples:
 			for _, f := range append(unfinished, complete...) {
 				views = append(views, backupView{f.Name, f.Cluster, f.At, f.Size, f.Unfinished == ""})
 			}
-			if wantsJSON(c) {
-				return p.writeJSON(views)
-			}
 			t := newTable("BEGUN", "AGE", "SIZE", "CLUSTER", "NAME")
 			for _, v := range views {
 				name := v.Name
@@ -47,7 +44,7 @@ Examples:
 				}
 				t.add(v.Begun.Format(time.RFC3339), ageText(roughly(max(0, time.Since(v.Begun)))), byteCount(v.Size), v.Cluster, name)
 			}
-			return t.write(p.stdout)
+			return p.resultTable(c, views, t)
 		},
 	}
 }

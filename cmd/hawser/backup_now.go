@@ -14,7 +14,6 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/snapshot"
 )
 
 // clockLevel is the feature level from which every node tells the cluster's time in its status.
@@ -40,16 +39,13 @@ Examples:
 			if job.secrets, err = readSecrets(c); err != nil {
 				return err
 			}
-			conn, err := dial(c, endpoints(c))
-			if err != nil {
-				return err
-			}
-			defer func() { _ = conn.Close() }()
-			saved, err := job.runTo(c.Context, conn, place)
-			if err != nil {
-				return explain(err, endpoints(c))
-			}
-			return p.printSaved(c, saved)
+			return withoutTimeout(c, func(conn *client.Client) error {
+				saved, err := job.runTo(c.Context, conn, place)
+				if err != nil {
+					return err
+				}
+				return p.printSaved(c, saved)
+			})
 		},
 	}
 }
@@ -69,15 +65,14 @@ func (j saveJob) runTo(ctx context.Context, from *client.Client, place archives.
 		at = time.Now()
 	}
 	name := archives.Name(archives.ClusterOf([16]byte(id)), at)
-	var w *snapshot.Writer
-	var start client.ExportStart
+	j.path = place.String() + "/" + name
+	var saved savedView
 	err = archives.Write(ctx, place, name, j.secrets, func(f io.Writer) (err error) {
-		w, start, err = j.write(ctx, from, f)
+		saved, err = j.write(ctx, from, f)
 		return err
 	})
-	j.bar.clear()
 	if err != nil {
 		return savedView{}, fmt.Errorf("save an archive: %w", err)
 	}
-	return j.view(place.String()+"/"+name, w, start), nil
+	return saved, nil
 }

@@ -94,11 +94,7 @@ Example:
 			if err != nil {
 				return err
 			}
-			valid, err := validFor(c)
-			if err != nil {
-				return err
-			}
-			signer, err := openAuthority(c)
+			signer, valid, err := openAuthority(c)
 			if err != nil {
 				return err
 			}
@@ -144,11 +140,7 @@ Example:
 			if own, _ := certificateFiles(c.Args().First()); c.Bool(flagIfMissing) && isThere(filepath.Join(dir, own)) {
 				return nil
 			}
-			valid, err := validFor(c)
-			if err != nil {
-				return err
-			}
-			signer, err := openAuthority(c)
+			signer, valid, err := openAuthority(c)
 			if err != nil {
 				return err
 			}
@@ -187,12 +179,17 @@ func validFor(c *cli.Context) (time.Duration, error) {
 	return valid, err
 }
 
-func openAuthority(c *cli.Context) (*authority.Authority, error) {
+// openAuthority returns the authority that signs, and how long its new certificate is valid.
+func openAuthority(c *cli.Context) (*authority.Authority, time.Duration, error) {
+	valid, err := validFor(c)
+	if err != nil {
+		return nil, 0, err
+	}
 	signer, err := authority.Open(setting.InHome(c.String(flagCA)), setting.InHome(c.String(flagCAKey)))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, hint(err, "make an authority with \"hawser cert create-ca\", or name its files with --%s and --%s", flagCA, flagCAKey)
+		return nil, 0, hint(err, "make an authority with \"hawser cert create-ca\", or name its files with --%s and --%s", flagCA, flagCAKey)
 	}
-	return signer, err
+	return signer, valid, err
 }
 
 // certificateFiles returns the files for the certificate and the key of a name.
@@ -234,18 +231,7 @@ func (p *program) writeCertificate(c *cli.Context, name string, made authority.M
 	return nil
 }
 
-// writeNew writes a file that must not exist yet, with mode 0600. If it fails, it leaves none.
+// writeNew writes a certificate or a key to a new file.
 func writeNew(path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w; it is never overwritten: use it, move it away, or name another folder with --%s", err, flagDir)
-	}
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, os.Remove(path))
-	}
-	return nil
+	return createFile(path, data, "use it, move it away, or name another folder with --"+flagDir)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser/internal/access"
 	"github.com/hawserdb/hawser/internal/pemfile"
 	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 // certificateView is a certificate as JSON. Keys are stable: add, never rename.
@@ -41,18 +42,12 @@ Example:
 			if err != nil {
 				return err
 			}
-			views := make([]certificateView, len(certificates))
-			for i, certificate := range certificates {
-				views[i] = viewCertificate(certificate)
-			}
-			if wantsJSON(c) {
-				return p.writeJSON(views)
-			}
+			views := view.All(certificates, viewCertificate)
 			t := newTable("KIND", "NAME", "ENDS", "HOSTS", "ISSUER")
 			for _, v := range views {
 				t.add(v.Kind, v.Name, v.Ends, strings.Join(v.Hosts, ","), v.Issuer)
 			}
-			return t.write(p.stdout)
+			return p.resultTable(c, views, t)
 		},
 	}
 }

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -103,27 +104,20 @@ func (p *program) writeMoments(moments iter.Seq2[client.Moment, error]) error {
 
 // writeMarkdown writes a section of a post-mortem.
 func (p *program) writeMarkdown(moments iter.Seq2[client.Moment, error], q client.HistoryQuery) error {
-	until := "now"
-	if !q.Before.IsZero() {
-		until = clock(q.Before)
-	}
-	text := fmt.Sprintf("## What happened from %s to %s\n\n| time (UTC) | what happened |\n|---|---|\n", clock(q.Since), until)
+	head := fmt.Sprintf("## What happened from %s to %s\n\n| time (UTC) | what happened |\n|---|---|\n", clock(q.Since), cmp.Or(clock(q.Before), "now"))
 	for m, err := range moments {
+		if err == nil {
+			err = p.printf("%s| %s | %s |\n", head, m.Time.UTC().Format(time.DateTime), markdown(m.Text))
+		}
 		if err != nil {
 			return err
 		}
-		if _, err := fmt.Fprintf(p.stdout, "%s| %s | %s |\n", text, m.Time.UTC().Format(time.DateTime), markdown(m.Text)); err != nil {
-			return fmt.Errorf("write the result: %w", err)
-		}
-		text = ""
+		head = ""
 	}
-	if text == "" {
+	if head == "" {
 		return nil
 	}
-	if _, err := fmt.Fprint(p.stdout, text+"| | nothing |\n"); err != nil {
-		return fmt.Errorf("write the result: %w", err)
-	}
-	return nil
+	return p.printf("%s| | nothing |\n", head)
 }
 
 // markdown returns text that Markdown shows as it is: names and reasons come from strangers.

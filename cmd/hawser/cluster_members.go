@@ -17,18 +17,16 @@ func (p *program) clusterMembers() *cli.Command {
 	return &cli.Command{
 		Name: "members", Usage: "list the nodes of the cluster",
 		Description: "Examples:\n   hawser cluster members\n   hawser cluster members -o json",
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				members, err := conn.Cluster().Members(ctx)
-				if err != nil {
-					return err
-				}
-				if wantsJSON(c) {
-					return p.writeJSON(view.All(members, view.OfMember))
-				}
-				return p.printMembers(members, 0)
-			})
-		},
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			members, err := conn.Cluster().Members(ctx)
+			if err != nil {
+				return err
+			}
+			if wantsJSON(c) {
+				return p.writeJSON(view.All(members, view.OfMember))
+			}
+			return p.printMembers(members, 0)
+		}),
 	}
 }
 

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -128,10 +129,7 @@ func (p *program) runRecover(c *cli.Context) (err error) {
 				return err
 			}
 		}
-		name := c.String(flagName)
-		if name == "" {
-			name = membership.NodeName(found.Best().ID)
-		}
+		name := cmp.Or(c.String(flagName), membership.NodeName(found.Best().ID))
 		founded, err := found.Found(into, nodeName(name))
 		if err != nil {
 			return err
@@ -210,8 +208,7 @@ func (p *program) printRecovery(view recoverView, loss salvage.Loss) error {
 			_, _ = fmt.Fprintf(&text, "%s: %s\n", d.Directory, d.Problem)
 		}
 	}
-	_, err := fmt.Fprintf(p.stdout, "\n%s%s", escapeLines(text.String()), escapeLines(lossText(view, loss)))
-	return err
+	return p.printf("\n%s%s", escapeLines(text.String()), escapeLines(lossText(view, loss)))
 }
 
 // lossText says in words what may be lost.
@@ -240,15 +237,12 @@ func lossText(view recoverView, loss salvage.Loss) string {
 
 // printNext says what to do next.
 func (p *program) printNext(c *cli.Context, view recoverView) error {
-	var err error
 	if view.New == nil {
-		_, err = fmt.Fprintf(p.stdout, "\nNothing was changed. To go on from %s, add --%s and a new directory:\n  %s\n",
+		return p.printf("\nNothing was changed. To go on from %s, add --%s and a new directory:\n  %s\n",
 			escape(view.Best), flagInto, hawser.Suggest("hawser cluster recover", c.Args().Slice(), append(keyArguments(c), "--"+flagInto, "NEW-DIR")...))
-	} else {
-		_, err = fmt.Fprintf(p.stdout, "\nmade %s, node %s of the new cluster %s\nStart it with the old node's settings (or --bootstrap-expect 1) and %s,\n"+
-			"then the other nodes with empty data directories and its peer address in --join.\n",
-			escape(view.New.Directory), view.New.Node, view.New.Cluster,
-			quoted(append([]string{"--name", membership.NodeName(view.New.Node), "--data-dir", view.New.Directory}, keyArguments(c)...)))
 	}
-	return err
+	return p.printf("\nmade %s, node %s of the new cluster %s\nStart it with the old node's settings (or --bootstrap-expect 1) and %s,\n"+
+		"then the other nodes with empty data directories and its peer address in --join.\n",
+		escape(view.New.Directory), view.New.Node, view.New.Cluster,
+		quoted(append([]string{"--name", membership.NodeName(view.New.Node), "--data-dir", view.New.Directory}, keyArguments(c)...)))
 }

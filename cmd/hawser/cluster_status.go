@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -75,12 +76,7 @@ func hiddenIn(ctx context.Context, c *cli.Context, s client.Status) string {
 
 // waitReady returns what a node says once it is ready. It asks none that --endpoints does not name.
 func waitReady(c *cli.Context) (client.Status, error) {
-	cfg, err := clientConfig(c, endpoints(c))
-	if err != nil {
-		return client.Status{}, err
-	}
-	cfg.OnlyEndpoints = true
-	conn, err := client.Dial(cfg)
+	conn, err := dial(c, endpoints(c), func(cfg *client.Config) { cfg.OnlyEndpoints = true })
 	if err != nil {
 		return client.Status{}, err
 	}
@@ -141,11 +137,7 @@ func (p *program) printStatus(s client.Status, isPartial bool) error {
 	if !s.Ready {
 		ready = "no: " + s.Reason
 	}
-	leader := s.Leader
-	if leader == "" {
-		leader = "none known"
-	}
-	err := fields(p.stdout, "node", s.Self.ID, "ready", ready, "leader", leader, "cluster", s.ClusterID,
+	err := fields(p.stdout, "node", s.Self.ID, "ready", ready, "leader", cmp.Or(s.Leader, "none known"), "cluster", s.ClusterID,
 		"generation", optional(uint64(s.Generation)), "revision", number(uint64(s.Revision)), "term", number(s.Term),
 		"commit index", number(s.CommitIndex), "applied index", number(s.AppliedIndex),
 		"agents", agents, "cluster time", timestamp(s.MachineTime), "started at", timestamp(s.StartedAt))

@@ -6,7 +6,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -28,23 +27,18 @@ already, the command changes nothing.
 
 Example:
    hawser cluster finish-upgrade`,
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				level, err := conn.Cluster().FinishUpgrade(ctx)
-				switch {
-				case errors.Is(err, hawser.ErrUnimplemented):
-					return hint(err, "a node still runs an earlier version; \"hawser cluster members\" shows which")
-				case err != nil:
-					return err
-				case wantsJSON(c):
-					return p.writeJSON(struct {
-						FeatureLevel uint32 `json:"feature_level"`
-					}{level})
-				}
-				_, err = fmt.Fprintf(p.stdout, "the upgrade is final: the cluster has feature level %d\n", level)
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			level, err := conn.Cluster().FinishUpgrade(ctx)
+			switch {
+			case errors.Is(err, hawser.ErrUnimplemented):
+				return hint(err, "a node still runs an earlier version; \"hawser cluster members\" shows which")
+			case err != nil:
 				return err
-			})
-		},
+			}
+			return p.result(c, struct {
+				FeatureLevel uint32 `json:"feature_level"`
+			}{level}, "the upgrade is final: the cluster has feature level %d\n", level)
+		}),
 	}
 }
 

@@ -19,17 +19,27 @@ import (
 	"github.com/hawserdb/hawser/internal/setting"
 )
 
+// action is the work of a command that asks nodes.
+type action func(ctx context.Context, c *cli.Context, conn *client.Client) error
+
+// online runs an action with a client, within --timeout.
+func online(do action) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		return withClient(c, func(ctx context.Context, conn *client.Client) error { return do(ctx, c, conn) })
+	}
+}
+
 // withClient calls f with a client for the endpoints of the command line and
 // a context that ends after --timeout.
 func withClient(c *cli.Context, f func(context.Context, *client.Client) error) error {
-	return withInstance(c, "", f)
-}
-
-// withInstance is withClient for an instance, a new one if it is empty.
-func withInstance(c *cli.Context, instance string, f func(context.Context, *client.Client) error) error {
-	return withCalls(c, instance, func(conn *client.Client, call caller) error {
+	return withCalls(c, "", func(conn *client.Client, call caller) error {
 		return call(func(ctx context.Context) error { return f(ctx, conn) })
 	})
+}
+
+// withoutTimeout is withClient for a command that bounds its own time, or runs until it is interrupted.
+func withoutTimeout(c *cli.Context, f func(*client.Client) error) error {
+	return withCalls(c, "", func(conn *client.Client, _ caller) error { return explain(f(conn), endpoints(c)) })
 }
 
 // withTransfer is withClient for a command that saves or restores a state.
@@ -76,15 +86,10 @@ func tellOfWait(c *cli.Context, howLong string) (stop func() bool) {
 // caller calls a function with a context that ends after --timeout.
 type caller func(func(context.Context) error) error
 
-// withCalls is withInstance for a command that does something else between its calls, such
-// as waiting for its input: --timeout is for each of them.
+// withCalls is withClient for a command that does something else between its calls, such
+// as waiting for its input: --timeout is for each of them. An empty instance gets a new name.
 func withCalls(c *cli.Context, instance string, f func(*client.Client, caller) error) error {
-	cfg, err := clientConfig(c, endpoints(c))
-	if err != nil {
-		return err
-	}
-	cfg.Instance = instance
-	conn, err := client.Dial(cfg)
+	conn, err := dial(c, endpoints(c), func(cfg *client.Config) { cfg.Instance = instance })
 	if err != nil {
 		return err
 	}
@@ -95,11 +100,14 @@ func withCalls(c *cli.Context, instance string, f func(*client.Client, caller) e
 // waitUnasked is after how long a person at a terminal is told why nothing happens.
 const waitUnasked = 2 * time.Second
 
-// dial returns a client for addresses, as the global flags say.
-func dial(c *cli.Context, addresses []string) (*client.Client, error) {
+// dial returns a client for addresses, as the global flags say and as changes adjust that.
+func dial(c *cli.Context, addresses []string, changes ...func(*client.Config)) (*client.Client, error) {
 	cfg, err := clientConfig(c, addresses)
 	if err != nil {
 		return nil, err
+	}
+	for _, change := range changes {
+		change(&cfg)
 	}
 	return client.Dial(cfg)
 }

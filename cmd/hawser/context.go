@@ -176,10 +176,7 @@ func (p *program) contextList() *cli.Command {
 				})
 				t.add(name, inUse, said["endpoints"], said["url"], said["namespace"], said["token_file"])
 			}
-			if wantsJSON(c) {
-				return p.writeJSON(views)
-			}
-			return t.write(p.stdout)
+			return p.resultTable(c, views, t)
 		},
 	}
 }

@@ -36,7 +36,7 @@ Examples:
 			&cli.StringFlag{Name: "prefix", Usage: "all agents under `PREFIX`, which is whole segments; empty for all of the namespace"},
 			&cli.StringFlag{Name: "label", Usage: "say what it is for: `TEXT`"},
 		},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			agents := c.Args().Tail()
 			option := client.CutPrefix(c.String("prefix"))
 			switch {
@@ -45,17 +45,15 @@ Examples:
 			case len(agents) > 0:
 				option = client.CutAgents(agents...)
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				cut, existed, err := conn.EnsureCut(ctx, c.Args().First(), option, client.CutLabel(c.String("label")))
-				if err != nil {
-					return err
-				}
-				if existed {
-					say(p.stderr, "hawser: the cut was there already, made at %s; nothing was recorded now\n", clock(cut.CreatedAt))
-				}
-				return p.printCut(wantsJSON(c), cut)
-			})
-		},
+			cut, existed, err := conn.EnsureCut(ctx, c.Args().First(), option, client.CutLabel(c.String("label")))
+			if err != nil {
+				return err
+			}
+			if existed {
+				say(p.stderr, "hawser: the cut was there already, made at %s; nothing was recorded now\n", clock(cut.CreatedAt))
+			}
+			return p.printCut(c, cut)
+		}),
 	}
 }
 
@@ -92,26 +90,21 @@ func (p *program) cutShow() *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "show a cut with its agents", ArgsUsage: "NAME",
 		Description: "If an agent can no longer be restored, the command says why.\n\nExamples:\n   hawser cut show before-upgrade\n   hawser cut show before-upgrade -o json",
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				cut, err := conn.ShowCut(ctx, c.Args().First())
-				if err != nil {
-					return err
-				}
-				return p.printCut(wantsJSON(c), cut)
-			})
-		},
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			cut, err := conn.ShowCut(ctx, c.Args().First())
+			if err != nil {
+				return err
+			}
+			return p.printCut(c, cut)
+		}),
 	}
 }
 
-func (p *program) printCut(asJSON bool, cut hawser.Cut) error {
-	if asJSON {
+func (p *program) printCut(c *cli.Context, cut hawser.Cut) error {
+	if wantsJSON(c) {
 		return p.writeJSON(view.OfCut(cut))
 	}
-	pairs := []string{"cut", cut.Name.Name, "created", clock(cut.CreatedAt), "revision", fmt.Sprint(cut.Revision), "of", cutOf(cut)}
-	if cut.Label != "" {
-		pairs = append(pairs, "label", cut.Label)
-	}
+	pairs := []string{"cut", cut.Name.Name, "created", clock(cut.CreatedAt), "revision", fmt.Sprint(cut.Revision), "of", cutOf(cut), "label", cut.Label}
 	for _, b := range cut.Rollbacks {
 		pairs = append(pairs, "rolled back", fmt.Sprintf("%s by %s, %s%s", clock(b.Time), b.Instance, plural(b.Size, "agent"), because(b.Reason)))
 	}
@@ -149,7 +142,7 @@ Examples:
 			&cli.StringFlag{Name: flagReason, Usage: "tell the agents why: `TEXT`"},
 			&cli.StringFlag{Name: flagRequestID, Usage: "repeat the rollback that printed this `ID`, unchanged"},
 		},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			options := []client.RollbackOption{client.BecauseOf(c.String(flagReason))}
 			if c.IsSet(flagRequestID) {
 				id, err := parseRequest(c, hawser.RequestCutRollback)
@@ -164,22 +157,20 @@ Examples:
 			if c.Bool(flagDryRun) {
 				options = append(options, client.DryRun())
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				report, err := conn.RollbackTo(ctx, c.Args().First(), options...)
-				switch {
-				case errors.Is(err, hawser.ErrRefused):
-					return hint(err, "%s shows the state of each agent; --leave-out rolls back only the agents that can be restored", suggest(c, "hawser cut rollback", c.Args().First(), "--"+flagDryRun))
-				case err != nil:
-					return err
-				}
-				return p.printRollback(wantsJSON(c), report)
-			})
-		},
+			report, err := conn.RollbackTo(ctx, c.Args().First(), options...)
+			switch {
+			case errors.Is(err, hawser.ErrRefused):
+				return hint(err, "%s shows the state of each agent; --leave-out rolls back only the agents that can be restored", suggest(c, "hawser cut rollback", c.Args().First(), "--"+flagDryRun))
+			case err != nil:
+				return err
+			}
+			return p.printRollback(c, report)
+		}),
 	}
 }
 
-func (p *program) printRollback(asJSON bool, r hawser.RollbackReport) error {
-	if asJSON {
+func (p *program) printRollback(c *cli.Context, r hawser.RollbackReport) error {
+	if wantsJSON(c) {
 		return p.writeJSON(viewRollback(r))
 	}
 	t := newTable("AGENT", "HEAD", "CUT", "NEW VERSION", "EPOCH", "CLAIM ENDED OF", "TRANSACTIONS ABORTED", "PROBLEM")
@@ -188,11 +179,7 @@ func (p *program) printRollback(asJSON bool, r hawser.RollbackReport) error {
 		if a.Problem == "" {
 			done++
 		}
-		made := ""
-		if a.Made != 0 {
-			made = number(a.Made)
-		}
-		t.add(a.Agent.Name, number(a.Head), number(a.Number), made, number(a.Epoch), a.Owner, strings.Join(a.Txns, ", "), a.Problem)
+		t.add(a.Agent.Name, number(a.Head), number(a.Number), optional(a.Made), number(a.Epoch), a.Owner, strings.Join(a.Txns, ", "), a.Problem)
 	}
 	if err := t.write(p.stdout); err != nil {
 		return err
@@ -208,22 +195,18 @@ func (p *program) printRollback(asJSON bool, r hawser.RollbackReport) error {
 	case r.Repeated:
 		summary += ", as was found: it had been done"
 	}
-	_, err := fmt.Fprintln(p.stdout, escape(summary))
-	return err
+	return p.printf("%s\n", escape(summary))
 }
 
 func (p *program) cutDelete() *cli.Command {
 	return &cli.Command{
 		Name: "delete", Usage: "delete a cut", ArgsUsage: "NAME",
 		Description: "Its versions stay as long as retention keeps them.\n\nExamples:\n   hawser cut delete before-upgrade",
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				if err := conn.DeleteCut(ctx, c.Args().First()); err != nil {
-					return err
-				}
-				_, err := fmt.Fprintf(p.stdout, "%s is deleted\n", escape(c.Args().First()))
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			if err := conn.DeleteCut(ctx, c.Args().First()); err != nil {
 				return err
-			})
-		},
+			}
+			return p.printf("%s is deleted\n", escape(c.Args().First()))
+		}),
 	}
 }

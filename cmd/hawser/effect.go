@@ -33,10 +33,8 @@ func (p *program) effectList() *cli.Command {
 		Name: "list", Usage: "list the effects of an agent by their ids", ArgsUsage: "AGENT",
 		Description: "An open effect was begun, and nobody has said how it ended.\n\n" +
 			"Examples:\n   hawser effect list researcher-7\n   hawser effect list researcher-7 --open -o json",
-		Flags: []cli.Flag{limitFlag(), &cli.BoolFlag{Name: flagOpen, Usage: "only those that are open"}},
-		Action: listed(p, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Effect, error] {
-			return effectsOf(ctx, c, conn, limit)
-		}, viewEffect, effectColumns),
+		Flags:  []cli.Flag{limitFlag(), &cli.BoolFlag{Name: flagOpen, Usage: "only those that are open"}},
+		Action: listed(p, effectsOf, viewEffect, effectColumns),
 	}
 }
 
@@ -52,13 +50,7 @@ func effectsOf(ctx context.Context, c *cli.Context, conn *client.Client, limit i
 	if !c.Bool(flagOpen) {
 		return agent.Effects(ctx, beyond(limit))
 	}
-	return func(yield func(hawser.Effect, error) bool) {
-		for e, err := range agent.Effects(ctx) {
-			if (err != nil || e.State == hawser.EffectOpen) && !yield(e, err) {
-				return
-			}
-		}
-	}
+	return only(agent.Effects(ctx), func(e hawser.Effect) bool { return e.State == hawser.EffectOpen })
 }
 
 // effectState is the state of an effect in a word or two.
@@ -81,27 +73,25 @@ func (p *program) effectShow() *cli.Command {
 		Name: "show", Usage: "show an effect, or write its result to a file", ArgsUsage: "AGENT EFFECT",
 		Description: "Examples:\n   hawser effect show researcher-7 charge-4711\n   hawser effect show researcher-7 charge-4711 -f receipt.json",
 		Flags:       []cli.Flag{&cli.StringFlag{Name: flagFile, Aliases: []string{"f"}, Usage: "write the result to `FILE`; - is stdout"}},
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				e, err := conn.Agent(c.Args().First()).ShowEffect(ctx, c.Args().Get(1))
-				if err != nil {
-					return err
-				}
-				switch path := c.String(flagFile); {
-				case path == "":
-					return p.printEffect(c, e)
-				case e.State != hawser.EffectDone:
-					return &hawser.Error{Code: hawser.CodeNotFound, Op: "effect", Key: e.ID, Msg: "it is " + e.State.String() + " and has no result"}
-				case e.ResultGone:
-					return hawser.EffectResultGoneError(e.Agent, e.ID)
-				case path == "-":
-					_, err := p.stdout.Write(e.Result)
-					return err
-				default:
-					return writeFile(path, e.Result)
-				}
-			})
-		},
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			e, err := conn.Agent(c.Args().First()).ShowEffect(ctx, c.Args().Get(1))
+			if err != nil {
+				return err
+			}
+			switch path := c.String(flagFile); {
+			case path == "":
+				return p.printEffect(c, e)
+			case e.State != hawser.EffectDone:
+				return &hawser.Error{Code: hawser.CodeNotFound, Op: "effect", Key: e.ID, Msg: "it is " + e.State.String() + " and has no result"}
+			case e.ResultGone:
+				return hawser.EffectResultGoneError(e.Agent, e.ID)
+			case path == "-":
+				_, err := p.stdout.Write(e.Result)
+				return err
+			default:
+				return writeFile(path, e.Result)
+			}
+		}),
 	}
 }
 
@@ -121,9 +111,7 @@ func (p *program) printEffect(c *cli.Context, e hawser.Effect) error {
 		}
 		pairs = append(pairs, "ended", clock(e.FinishedAt)+" "+with)
 	}
-	if e.Reason != "" {
-		pairs = append(pairs, "reason", e.Reason)
-	}
+	pairs = append(pairs, "reason", e.Reason)
 	if e.State == hawser.EffectDone && !e.ResultGone {
 		pairs = append(pairs, "result", fmt.Sprintf("%d bytes", e.ResultSize))
 	}
@@ -176,13 +164,10 @@ Examples:
 // resolution is what the flags say.
 func (p *program) resolution(c *cli.Context) (client.Resolution, error) {
 	r := client.Resolution{Force: c.Bool(flagForce), Reason: c.String(flagReason)}
-	said := 0
 	if c.Bool(flagDone) {
-		said++
 		r.State = hawser.EffectDone
 	}
 	if c.IsSet(flagFailed) {
-		said++
 		r.State = hawser.EffectFailed
 		if r.Reason == "" {
 			r.Reason = c.String(flagFailed)
@@ -191,11 +176,10 @@ func (p *program) resolution(c *cli.Context) (client.Resolution, error) {
 		}
 	}
 	if c.Bool(flagRetry) {
-		said++
 		r.State = hawser.EffectRetry
 	}
 	switch {
-	case said != 1:
+	case countTrue(c.Bool(flagDone), c.IsSet(flagFailed), c.Bool(flagRetry)) != 1:
 		return r, usageErrorf("one of --%s, --%s and --%s says how it ended", flagDone, flagFailed, flagRetry)
 	case c.IsSet(flagFile) && r.State != hawser.EffectDone:
 		return r, usageErrorf("--%s is the result of an effect that is --%s", flagFile, flagDone)
@@ -228,19 +212,16 @@ Examples:
 			&cli.Uint64Flag{Name: flagBefore, Usage: "remove effects that had ended by version `N`; required"},
 			&cli.Uint64Flag{Name: flagFence, Usage: "do it only while the claim with the fence `TOKEN` lasts"},
 		},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if c.Uint64(flagBefore) == 0 {
 				return usageErrorf("--%s is missing", flagBefore)
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				agent := conn.Agent(c.Args().First())
-				n, err := agent.ForgetEffects(ctx, c.Uint64(flagBefore), client.WithFence(c.Uint64(flagFence)))
-				if err != nil {
-					return err
-				}
-				_, err = fmt.Fprintf(p.stdout, "%d effects of %s are forgotten\n", n, escape(agent.ID().String()))
+			agent := conn.Agent(c.Args().First())
+			n, err := agent.ForgetEffects(ctx, c.Uint64(flagBefore), client.WithFence(c.Uint64(flagFence)))
+			if err != nil {
 				return err
-			})
-		},
+			}
+			return p.printf("%d effects of %s are forgotten\n", n, escape(agent.ID().String()))
+		}),
 	}
 }

@@ -125,7 +125,6 @@ func exitCode(err error) int {
 		if errors.Is(err, context.DeadlineExceeded) {
 			return codeUnavailable
 		}
-		return codeError
 	case hawser.CodeTooLarge, hawser.CodeRequestExpired, hawser.CodeRequestMismatch, hawser.CodeCorrupt,
 		hawser.CodeUnauthenticated, hawser.CodePermissionDenied, hawser.CodeUnimplemented, hawser.CodeCanceled,
 		hawser.CodeRefused, hawser.CodeKeyframeNeeded:

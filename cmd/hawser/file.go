@@ -88,3 +88,20 @@ func writeInPlace(path string, data []byte) error {
 	}
 	return errors.Join(err, f.Close())
 }
+
+// createFile writes a file that must not exist yet, with mode 0600. If it fails, it leaves none.
+// instead says what to do if the file exists.
+func createFile(path string, data []byte, instead string) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%w; it is never overwritten: %s", err, instead)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(path))
+	}
+	return nil
+}

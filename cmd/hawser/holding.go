@@ -220,12 +220,7 @@ func (p *program) hold(c *cli.Context, acquire func(context.Context, *client.Cli
 	if err != nil {
 		return usageErrorf("COMMAND: %v", err)
 	}
-	cfg, err := clientConfig(c, endpoints(c))
-	if err != nil {
-		return err
-	}
-	cfg.Instance = c.String(flagInstance)
-	conn, err := client.Dial(cfg)
+	conn, err := dial(c, endpoints(c), func(cfg *client.Config) { cfg.Instance = c.String(flagInstance) })
 	if err != nil {
 		return err
 	}

@@ -27,15 +27,13 @@ func (p *program) limitsShow() *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "list the limits of namespaces and identities",
 		Description: "For a namespace with a storage limit, it also shows the usage.\n\nExample:\n   hawser limits show",
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				limited, err := conn.Cluster().Limits(ctx)
-				if err != nil {
-					return err
-				}
-				return p.printLimits(c, limited)
-			})
-		},
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			limited, err := conn.Cluster().Limits(ctx)
+			if err != nil {
+				return err
+			}
+			return p.printLimits(c, limited)
+		}),
 	}
 }
 
@@ -59,7 +57,7 @@ Examples:
 			&cli.StringFlag{Name: "traffic", Usage: "allow traffic of `SIZE` a second, such as 5MiB"},
 			&cli.Uint64Flag{Name: "streams", Usage: "allow `N` open streams, such as watches"},
 		},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if err := checkIdentity(c); err != nil {
 				return err
 			}
@@ -67,21 +65,19 @@ Examples:
 			if err != nil {
 				return err
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				limited, err := conn.Cluster().Limits(ctx)
-				if err != nil {
-					return err
+			limited, err := conn.Cluster().Limits(ctx)
+			if err != nil {
+				return err
+			}
+			limits := hawser.Limits{}
+			for _, l := range limited {
+				if l.Identity == c.String(flagIdentity) && (l.Identity != "" || l.Namespace == c.String(flagNamespace)) {
+					limits = l.Limits
 				}
-				limits := hawser.Limits{}
-				for _, l := range limited {
-					if l.Identity == c.String(flagIdentity) && (l.Identity != "" || l.Namespace == c.String(flagNamespace)) {
-						limits = l.Limits
-					}
-				}
-				change(&limits)
-				return setLimits(ctx, c, conn, limits)
-			})
-		},
+			}
+			change(&limits)
+			return setLimits(ctx, c, conn, limits)
+		}),
 	}
 }
 
@@ -90,12 +86,12 @@ func (p *program) limitsRemove() *cli.Command {
 		Name: "remove", Usage: "remove all limits of a namespace or an identity",
 		Description: "Example:\n   hawser limits remove --namespace research",
 		Flags:       []cli.Flag{identityFlag()},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if err := checkIdentity(c); err != nil {
 				return err
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error { return setLimits(ctx, c, conn, hawser.Limits{}) })
-		},
+			return setLimits(ctx, c, conn, hawser.Limits{})
+		}),
 	}
 }
 
@@ -160,9 +156,6 @@ func parseSize(flag, text string) (uint64, error) {
 }
 
 func (p *program) printLimits(c *cli.Context, limited []client.Limited) error {
-	if wantsJSON(c) {
-		return p.writeJSON(view.All(limited, viewLimited))
-	}
 	t := newTable("NAMESPACE", "IDENTITY", "BYTES", "AGENTS", "VERSIONS", "REQUESTS/S", "BYTES/S", "STREAMS")
 	for _, l := range limited {
 		of := func(used, most uint64) string {
@@ -177,5 +170,5 @@ func (p *program) printLimits(c *cli.Context, limited []client.Limited) error {
 		t.add(l.Namespace, l.Identity, of(l.Used.Bytes, l.Limits.Bytes), of(l.Used.Agents, l.Limits.Agents), of(l.Used.Versions, l.Limits.Versions),
 			optional(l.Limits.Requests), optional(l.Limits.Traffic), optional(l.Limits.Streams))
 	}
-	return t.write(p.stdout)
+	return p.resultTable(c, view.All(limited, viewLimited), t)
 }

@@ -134,8 +134,7 @@ func (p *program) runMessageSend(c *cli.Context) error {
 			m.Payload = payload
 			return p.writeJSON(viewMessage(m))
 		}
-		_, err = fmt.Fprintf(p.stdout, "sent message %d to %s: %d bytes\n", m.Number, escape(m.Agent.String()), len(payload))
-		return err
+		return p.printf("sent message %d to %s: %d bytes\n", m.Number, escape(m.Agent.String()), len(payload))
 	})
 }
 
@@ -166,15 +165,11 @@ Examples:
 				if err := agent.Answer(ctx, conn, c.Args().First(), number, payload); err != nil {
 					return err
 				}
-				if wantsJSON(c) {
-					return p.writeJSON(struct {
-						Agent    string `json:"agent"`
-						Message  uint64 `json:"message"`
-						Answered bool   `json:"answered"`
-					}{c.Args().First(), number, true})
-				}
-				_, err := fmt.Fprintf(p.stdout, "answered message %d to %s\n", number, escape(c.Args().First()))
-				return err
+				return p.result(c, struct {
+					Agent    string `json:"agent"`
+					Message  uint64 `json:"message"`
+					Answered bool   `json:"answered"`
+				}{c.Args().First(), number, true}, "answered message %d to %s\n", number, escape(c.Args().First()))
 			})
 		},
 	}

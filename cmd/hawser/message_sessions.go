@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/urfave/cli/v2"
 
@@ -37,14 +36,10 @@ Examples:
 				} else {
 					ended, err = conn.EndSessions(ctx, c.Args().First())
 				}
-				switch {
-				case err != nil:
+				if err != nil {
 					return err
-				case wantsJSON(c):
-					return p.writeJSON(map[string]uint64{"ended": ended})
 				}
-				_, err = fmt.Fprintf(p.stdout, "ended %s\n", plural(ended, "session"))
-				return err
+				return p.result(c, map[string]uint64{"ended": ended}, "ended %s\n", plural(ended, "session"))
 			})
 		},
 	}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"unicode/utf16"
 
 	"github.com/urfave/cli/v2"
@@ -37,7 +36,41 @@ func (p *program) writeJSON(value any) error {
 	if err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintln(p.stdout, p.stale.mark(text, "")); err != nil {
+	return p.printf("%s\n", p.stale.mark(text, ""))
+}
+
+// writeLine writes a value as JSON on one line.
+func (p *program) writeLine(value any) error {
+	line, err := json.Marshal(value)
+	if err != nil {
+		return fmt.Errorf("write the result: %w", err)
+	}
+	return p.printf("%s\n", escapeJSON(string(line)))
+}
+
+// result writes value with --output json, and otherwise the text. The caller escapes the arguments.
+func (p *program) result(c *cli.Context, value any, format string, args ...any) error {
+	if wantsJSON(c) {
+		return p.writeJSON(value)
+	}
+	return p.printf(format, args...)
+}
+
+// resultTable writes value with --output json, and otherwise the table.
+func (p *program) resultTable(c *cli.Context, value any, t *table) error {
+	if wantsJSON(c) {
+		return p.writeJSON(value)
+	}
+	return t.write(p.stdout)
+}
+
+// printf writes a part of the result.
+func (p *program) printf(format string, args ...any) error {
+	return writeResult(p.stdout, fmt.Sprintf(format, args...))
+}
+
+func writeResult(w io.Writer, text string) error {
+	if _, err := io.WriteString(w, text); err != nil {
 		return fmt.Errorf("write the result: %w", err)
 	}
 	return nil
@@ -74,41 +107,6 @@ func escapeJSON(text string) string {
 		}
 	}
 	return safe.String()
-}
-
-// table collects rows and prints them in columns. Cells are escaped.
-type table struct{ rows [][]string }
-
-func newTable(header ...string) *table { return &table{rows: [][]string{header}} }
-
-func (t *table) add(cells ...string) { t.rows = append(t.rows, cells) }
-
-func (t *table) write(w io.Writer) error {
-	columns := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for _, row := range t.rows {
-		escaped := make([]string, len(row))
-		for i, cell := range row {
-			escaped[i] = escapeCell(cell)
-		}
-		if _, err := fmt.Fprintln(columns, strings.Join(escaped, "\t")); err != nil {
-			return fmt.Errorf("write the result: %w", err)
-		}
-	}
-	if err := columns.Flush(); err != nil {
-		return fmt.Errorf("write the result: %w", err)
-	}
-	return nil
-}
-
-// fields is a table of two columns without a header, for one thing.
-func fields(w io.Writer, pairs ...string) error {
-	t := &table{}
-	for i := 0; i+1 < len(pairs); i += 2 {
-		if pairs[i+1] != "" {
-			t.add(pairs[i], pairs[i+1])
-		}
-	}
-	return t.write(w)
 }
 
 // say tells a person something beside the result. Where that cannot be

@@ -22,8 +22,8 @@ func listKeys(t *testing.T) []string {
 	var lines []string
 	for i, f := range source.Files {
 		ast.Inspect(f, func(n ast.Node) bool {
-			if call, ok := n.(*ast.CallExpr); ok && writesJSON(call) {
-				keys(source.Types[call.Args[0]].Type, "", func(key string) {
+			if call, ok := n.(*ast.CallExpr); ok && jsonArgument(call) != nil {
+				keys(source.Types[jsonArgument(call)].Type, "", func(key string) {
 					lines = append(lines, "json "+strings.TrimSuffix(source.Names[i], ".go")+": "+key)
 				})
 			}
@@ -33,8 +33,8 @@ func listKeys(t *testing.T) []string {
 	return lines
 }
 
-// writesJSON reports whether a call writes its first argument as JSON.
-func writesJSON(call *ast.CallExpr) bool {
+// jsonArgument returns the argument that a call writes as JSON, nil for none.
+func jsonArgument(call *ast.CallExpr) ast.Expr {
 	name := ""
 	switch f := call.Fun.(type) {
 	case *ast.Ident:
@@ -42,7 +42,11 @@ func writesJSON(call *ast.CallExpr) bool {
 	case *ast.SelectorExpr:
 		name = f.Sel.Name
 	}
-	return len(call.Args) > 0 && (name == "writeJSON" || name == "writeLine" || name == "safeJSON" || name == "Marshal" || name == "Encode")
+	place, writes := map[string]int{"writeJSON": 0, "writeLine": 0, "safeJSON": 0, "Marshal": 0, "Encode": 0, "result": 1, "resultTable": 1}[name]
+	if !writes || place >= len(call.Args) {
+		return nil
+	}
+	return call.Args[place]
 }
 
 // keys tells each key below a type, with the way to it.

@@ -30,18 +30,16 @@ policy, then the default.
 Examples:
    hawser retention show
    hawser retention show crew/`,
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				r, err := conn.Retention(ctx, c.Args().First())
-				if err != nil {
-					return err
-				}
-				if wantsJSON(c) {
-					return p.writeJSON(viewRetention(r))
-				}
-				return p.printRetention(r)
-			})
-		},
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			r, err := conn.Retention(ctx, c.Args().First())
+			if err != nil {
+				return err
+			}
+			if wantsJSON(c) {
+				return p.writeJSON(viewRetention(r))
+			}
+			return p.printRetention(r)
+		}),
 	}
 }
 
@@ -75,34 +73,35 @@ Examples:
 			&cli.BoolFlag{Name: "remove", Usage: "remove the policy, so that the next wider policy applies"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "change nothing, say what would be removed"},
 		},
-		Action: p.runRetentionSet,
+		Action: online(p.runRetentionSet),
 	}
 }
 
-func (p *program) runRetentionSet(c *cli.Context) error {
+func (p *program) runRetentionSet(ctx context.Context, c *cli.Context, conn *client.Client) error {
 	rules, err := retentionRules(c)
 	if err != nil {
 		return err
 	}
-	prefix, dry := c.Args().First(), c.Bool("dry-run")
-	return withClient(c, func(ctx context.Context, conn *client.Client) error {
-		var options []client.RetentionOption
-		if dry {
-			options = append(options, client.DryRun())
-		}
-		change, err := setRetention(ctx, conn, c.Bool("remove"), prefix, rules, options)
-		if err != nil {
-			return err
-		}
-		return p.printRetentionChange(c, change)
-	})
-}
-
-func setRetention(ctx context.Context, conn *client.Client, remove bool, prefix string, rules hawser.Retention, options []client.RetentionOption) (client.Pruning, error) {
-	if remove {
-		return conn.RemoveRetention(ctx, prefix, options...)
+	var options []client.RetentionOption
+	if c.Bool(flagDryRun) {
+		options = append(options, client.DryRun())
 	}
-	return conn.SetRetention(ctx, prefix, rules, options...)
+	var change client.Pruning
+	done := "set"
+	if c.Bool("remove") {
+		done = "removed"
+		change, err = conn.RemoveRetention(ctx, c.Args().First(), options...)
+	} else {
+		change, err = conn.SetRetention(ctx, c.Args().First(), rules, options...)
+	}
+	switch {
+	case err != nil:
+		return err
+	case c.Bool(flagDryRun):
+		return p.result(c, view.OfPruning(change, true), "would remove %s of %s, up to %d bytes as stored\n",
+			plural(change.Versions, "version"), plural(change.Agents, "agent"), change.Bytes)
+	}
+	return p.result(c, view.OfPruning(change, false), "%s; what is no longer kept goes in the background\n", done)
 }
 
 // retentionRules reads the rules, of which there must be one, or a word that
@@ -112,49 +111,20 @@ func retentionRules(c *cli.Context) (hawser.Retention, error) {
 		KeepLast: c.Uint64("keep-last"), KeepHourly: c.Uint64("keep-hourly"),
 		KeepDaily: c.Uint64("keep-daily"), KeepWeekly: c.Uint64("keep-weekly"),
 	}
-	if c.IsSet(flagKeepWithin) {
-		var err error
-		if r.KeepWithin, err = parseAge(flagKeepWithin, c.String(flagKeepWithin)); err != nil {
-			return r, err
-		}
+	var err error
+	if r.KeepWithin, err = ageOf(c, flagKeepWithin); err != nil {
+		return r, err
 	}
-	if c.IsSet(flagExpireAfter) {
-		var err error
-		if r.ExpireAfter, err = parseAge(flagExpireAfter, c.String(flagExpireAfter)); err != nil {
-			return r, err
-		}
-		if c.Bool("remove") {
-			return r, usageErrorf("--expire-after is part of a policy, and --remove removes the policy: name one of them")
-		}
+	if r.ExpireAfter, err = ageOf(c, flagExpireAfter); err != nil {
+		return r, err
 	}
-	asked := 0
-	for _, is := range []bool{!r.KeepsAll(), c.Bool("keep-all"), c.Bool("remove")} {
-		if is {
-			asked++
-		}
+	if c.IsSet(flagExpireAfter) && c.Bool("remove") {
+		return r, usageErrorf("--expire-after is part of a policy, and --remove removes the policy: name one of them")
 	}
-	if asked != 1 {
+	if countTrue(!r.KeepsAll(), c.Bool("keep-all"), c.Bool("remove")) != 1 {
 		return r, usageErrorf("name either rules (--keep-last N and so on, N from 1), or --keep-all, or --remove")
 	}
 	return r, nil
-}
-
-func (p *program) printRetentionChange(c *cli.Context, change client.Pruning) error {
-	dry := c.Bool("dry-run")
-	if wantsJSON(c) {
-		return p.writeJSON(view.OfPruning(change, dry))
-	}
-	if !dry {
-		done := "set"
-		if c.Bool("remove") {
-			done = "removed"
-		}
-		_, err := fmt.Fprintf(p.stdout, "%s; what is no longer kept goes in the background\n", done)
-		return err
-	}
-	_, err := fmt.Fprintf(p.stdout, "would remove %s of %s, up to %d bytes as stored\n",
-		plural(change.Versions, "version"), plural(change.Agents, "agent"), change.Bytes)
-	return err
 }
 
 func (p *program) printRetention(r client.EffectiveRetention) error {
@@ -171,8 +141,7 @@ func (p *program) printRetention(r client.EffectiveRetention) error {
 	if r.Source != nil {
 		source = "the policy of " + prefixText(r.Source.Prefix)
 	}
-	_, err := fmt.Fprintf(p.stdout, "kept: %s, by %s\n", rulesText(r.Rules), escape(source))
-	return err
+	return p.printf("kept: %s, by %s\n", rulesText(r.Rules), escape(source))
 }
 
 func prefixText(prefix string) string {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 
 	"github.com/urfave/cli/v2"
 
@@ -59,18 +58,7 @@ Examples:
 
 // writeSecret writes a secret to a file that must not exist yet.
 func writeSecret(path, secret string) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("write the secret: %w; it is never overwritten: use it, or choose another file", err)
-	}
-	if err != nil {
-		return fmt.Errorf("write the secret: %w", err)
-	}
-	if _, err := f.WriteString(secret); err != nil {
-		_ = f.Close()
-		return fmt.Errorf("write the secret: %w", err)
-	}
-	if err := f.Close(); err != nil {
+	if err := createFile(path, []byte(secret), "use it, or choose another file"); err != nil {
 		return fmt.Errorf("write the secret: %w", err)
 	}
 	return nil

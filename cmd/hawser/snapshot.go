@@ -45,7 +45,12 @@ func (p *program) snapshot() *cli.Command {
 // file, or lies in a bucket.
 func openArchive(ctx context.Context, path string, secrets seal.Secrets) (*snapshot.Archive, func(), error) {
 	if strings.HasPrefix(path, s3.Scheme) {
-		return openInBucket(ctx, path, secrets)
+		bucket, name, err := inBucket(path)
+		if err != nil {
+			return nil, nil, err
+		}
+		a, closeArchive, err := archives.Open(ctx, bucket, name, secrets)
+		return a, func() { _ = closeArchive() }, err
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -76,18 +81,6 @@ func inBucket(address string) (*s3.Bucket, string, error) {
 	return bucket, path[slash+1:], err
 }
 
-func openInBucket(ctx context.Context, address string, secrets seal.Secrets) (*snapshot.Archive, func(), error) {
-	bucket, name, err := inBucket(address)
-	if err != nil {
-		return nil, nil, err
-	}
-	a, closeArchive, err := archives.Open(ctx, bucket, name, secrets)
-	if err != nil {
-		return nil, nil, err
-	}
-	return a, func() { _ = closeArchive() }, nil
-}
-
 // withArchive calls f with the archive that is the first argument.
 func withArchive(c *cli.Context, f func(*snapshot.Archive) error) error {
 	secrets, err := readSecrets(c)
@@ -99,10 +92,7 @@ func withArchive(c *cli.Context, f func(*snapshot.Archive) error) error {
 		return err
 	}
 	defer closeFile()
-	if err := f(a); err != nil {
-		return inFile(c.Args().First(), err)
-	}
-	return nil
+	return inFile(c.Args().First(), f(a))
 }
 
 // inFile names the archive in an error that is about its bytes.

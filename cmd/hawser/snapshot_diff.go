@@ -4,7 +4,7 @@
 package main
 
 import (
-	"fmt"
+	"iter"
 
 	"github.com/urfave/cli/v2"
 
@@ -37,53 +37,46 @@ Examples:
 				return err
 			}
 			defer closeTo()
+			counts := map[string]uint64{}
 			if wantsJSON(c) {
-				head := struct {
+				err = streamMember(p, struct {
 					From string `json:"from"`
 					To   string `json:"to"`
-				}{c.Args().Get(0), c.Args().Get(1)}
-				differences := false
-				err := p.streamJSON(head, "changes", func(yield func(any, error) bool) {
-					for change, err := range snapshot.Diff(from, to) {
-						differences = true
-						if !yield(viewChange(change), err) {
-							return
-						}
-					}
+				}{c.Args().Get(0), c.Args().Get(1)}, "changes", snapshot.Diff(from, to), func(change snapshot.Change) changeView {
+					v := viewChange(change)
+					counts[v.Change]++
+					return v
 				})
-				if err != nil {
-					return err
-				}
-				return differ(c, differences)
+			} else {
+				err = p.printDiff(snapshot.Diff(from, to), counts)
 			}
-			differences, err := p.printDiff(from, to)
 			if err != nil {
 				return err
 			}
-			return differ(c, differences)
+			return differ(c, len(counts) > 0)
 		},
 	}
 }
 
-// printDiff reports whether the archives differ.
-func (p *program) printDiff(from, to *snapshot.Archive) (bool, error) {
-	table := newRows("CHANGE", "AGENT", "OLD", "NEW")
-	counts := map[string]uint64{}
-	for change, err := range snapshot.Diff(from, to) {
+// printDiff prints changes, and counts them by their kinds.
+func (p *program) printDiff(changes iter.Seq2[snapshot.Change, error], counts map[string]uint64) error {
+	t := newTable("CHANGE", "AGENT", "OLD", "NEW")
+	for change, err := range changes {
 		if err != nil {
-			return false, err
+			return err
 		}
 		v := viewChange(change)
 		counts[v.Change]++
-		if err := table.add(p.stdout, v.Change, change.ID.String(), optional(v.OldVersion), optional(v.NewVersion)); err != nil {
-			return false, err
+		if err := t.stream(p.stdout, v.Change, change.ID.String(), optional(v.OldVersion), optional(v.NewVersion)); err != nil {
+			return err
 		}
 	}
-	if err := table.flush(p.stdout); err != nil {
-		return false, err
+	if len(counts) > 0 {
+		if err := t.write(p.stdout); err != nil {
+			return err
+		}
 	}
-	_, err := fmt.Fprintf(p.stdout, "%d added, %d removed, %d changed\n", counts[added], counts[removed], counts[changed])
-	return len(counts) > 0, err
+	return p.printf("%d added, %d removed, %d changed\n", counts[added], counts[removed], counts[changed])
 }
 
 // What became of an agent.

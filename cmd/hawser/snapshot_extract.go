@@ -81,7 +81,7 @@ func (p *program) extract(c *cli.Context, a *snapshot.Archive, id hawser.AgentID
 	if len(files) == 0 && err != nil {
 		return err
 	}
-	return errors.Join(p.printExtracted(wantsJSON(c), files), err)
+	return errors.Join(p.printExtracted(c, files), err)
 }
 
 // openHistory opens an agent's history. Of a damaged one it says so, and
@@ -118,7 +118,7 @@ func (p *program) extractFile(c *cli.Context, v *snapshot.Version, state []byte)
 	if err := f.commit(); err != nil {
 		return err
 	}
-	return p.printExtracted(wantsJSON(c), []extracted{{path, v.Number, v.Size, v.SHA256.String()}})
+	return p.printExtracted(c, []extracted{{path, v.Number, v.Size, v.SHA256.String()}})
 }
 
 // extractDir writes the versions that are wanted into the folder. Those that
@@ -190,16 +190,10 @@ func writeInto(root *os.Root, name string, data []byte, replace bool) (err error
 	return nil
 }
 
-func (p *program) printExtracted(asJSON bool, files []extracted) error {
-	if asJSON {
-		if files == nil {
-			files = []extracted{}
-		}
-		return p.writeJSON(files)
-	}
+func (p *program) printExtracted(c *cli.Context, files []extracted) error {
 	t := newTable("FILE", "VERSION", "SIZE", "SHA256")
 	for _, f := range files {
 		t.add(f.File, number(f.Version), strconv.FormatInt(f.Size, 10), f.SHA256[:12])
 	}
-	return t.write(p.stdout)
+	return p.resultTable(c, append([]extracted{}, files...), t)
 }

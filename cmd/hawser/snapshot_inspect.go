@@ -5,7 +5,6 @@ package main
 
 import (
 	"encoding/hex"
-	"fmt"
 	"iter"
 	"strconv"
 	"strings"
@@ -41,14 +40,14 @@ Examples:
 			return withArchive(c, func(a *snapshot.Archive) error {
 				found := namespace == "" // an archive may be empty
 				entries := func(yield func(snapshot.Entry, error) bool) {
-					for e, err := range cut(limit, present(a.Agents(namespace, prefix)), p) {
+					for e, err := range atMost(p, limit, only(a.Agents(namespace, prefix), isLive)) {
 						if found = true; !yield(e, err) {
 							return
 						}
 					}
 				}
 				if wantsJSON(c) {
-					err = p.inspectJSON(c.Args().First(), a, entries)
+					err = streamMember(p, viewArchive(c.Args().First(), a), "agents", entries, viewEntry)
 				} else {
 					err = p.inspectTable(a, entries)
 				}
@@ -61,35 +60,8 @@ Examples:
 	}
 }
 
-// present leaves deleted agents out; the totals count them.
-func present(entries iter.Seq2[snapshot.Entry, error]) iter.Seq2[snapshot.Entry, error] {
-	return func(yield func(snapshot.Entry, error) bool) {
-		for e, err := range entries {
-			if (err != nil || e.Live != 0) && !yield(e, err) {
-				return
-			}
-		}
-	}
-}
-
-// cut ends a sequence after limit items, 0 for never, and says so on stderr.
-func cut[T any](limit int, items iter.Seq2[T, error], p *program) iter.Seq2[T, error] {
-	if limit == 0 {
-		return items
-	}
-	return func(yield func(T, error) bool) {
-		n := 0
-		for item, err := range items {
-			if n == limit && err == nil {
-				say(p.stderr, "hawser: there are more; these are the first %d (--%s 0 lists all)\n", limit, flagLimit)
-				return
-			}
-			if n++; !yield(item, err) {
-				return
-			}
-		}
-	}
-}
+// isLive is false for deleted agents, which only the totals count.
+func isLive(e snapshot.Entry) bool { return e.Live != 0 }
 
 // archiveView is an archive as JSON. Keys are stable: add, never rename.
 type archiveView struct {
@@ -196,18 +168,6 @@ func ratio(content, stored int64) float64 {
 	return float64(content*100/stored) / 100
 }
 
-// inspectJSON writes one object whose last member, "agents", is written as the
-// table is read.
-func (p *program) inspectJSON(path string, a *snapshot.Archive, entries iter.Seq2[snapshot.Entry, error]) error {
-	return p.streamJSON(viewArchive(path, a), "agents", func(yield func(any, error) bool) {
-		for e, err := range entries {
-			if !yield(viewEntry(e), err) {
-				return
-			}
-		}
-	})
-}
-
 func (p *program) inspectTable(a *snapshot.Archive, entries iter.Seq2[snapshot.Entry, error]) error {
 	h, s := a.Header(), a.Summary()
 	whole := "all namespaces"
@@ -229,22 +189,23 @@ func (p *program) inspectTable(a *snapshot.Archive, entries iter.Seq2[snapshot.E
 	if err != nil {
 		return err
 	}
-	rows := newRows("AGENT", "VERSION", "VERSIONS", "CONTENT", "STORED", "RATIO", "OLDEST", "NEWEST")
+	var t *table // an archive without agents has none
 	for e, err := range entries {
+		if err == nil && t == nil {
+			t, err = newTable("AGENT", "VERSION", "VERSIONS", "CONTENT", "STORED", "RATIO", "OLDEST", "NEWEST"), p.printf("\n")
+		}
+		if err == nil {
+			err = t.stream(p.stdout, e.ID.String(), number(e.Live), number(e.Versions), strconv.FormatInt(e.ContentBytes, 10),
+				strconv.FormatInt(e.StoredBytes(), 10), ratioText(e.ContentBytes, e.StoredBytes()), clock(e.Oldest), clock(e.Newest))
+		}
 		if err != nil {
 			return err
 		}
-		if rows.empty() {
-			if _, err := fmt.Fprintln(p.stdout); err != nil {
-				return err
-			}
-		}
-		if err := rows.add(p.stdout, e.ID.String(), number(e.Live), number(e.Versions), strconv.FormatInt(e.ContentBytes, 10),
-			strconv.FormatInt(e.StoredBytes(), 10), ratioText(e.ContentBytes, e.StoredBytes()), clock(e.Oldest), clock(e.Newest)); err != nil {
-			return err
-		}
 	}
-	return rows.flush(p.stdout)
+	if t == nil {
+		return nil
+	}
+	return t.write(p.stdout)
 }
 
 func ratioText(content, stored int64) string {

@@ -6,7 +6,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -61,15 +60,11 @@ Examples:
 			}
 			defer closeFile()
 			left := a.Summary()
-			if wantsJSON(c) {
-				return p.writeJSON(struct {
-					File   string `json:"file"`
-					Purged int    `json:"purged"`
-					Agents uint64 `json:"agents"`
-				}{file, len(ids), left.Agents})
-			}
-			_, err = fmt.Fprintf(p.stdout, "purged %s; %s has %s\n", plural(len(ids), "agent"), escape(file), agentCount(left.Agents, left.Deleted))
-			return err
+			return p.result(c, struct {
+				File   string `json:"file"`
+				Purged int    `json:"purged"`
+				Agents uint64 `json:"agents"`
+			}{file, len(ids), left.Agents}, "purged %s; %s has %s\n", plural(len(ids), "agent"), escape(file), agentCount(left.Agents, left.Deleted))
 		},
 	}
 }

@@ -85,17 +85,12 @@ func (p *program) runRestore(c *cli.Context) error {
 		return usageErrorf("--%s and --%s must not be empty", flagAgent, flagPrefix)
 	}
 	return withArchive(c, func(a *snapshot.Archive) error {
-		conn, err := dial(c, endpoints(c))
-		if err != nil {
-			return err
-		}
-		defer func() { _ = conn.Close() }()
-		if some {
-			err = p.restoreSome(c, a, conn)
-		} else {
-			err = p.restoreAll(c, a, conn)
-		}
-		return explain(err, endpoints(c))
+		return withoutTimeout(c, func(conn *client.Client) error {
+			if some {
+				return p.restoreSome(c, a, conn)
+			}
+			return p.restoreAll(c, a, conn)
+		})
 	})
 }
 
@@ -218,8 +213,8 @@ var errSeen = errors.New("seen")
 
 // checkEmpty returns an error if the cluster has agents, as an import would.
 func checkEmpty(ctx context.Context, conn exporter, stall time.Duration) error {
-	ctx, _, stop := untilStalled(ctx, stall)
-	defer stop()
+	ctx, watch := watchStall(ctx, stall)
+	defer watch.end()
 	var found client.ExportStart
 	err := conn.ExportAll(ctx, "", "", func(s client.ExportStart) error {
 		found = s
@@ -240,8 +235,8 @@ func checkEmpty(ctx context.Context, conn exporter, stall time.Duration) error {
 
 // importArchive sends tokens and rules, and all other items of the archive.
 func (p *program) importArchive(ctx context.Context, a *snapshot.Archive, access snapshot.Access, conn importer, stall time.Duration) error {
-	ctx, moved, stop := untilStalled(ctx, stall)
-	defer stop()
+	ctx, watch := watchStall(ctx, stall)
+	defer watch.end()
 	bar := p.progress("restoring")
 	defer bar.clear()
 	h, s := a.Header(), a.Summary()
@@ -259,7 +254,7 @@ func (p *program) importArchive(ctx context.Context, a *snapshot.Archive, access
 			return
 		}
 		for item, err := range a.Encoded() {
-			moved()
+			watch.moved()
 			sent += int64(len(item))
 			if parsed, err := snapshot.ParseItem(item); err == nil {
 				if _, ok := parsed.(*snapshot.Agent); ok {

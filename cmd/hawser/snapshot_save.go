@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/archives"
 	"github.com/hawserdb/hawser/internal/seal"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -72,16 +72,13 @@ Examples:
 				}
 				job.namespace = c.String(flagNamespace)
 			}
-			conn, err := dial(c, endpoints(c))
-			if err != nil {
-				return err
-			}
-			defer func() { _ = conn.Close() }()
-			saved, err := job.run(c.Context, conn)
-			if err != nil {
-				return explain(err, endpoints(c))
-			}
-			return p.printSaved(c, saved)
+			return withoutTimeout(c, func(conn *client.Client) error {
+				saved, err := job.run(c.Context, conn)
+				if err != nil {
+					return err
+				}
+				return p.printSaved(c, saved)
+			})
 		},
 	}
 }
@@ -104,9 +101,8 @@ func (p *program) printSaved(c *cli.Context, saved savedView) error {
 	if saved.EncryptionKey != "" {
 		encrypted = ", encrypted with key " + saved.EncryptionKey
 	}
-	_, err := fmt.Fprintf(p.stdout, "saved %s with %s to %s: %d bytes of content in %d bytes, sha256 %s%s\n",
+	return p.printf("saved %s with %s to %s: %d bytes of content in %d bytes, sha256 %s%s\n",
 		agentCount(saved.Agents, saved.Deleted), contentText(saved.summary), escape(saved.File), saved.ContentBytes, saved.Size, saved.SHA256, encrypted)
-	return err
 }
 
 // savedView is an archive that was made, as JSON.
@@ -145,62 +141,32 @@ type saveJob struct {
 	bar                     *progress
 }
 
-// encryptionKey returns the id of the archive's key, "" for none.
-func (j saveJob) encryptionKey() string {
-	if len(j.secrets) == 0 {
-		return ""
-	}
-	return j.secrets[0].ID()
-}
-
-func (j saveJob) run(ctx context.Context, from exporter) (savedView, error) {
+// run makes the archive as a file.
+func (j saveJob) run(ctx context.Context, from exporter) (saved savedView, err error) {
 	f, err := createPartial(j.path, j.force)
 	if err != nil {
-		return savedView{}, err
+		return saved, err
 	}
-	w, start, err := j.export(ctx, from, f)
-	j.bar.clear()
+	err = archives.Encrypt(f, j.secrets, func(out io.Writer) (err error) {
+		saved, err = j.write(ctx, from, out)
+		return err
+	})
 	if err != nil {
 		_ = f.discard() // why the save failed says more
 		return savedView{}, fmt.Errorf("save an archive: %w", err)
 	}
-	if err := f.commit(); err != nil {
-		return savedView{}, err
-	}
-	return j.view(j.path, w, start), nil
+	return saved, f.commit()
 }
 
-// view returns what is told of the archive that was written.
-func (j saveJob) view(file string, w *snapshot.Writer, start client.ExportStart) savedView {
-	sum := w.Summary()
-	return savedView{
-		File: file, Size: w.Size(), SHA256: w.SHA256().String(), Generation: uint64(start.Generation), Revision: uint64(start.Revision),
-		Agents: sum.Agents, Deleted: sum.Deleted, Versions: sum.Versions, ContentBytes: sum.ContentBytes,
-		Messages: sum.Messages, Effects: sum.Effects, Transactions: sum.Transactions, Cuts: sum.Cuts, Tokens: sum.Tokens, Rules: sum.Rules,
-		EncryptionKey: j.encryptionKey(), committed: start.Committed, last: start.Last, summary: sum, accessWithheld: start.AccessWithheld,
-	}
-}
-
-// export writes the archive to f, encrypted if there is a key.
-func (j saveJob) export(ctx context.Context, from exporter, f *partial) (*snapshot.Writer, client.ExportStart, error) {
-	if len(j.secrets) == 0 {
-		return j.write(ctx, from, f)
-	}
-	sealed, err := seal.NewArchive(f, j.secrets[0])
-	if err != nil {
-		return nil, client.ExportStart{}, err
-	}
-	w, start, err := j.write(ctx, from, sealed)
-	return w, start, errors.Join(err, sealed.Close())
-}
-
-func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (*snapshot.Writer, client.ExportStart, error) {
-	ctx, moved, stop := untilStalled(ctx, j.stall)
-	defer stop()
+// write writes the plain archive to f, and describes it.
+func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (savedView, error) {
+	defer j.bar.clear()
+	ctx, watch := watchStall(ctx, j.stall)
+	defer watch.end()
 	var w *snapshot.Writer
 	var start client.ExportStart
 	err := from.ExportAll(ctx, j.namespace, j.prefix, func(s client.ExportStart) (err error) {
-		moved()
+		watch.moved()
 		start = s
 		h := snapshot.Header{Generation: s.Generation, Revision: s.Revision, CreatedAt: s.Time, Namespace: j.namespace, Prefix: j.prefix, Work: s.Work, Access: s.Access}
 		copy(h.ClusterID[:], s.Cluster)
@@ -208,7 +174,7 @@ func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (*snapsh
 		w, err = snapshot.NewWriter(f, h)
 		return err
 	}, func(items [][]byte) error {
-		moved()
+		watch.moved()
 		for _, item := range items {
 			if err := w.AppendEncoded(item); err != nil {
 				return err
@@ -222,7 +188,20 @@ func (j saveJob) write(ctx context.Context, from exporter, f io.Writer) (*snapsh
 		err = &hawser.Error{Code: hawser.CodeInternal, Op: "export", Msg: "the node sent nothing"}
 	}
 	if err != nil {
-		return nil, start, stalled(ctx, err)
+		return savedView{}, stalled(ctx, err)
 	}
-	return w, start, w.Close()
+	if err := w.Close(); err != nil {
+		return savedView{}, err
+	}
+	sum := w.Summary()
+	saved := savedView{
+		File: j.path, Size: w.Size(), SHA256: w.SHA256().String(), Generation: uint64(start.Generation), Revision: uint64(start.Revision),
+		Agents: sum.Agents, Deleted: sum.Deleted, Versions: sum.Versions, ContentBytes: sum.ContentBytes,
+		Messages: sum.Messages, Effects: sum.Effects, Transactions: sum.Transactions, Cuts: sum.Cuts, Tokens: sum.Tokens, Rules: sum.Rules,
+		committed: start.Committed, last: start.Last, summary: sum, accessWithheld: start.AccessWithheld,
+	}
+	if len(j.secrets) > 0 {
+		saved.EncryptionKey = j.secrets[0].ID()
+	}
+	return saved, nil
 }

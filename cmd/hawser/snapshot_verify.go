@@ -128,9 +128,8 @@ func (p *program) printReport(a *snapshot.Archive, r *snapshot.Report) error {
 	if r.KnownBad > 0 {
 		known = fmt.Sprintf(" (%s had been marked as bad in the cluster before)", plural(r.KnownBad, "version"))
 	}
-	_, err := fmt.Fprintf(p.stdout, "verified %s with %s, %d bytes of content: all good%s, sha256 %s\n",
+	return p.printf("verified %s with %s, %d bytes of content: all good%s, sha256 %s\n",
 		agentCount(r.Agents, r.Deleted), contentText(a.Summary()), r.Bytes, known, a.SHA256())
-	return err
 }
 
 // reportView is a verification as JSON.

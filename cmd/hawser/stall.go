@@ -16,13 +16,6 @@ import (
 // errStalled ends a stream that stands still.
 var errStalled = errors.New("the stream stands still")
 
-// untilStalled returns a context that ends when moved was not called for so
-// long. stop ends it too.
-func untilStalled(ctx context.Context, limit time.Duration) (_ context.Context, moved func(), stop func()) {
-	ctx, w := watchStall(ctx, limit)
-	return ctx, w.moved, w.end
-}
-
 // stallWatch ends a context when something was waited for too long.
 type stallWatch struct {
 	limit  time.Duration

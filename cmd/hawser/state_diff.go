@@ -38,11 +38,7 @@ Examples:
 				if err != nil {
 					return err
 				}
-				write := func() error { return p.printStateDiff(d) }
-				if wantsJSON(c) {
-					write = func() error { return p.writeJSON(viewStateDiff(d)) }
-				}
-				if err := write(); err != nil {
+				if err := p.printStateDiff(c, d); err != nil {
 					return err
 				}
 				return differ(c, len(d.Changes)+len(d.Ranges) > 0)
@@ -74,7 +70,10 @@ func versionArgument(c *cli.Context, i int) (uint64, error) {
 	return n, nil
 }
 
-func (p *program) printStateDiff(d client.Diff) error {
+func (p *program) printStateDiff(c *cli.Context, d client.Diff) error {
+	if wantsJSON(c) {
+		return p.writeJSON(viewStateDiff(d))
+	}
 	t := newTable("CHANGE", "PATH", "OLD", "NEW")
 	for _, ch := range d.Changes {
 		t.add(ch.Kind.String(), ch.Path, ch.Old, ch.New)

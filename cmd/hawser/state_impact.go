@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 func (p *program) stateImpact() *cli.Command {
@@ -25,33 +26,31 @@ independent version.
 
 Example:
    hawser state impact researcher-7@1`,
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			ref, err := parseRef(c, c.Args().First())
 			if err != nil {
 				return err
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				impact, err := conn.Impact(ctx, ref)
-				if err != nil {
-					return err
-				}
-				if impact.Truncated {
-					say(p.stderr, "hawser: more agents are affected than these\n")
-				}
-				if wantsJSON(c) {
-					return p.writeJSON(viewImpact(impact))
-				}
-				if len(impact.Affected) == 0 {
-					say(p.stderr, "nothing rests on %s\n", escape(ref.String()))
-					return nil
-				}
-				t := newTable("AGENT", "VERSIONS", "FIRST", "LAST", "VIA")
-				for _, a := range impact.Affected {
-					t.add(a.Agent.String(), strconv.Itoa(len(a.Versions)), number(a.Versions[0]), number(a.Versions[len(a.Versions)-1]), a.Via.String())
-				}
-				return t.write(p.stdout)
-			})
-		},
+			impact, err := conn.Impact(ctx, ref)
+			if err != nil {
+				return err
+			}
+			if impact.Truncated {
+				say(p.stderr, "hawser: more agents are affected than these\n")
+			}
+			if wantsJSON(c) {
+				return p.writeJSON(viewImpact(impact))
+			}
+			if len(impact.Affected) == 0 {
+				say(p.stderr, "nothing rests on %s\n", escape(ref.String()))
+				return nil
+			}
+			t := newTable("AGENT", "VERSIONS", "FIRST", "LAST", "VIA")
+			for _, a := range impact.Affected {
+				t.add(a.Agent.String(), strconv.Itoa(len(a.Versions)), number(a.Versions[0]), number(a.Versions[len(a.Versions)-1]), a.Via.String())
+			}
+			return t.write(p.stdout)
+		}),
 	}
 }
 
@@ -83,11 +82,7 @@ type affectedView struct {
 }
 
 func viewImpact(impact client.Impact) impactView {
-	view := impactView{Affected: []affectedView{}, Truncated: impact.Truncated}
-	for _, a := range impact.Affected {
-		view.Affected = append(view.Affected, affectedView{
-			Namespace: a.Agent.Namespace, Agent: a.Agent.Name, Versions: a.Versions, Via: a.Via.String(),
-		})
-	}
-	return view
+	return impactView{view.All(impact.Affected, func(a client.Affected) affectedView {
+		return affectedView{a.Agent.Namespace, a.Agent.Name, a.Versions, a.Via.String()}
+	}), impact.Truncated}
 }

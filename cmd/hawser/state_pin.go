@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/urfave/cli/v2"
 
@@ -22,27 +21,21 @@ Examples:
    hawser state pin researcher-7 1
    hawser state pin researcher-7 1 --remove`,
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "remove", Usage: "end the pin"}},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			number, err := versionArgument(c, 1)
 			if err != nil {
 				return err
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				agent := conn.Agent(c.Args().First())
-				pin, done := agent.Pin, "pinned"
-				if c.Bool("remove") {
-					pin, done = agent.Unpin, "no longer pinned"
-				}
-				v, err := pin(ctx, number)
-				if err != nil {
-					return err
-				}
-				if wantsJSON(c) {
-					return p.writeJSON(viewVersion(v))
-				}
-				_, err = fmt.Fprintf(p.stdout, "version %d of %s is %s\n", v.Number, escape(v.Agent.String()), done)
+			agent := conn.Agent(c.Args().First())
+			pin, done := agent.Pin, "pinned"
+			if c.Bool("remove") {
+				pin, done = agent.Unpin, "no longer pinned"
+			}
+			v, err := pin(ctx, number)
+			if err != nil {
 				return err
-			})
-		},
+			}
+			return p.result(c, viewVersion(v), "version %d of %s is %s\n", v.Number, escape(v.Agent.String()), done)
+		}),
 	}
 }

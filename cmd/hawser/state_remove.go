@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -23,7 +22,7 @@ error.
 Examples:
    hawser state remove researcher-7 3
    hawser state remove researcher-7 3 4 9`,
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			numbers := make([]uint64, 0, c.NArg()-1)
 			for i := 1; i < c.NArg(); i++ {
 				number, err := versionArgument(c, i)
@@ -32,20 +31,14 @@ Examples:
 				}
 				numbers = append(numbers, number)
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				agent := conn.Agent(c.Args().First())
-				if err := agent.RemoveVersions(ctx, numbers...); err != nil {
-					return err
-				}
-				if wantsJSON(c) {
-					return p.writeJSON(struct {
-						Agent    string   `json:"agent"`
-						Versions []uint64 `json:"versions"`
-					}{agent.ID().Name, numbers})
-				}
-				_, err := fmt.Fprintf(p.stdout, "removed from %s: %s\n", escape(agent.ID().String()), strings.Join(c.Args().Tail(), ", "))
+			agent := conn.Agent(c.Args().First())
+			if err := agent.RemoveVersions(ctx, numbers...); err != nil {
 				return err
-			})
-		},
+			}
+			return p.result(c, struct {
+				Agent    string   `json:"agent"`
+				Versions []uint64 `json:"versions"`
+			}{agent.ID().Name, numbers}, "removed from %s: %s\n", escape(agent.ID().String()), strings.Join(c.Args().Tail(), ", "))
+		}),
 	}
 }

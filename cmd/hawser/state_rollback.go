@@ -33,7 +33,7 @@ Examples:
 			&cli.BoolFlag{Name: flagForce, Usage: "even if a process owns the agent: its claim ends, and the next owner resumes from the new head"},
 			&cli.StringFlag{Name: flagRequestID, Usage: "repeat the rollback that printed this `ID`, unchanged"},
 		},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			at, err := atOf(c)
 			number := uint64(0)
 			switch {
@@ -46,16 +46,14 @@ Examples:
 			if err != nil {
 				return err
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				agent := conn.Agent(c.Args().First())
-				if !at.IsZero() {
-					if number, err = numberAt(ctx, agent, at); err != nil {
-						return err
-					}
+			agent := conn.Agent(c.Args().First())
+			if !at.IsZero() {
+				if number, err = numberAt(ctx, agent, at); err != nil {
+					return err
 				}
-				return p.rollback(ctx, c, agent, number)
-			})
-		},
+			}
+			return p.rollback(ctx, c, agent, number)
+		}),
 	}
 }
 
@@ -95,12 +93,8 @@ func (p *program) rollback(ctx context.Context, c *cli.Context, agent *client.Ag
 	case err != nil:
 		return err
 	}
-	if wantsJSON(c) {
-		return p.writeJSON(viewVersion(v))
-	}
-	_, err = fmt.Fprintf(p.stdout, "version %d of %s is version %d again: %d bytes, sha256 %s\n",
+	return p.result(c, viewVersion(v), "version %d of %s is version %d again: %d bytes, sha256 %s\n",
 		v.Number, escape(v.Agent.String()), number, v.Size, v.SHA256)
-	return err
 }
 
 func rollbackCondition(ctx context.Context, c *cli.Context, agent *client.Agent) (client.WriteOption, error) {

@@ -6,7 +6,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 
 	"github.com/urfave/cli/v2"
@@ -100,11 +99,7 @@ func (p *program) runStateSave(c *cli.Context) error {
 	case err != nil:
 		return err
 	}
-	if wantsJSON(c) {
-		return p.writeJSON(viewVersion(v))
-	}
-	_, err = fmt.Fprintf(p.stdout, "saved version %d of %s: %d bytes, sha256 %s\n", v.Number, escape(v.Agent.String()), v.Size, v.SHA256)
-	return err
+	return p.result(c, viewVersion(v), "saved version %d of %s: %d bytes, sha256 %s\n", v.Number, escape(v.Agent.String()), v.Size, v.SHA256)
 }
 
 // headNumber returns the number of an agent's head, 0 when it has none.
@@ -123,32 +118,31 @@ func headNumber(ctx context.Context, agent *client.Agent) (uint64, error) {
 
 func (p *program) saveOptions(c *cli.Context) ([]client.SaveOption, error) {
 	var options []client.SaveOption
-	conditions := 0
 	if c.IsSet(flagExpect) {
-		conditions++
 		options = append(options, client.ExpectVersion(c.Uint64(flagExpect)))
 	}
 	if c.Bool(flagOverwrite) {
-		conditions++
 		options = append(options, client.Overwrite())
 	}
 	if c.IsSet(flagRequestID) {
-		conditions++
 		id, err := parseRequest(c, hawser.RequestSave)
 		if err != nil {
 			return nil, err
 		}
 		options = append(options, client.WithRequestID(id))
 	}
-	if conditions > 1 {
+	if countTrue(c.IsSet(flagExpect), c.Bool(flagOverwrite), c.IsSet(flagRequestID)) > 1 {
 		return nil, usageErrorf("--%s, --%s and --%s exclude each other", flagExpect, flagOverwrite, flagRequestID)
 	}
-	fence, err := p.fenceOption(c)
-	if err != nil {
-		return nil, err
+	if c.Bool(flagForce) && c.IsSet(flagFence) {
+		return nil, usageErrorf("--%s and --%s exclude each other", flagForce, flagFence)
 	}
-	if fence != nil {
-		options = append(options, fence)
+	if c.Bool(flagForce) {
+		options = append(options, client.Force())
+	} else if fence, err := p.fence(c); err != nil {
+		return nil, err
+	} else if fence != 0 {
+		options = append(options, client.WithFence(fence))
 	}
 	labels, err := labelsOf(c)
 	if err != nil {
@@ -166,21 +160,6 @@ func (p *program) saveOptions(c *cli.Context) ([]client.SaveOption, error) {
 		options = append(options, client.DerivedFrom(ref))
 	}
 	return append(options, client.ContentType(c.String("content-type")), client.Schema(c.String("schema")), client.ReadBase()), nil
-}
-
-// fenceOption returns the option by which a save passes the claim of its agent; nil for none.
-func (p *program) fenceOption(c *cli.Context) (client.WriteOption, error) {
-	if c.Bool(flagForce) && c.IsSet(flagFence) {
-		return nil, usageErrorf("--%s and --%s exclude each other", flagForce, flagFence)
-	}
-	if c.Bool(flagForce) {
-		return client.Force(), nil
-	}
-	fence, err := p.fence(c)
-	if fence == 0 {
-		return nil, err //nolint:nilnil // nil for nothing, as documented
-	}
-	return client.WithFence(fence), nil
 }
 
 // fence returns the fence of the flag, or of the environment that hawser agent run makes for

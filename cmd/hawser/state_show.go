@@ -18,17 +18,15 @@ func (p *program) stateShow() *cli.Command {
 		Name: "show", Usage: "describe one version of an agent's state", ArgsUsage: "AGENT[@VERSION]",
 		Description: "Examples:\n   hawser state show researcher-7\n   hawser state show researcher-7@1 -o json",
 		Flags:       []cli.Flag{&cli.Uint64Flag{Name: flagVersion, Usage: "describe version `N`", DefaultText: "the head"}},
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				v, err := atVersion(c, func(name string, version uint64) (hawser.Version, error) {
-					return conn.Agent(name).ShowVersion(ctx, version)
-				})
-				if err != nil {
-					return err
-				}
-				return p.printVersion(wantsJSON(c), v)
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			v, err := atVersion(c, func(name string, version uint64) (hawser.Version, error) {
+				return conn.Agent(name).ShowVersion(ctx, version)
 			})
-		},
+			if err != nil {
+				return err
+			}
+			return p.printVersion(wantsJSON(c), v)
+		}),
 	}
 }
 

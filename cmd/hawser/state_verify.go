@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/urfave/cli/v2"
 
@@ -25,7 +24,7 @@ Examples:
 		Action: func(c *cli.Context) error {
 			return withAnswers(c, func(_ context.Context, conn *client.Client) error {
 				// A node of an earlier release says nothing before an agent is done.
-				return p.verify(c.Context, wantsJSON(c), conn, c.Args().First()) //nolint:contextcheck // the other one ends after a while of silence
+				return p.verify(c, conn, c.Args().First()) //nolint:contextcheck // the other one ends after a while of silence
 			})
 		},
 	}
@@ -46,9 +45,9 @@ type badVersionView struct {
 	Reason    string `json:"reason"`
 }
 
-func (p *program) verify(ctx context.Context, asJSON bool, conn *client.Client, prefix string) error {
+func (p *program) verify(c *cli.Context, conn *client.Client, prefix string) error {
 	view := verifyView{Bad: []badVersionView{}}
-	for agent, err := range conn.Verify(ctx, prefix) {
+	for agent, err := range conn.Verify(c.Context, prefix) {
 		if err != nil {
 			return err
 		}
@@ -63,18 +62,10 @@ func (p *program) verify(ctx context.Context, asJSON bool, conn *client.Client, 
 	if view.Agents == 0 && prefix != "" {
 		say(p.stderr, "hawser: there is no agent below %s\n", escape(prefix))
 	}
-	err := p.printVerified(asJSON, view)
+	err := p.result(c, view, "%s of %s verified, %d bytes; %d bad\n",
+		plural(view.Versions, "version"), plural(view.Agents, "agent"), view.Bytes, len(view.Bad))
 	if err == nil && len(view.Bad) > 0 {
 		err = &hawser.Error{Code: hawser.CodeCorrupt, Op: "verify", Msg: plural(len(view.Bad), "version") + " cannot be restored; older ones may"}
 	}
-	return err
-}
-
-func (p *program) printVerified(asJSON bool, view verifyView) error {
-	if asJSON {
-		return p.writeJSON(view)
-	}
-	_, err := fmt.Fprintf(p.stdout, "%s of %s verified, %d bytes; %d bad\n",
-		plural(view.Versions, "version"), plural(view.Agents, "agent"), view.Bytes, len(view.Bad))
 	return err
 }

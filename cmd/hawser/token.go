@@ -4,11 +4,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -33,39 +33,34 @@ Examples:
 			&cli.StringFlag{Name: flagExpires, Usage: "let the token expire after this `DURATION`, such as 90d; by default it never expires"},
 			saveTokenFlag(),
 		},
-		Action: func(c *cli.Context) error {
-			ttl := time.Duration(0)
-			if c.IsSet(flagExpires) {
-				var err error
-				if ttl, err = parseAge(flagExpires, c.String(flagExpires)); err != nil {
-					return err
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			ttl, err := ageOf(c, flagExpires)
+			if err != nil {
+				return err
+			}
+			secret, token, err := conn.Access().CreateToken(ctx, c.Args().First(), ttl)
+			if err != nil {
+				return err
+			}
+			if path := c.String(flagSaveToken); path != "" {
+				if err := writeSecret(path, secret+"\n"); err != nil {
+					return errors.Join(fmt.Errorf("the new token is revoked: %w", err), conn.Access().RevokeToken(ctx, token.ID))
+				}
+				secret = "" // nobody else sees it
+			}
+			if wantsJSON(c) {
+				created := viewToken(token)
+				created.Token = secret
+				return p.writeJSON(created)
+			}
+			if secret != "" {
+				if _, err := fmt.Fprintln(p.stdout, secret); err != nil {
+					return fmt.Errorf("write the token: %w", err)
 				}
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				secret, token, err := conn.Access().CreateToken(ctx, c.Args().First(), ttl)
-				if err != nil {
-					return err
-				}
-				if path := c.String(flagSaveToken); path != "" {
-					if err := writeSecret(path, secret+"\n"); err != nil {
-						return errors.Join(fmt.Errorf("the new token is revoked: %w", err), conn.Access().RevokeToken(ctx, token.ID))
-					}
-					secret = "" // nobody else sees it
-				}
-				if wantsJSON(c) {
-					created := viewToken(token)
-					created.Token = secret
-					return p.writeJSON(created)
-				}
-				if secret != "" {
-					if _, err := fmt.Fprintln(p.stdout, secret); err != nil {
-						return fmt.Errorf("write the token: %w", err)
-					}
-				}
-				say(p.stderr, "token %s of %s, expires: %s\n", token.ID, escape(token.Identity), expiryText(token))
-				return nil
-			})
-		},
+			say(p.stderr, "token %s of %s, expires: %s\n", token.ID, escape(token.Identity), expiryText(token))
+			return nil
+		}),
 	}
 }
 
@@ -74,10 +69,7 @@ func saveTokenFlag() cli.Flag {
 }
 
 func expiryText(t client.AccessToken) string {
-	if t.ExpiresAt.IsZero() {
-		return "never"
-	}
-	return t.ExpiresAt.UTC().Format(time.RFC3339)
+	return cmp.Or(clock(t.ExpiresAt), "never")
 }
 
 func (p *program) tokenList() *cli.Command {
@@ -86,27 +78,22 @@ func (p *program) tokenList() *cli.Command {
 		Description: `Examples:
    hawser token list
    hawser token list ci-runner`,
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				state, err := conn.Access().Show(ctx, c.Args().First())
-				if err != nil {
-					return err
-				}
-				return p.printTokens(c, state.Tokens)
-			})
-		},
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			state, err := conn.Access().Show(ctx, c.Args().First())
+			if err != nil {
+				return err
+			}
+			return p.printTokens(c, state.Tokens)
+		}),
 	}
 }
 
 func (p *program) printTokens(c *cli.Context, tokens []client.AccessToken) error {
-	if wantsJSON(c) {
-		return p.writeJSON(view.All(tokens, viewToken))
-	}
 	t := newTable("ID", "IDENTITY", "CREATED", "EXPIRES")
 	for _, token := range tokens {
-		t.add(token.ID, token.Identity, token.CreatedAt.UTC().Format(time.RFC3339), expiryText(token))
+		t.add(token.ID, token.Identity, clock(token.CreatedAt), expiryText(token))
 	}
-	return t.write(p.stdout)
+	return p.resultTable(c, view.All(tokens, viewToken), t)
 }
 
 func (p *program) tokenShow() *cli.Command {
@@ -114,25 +101,23 @@ func (p *program) tokenShow() *cli.Command {
 		Name: "show", Usage: "describe a token, without its secret", ArgsUsage: "ID",
 		Description: `Example:
    hawser token show 1f2e3d4c5b6a7980`,
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			id := c.Args().First()
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				state, err := conn.Access().Show(ctx, "")
-				if err != nil {
-					return err
+			state, err := conn.Access().Show(ctx, "")
+			if err != nil {
+				return err
+			}
+			for _, token := range state.Tokens {
+				if token.ID != id {
+					continue
 				}
-				for _, token := range state.Tokens {
-					if token.ID != id {
-						continue
-					}
-					if wantsJSON(c) {
-						return p.writeJSON(viewToken(token))
-					}
-					return fields(p.stdout, "id", token.ID, "identity", token.Identity, "created", token.CreatedAt.UTC().Format(time.RFC3339), "expires", expiryText(token))
+				if wantsJSON(c) {
+					return p.writeJSON(viewToken(token))
 				}
-				return &hawser.Error{Code: hawser.CodeNotFound, Op: "token", Key: id, Msg: "there is no such token, or not any more"}
-			})
-		},
+				return fields(p.stdout, "id", token.ID, "identity", token.Identity, "created", clock(token.CreatedAt), "expires", expiryText(token))
+			}
+			return &hawser.Error{Code: hawser.CodeNotFound, Op: "token", Key: id, Msg: "there is no such token, or not any more"}
+		}),
 	}
 }
 
@@ -144,14 +129,12 @@ func (p *program) tokenRevoke() *cli.Command {
 Examples:
    hawser token revoke 1f2e3d4c5b6a7980
    hawser token revoke ci-runner`,
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			of := c.Args().First()
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				if raw, err := hex.DecodeString(of); err == nil && len(raw) == 8 {
-					return conn.Access().RevokeToken(ctx, of)
-				}
-				return conn.Access().RevokeTokens(ctx, of)
-			})
-		},
+			if raw, err := hex.DecodeString(of); err == nil && len(raw) == 8 {
+				return conn.Access().RevokeToken(ctx, of)
+			}
+			return conn.Access().RevokeTokens(ctx, of)
+		}),
 	}
 }

@@ -73,15 +73,13 @@ func (p *program) txnShow() *cli.Command {
 	return &cli.Command{
 		Name: "show", Usage: "show a transaction, and who waits for whom", ArgsUsage: "TXN",
 		Description: "A transaction that is not found was never begun, or is over.\n\nExamples:\n   hawser txn show order-4711\n   hawser txn show order-4711 -o json",
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				t, err := conn.Txn(ctx, c.Args().First())
-				if err != nil {
-					return err
-				}
-				return p.printTxn(c, t)
-			})
-		},
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			t, err := conn.Txn(ctx, c.Args().First())
+			if err != nil {
+				return err
+			}
+			return p.printTxn(c, t)
+		}),
 	}
 }
 
@@ -93,12 +91,7 @@ func (p *program) printTxn(c *cli.Context, t hawser.TxnInfo) error {
 	if t.State.Decided() {
 		pairs = append(pairs, "decided", fmt.Sprintf("%s, revision %d", clock(t.DecidedAt), t.Revision))
 	}
-	if t.Reason != "" {
-		pairs = append(pairs, "reason", t.Reason)
-	}
-	if waits := waitsFor(t); waits != "" {
-		pairs = append(pairs, "waits for", waits)
-	}
+	pairs = append(pairs, "reason", t.Reason, "waits for", waitsFor(t))
 	if err := fields(p.stdout, pairs...); err != nil {
 		return err
 	}
@@ -124,18 +117,16 @@ func (p *program) txnAbort() *cli.Command {
 		Description: "All participants get the reason. A committed transaction cannot be aborted.\n\n" +
 			"Examples:\n   hawser txn abort order-4711 --reason \"the shop is closed\"",
 		Flags: []cli.Flag{&cli.StringFlag{Name: flagReason, Usage: "tell the participants why: `TEXT`; required"}},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if err := needReason(c); err != nil {
 				return err
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				t, err := conn.AbortTxn(ctx, c.Args().First(), c.String(flagReason))
-				if err != nil {
-					return err
-				}
-				return p.printTxn(c, t)
-			})
-		},
+			t, err := conn.AbortTxn(ctx, c.Args().First(), c.String(flagReason))
+			if err != nil {
+				return err
+			}
+			return p.printTxn(c, t)
+		}),
 	}
 }
 
@@ -157,18 +148,16 @@ Examples:
    hawser txn resolve order-4711 warehouse \
       --reason "moved to the new one by hand"`,
 		Flags: []cli.Flag{&cli.StringFlag{Name: flagReason, Usage: "say why: `TEXT`; required"}},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if err := needReason(c); err != nil {
 				return err
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				t, err := conn.ResolveTxn(ctx, c.Args().First(), c.Args().Get(1), c.String(flagReason))
-				if err != nil {
-					return err
-				}
-				return p.printTxn(c, t)
-			})
-		},
+			t, err := conn.ResolveTxn(ctx, c.Args().First(), c.Args().Get(1), c.String(flagReason))
+			if err != nil {
+				return err
+			}
+			return p.printTxn(c, t)
+		}),
 	}
 }
 
@@ -176,14 +165,11 @@ func (p *program) txnForget() *cli.Command {
 	return &cli.Command{
 		Name: "forget", Usage: "remove a transaction that was resolved by hand", ArgsUsage: "TXN",
 		Description: "Examples:\n   hawser txn forget order-4711",
-		Action: func(c *cli.Context) error {
-			return withClient(c, func(ctx context.Context, conn *client.Client) error {
-				if err := conn.ForgetTxn(ctx, c.Args().First()); err != nil {
-					return err
-				}
-				_, err := fmt.Fprintf(p.stdout, "%s is forgotten\n", escape(c.Args().First()))
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
+			if err := conn.ForgetTxn(ctx, c.Args().First()); err != nil {
 				return err
-			})
-		},
+			}
+			return p.printf("%s is forgotten\n", escape(c.Args().First()))
+		}),
 	}
 }

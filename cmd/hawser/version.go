@@ -38,8 +38,7 @@ func (p *program) version() *cli.Command {
 			if b.commit != "" {
 				text += fmt.Sprintf(" commit %s of %s", b.commit, b.date)
 			}
-			_, err := fmt.Fprintln(p.stdout, text)
-			return err
+			return p.printf("%s\n", text)
 		},
 	}
 }

@@ -23,7 +23,7 @@ func TestViews_Golden(t *testing.T) {
 		Parent: 11, Instance: "host-1-abcd", Labels: map[string]string{"step": "12", "a": "b"}, ContentType: "application/json",
 		Schema: "v2", CreatedAt: at, Revision: 99, State: hawser.VersionLive, StoredSize: 300,
 	}
-	a := hawser.Agent{ID: v.Agent, Head: 12, Version: &v, Versions: 12, StoredSize: 3600, CreatedAt: at}
+	a := hawser.Agent{ID: v.Agent, Head: 12, Version: &v, Versions: 12, StoredSize: 3600, CreatedAt: at, Epoch: 2, Owner: v.Instance, Fenced: true}
 	leader := client.Member{
 		ID: "n1-0a1b2c3d", Name: "n1", Role: client.RoleVoter, Leader: true, Liveness: client.LivenessAlive,
 		PeerAddress: "127.0.0.1:7421", ClientAddress: "127.0.0.1:7420", GossipAddress: "127.0.0.1:7422", HTTPAddress: "127.0.0.1:7480",

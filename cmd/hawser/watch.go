@@ -37,12 +37,7 @@ Examples:
 			if err != nil {
 				return err
 			}
-			conn, err := dial(c, endpoints(c))
-			if err != nil {
-				return err
-			}
-			defer func() { _ = conn.Close() }()
-			return explain(p.printEvents(c.Context, c, conn, options), endpoints(c))
+			return withoutTimeout(c, func(conn *client.Client) error { return p.printEvents(c.Context, c, conn, options) })
 		},
 	}
 }
@@ -123,6 +118,5 @@ func (p *program) printEvent(e hawser.Event, cursor string, asJSON bool) error {
 			fmt.Fprintf(&b, " %s=%v", detail.name, detail.value)
 		}
 	}
-	_, err := fmt.Fprintln(p.stdout, escape(b.String()))
-	return err
+	return p.printf("%s\n", escape(b.String()))
 }

@@ -21,3 +21,13 @@ func labelsOf(c *cli.Context) (map[string]string, error) {
 	}
 	return labels, nil
 }
+
+// countTrue counts the choices that a command line has made.
+func countTrue(choices ...bool) (n int) {
+	for _, isMade := range choices {
+		if isMade {
+			n++
+		}
+	}
+	return n
+}
