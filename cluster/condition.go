@@ -27,10 +27,10 @@ const (
 )
 
 // lookForConditions tells the board what holds now.
-func (c *core) lookForConditions() { judge(c.node.board, c.see()) }
+func (c *core) lookForConditions() { postConditions(c.node.board, c.see()) }
 
-// judge tells a board what holds of what a node sees.
-func judge(board *condition.Board, s *sight) {
+// postConditions tells a board what holds of what a node sees.
+func postConditions(board *condition.Board, s *sight) {
 	for _, w := range conditions {
 		if w.members && !s.leads {
 			board.Forget(w.Kind)

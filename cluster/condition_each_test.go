@@ -101,7 +101,7 @@ func (told *told) follow(t *testing.T, board *condition.Board, status *service.S
 	for ; lasting > 0; lasting -= time.Second {
 		s := sound()
 		hurt(s)
-		judge(board, s)
+		postConditions(board, s)
 		time.Sleep(time.Second)
 	}
 	answer, err := status.Status(t.Context(), &hawserv1.StatusRequest{Alone: true})

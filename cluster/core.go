@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/cluster/backup"
 	"github.com/hawserdb/hawser/cluster/catchup"
 	"github.com/hawserdb/hawser/cluster/detect"
+	"github.com/hawserdb/hawser/cluster/digest"
 	"github.com/hawserdb/hawser/cluster/health"
 	"github.com/hawserdb/hawser/cluster/janitor"
 	"github.com/hawserdb/hawser/cluster/lead"
@@ -74,8 +74,8 @@ type core struct {
 
 	// scrubber works from belong on, and notes what is applied from the start.
 	scrubber *scrub.Scrubber
-	// auditor compares what is applied from the start, and asks from belong on.
-	auditor *audit.Auditor
+	// digests compares what is applied from the start, and asks from belong on.
+	digests *digest.Checker
 	// gate limits how many versions are rebuilt here at a time.
 	gate *rebuild.Gate
 }
@@ -93,7 +93,7 @@ func newCore(n *Node) (*core, error) {
 	c.hub = hub
 	c.replica = &replica{open: c.openRaft, failed: n.halt}
 	c.scrubber = c.newScrubber()
-	if c.auditor, err = c.newAuditor(); err != nil {
+	if c.digests, err = c.newChecker(); err != nil {
 		return nil, err
 	}
 	if c.roster, err = openRoster(c); err != nil {
@@ -108,7 +108,7 @@ func newCore(n *Node) (*core, error) {
 		Raft:   c.replica, Node: n.id, Machine: n.machine, Clock: c.clock, Logger: n.part("propose"),
 		ClusterID:   func() [16]byte { id, _ := n.dir.Node().State().Identity(); return id },
 		Generation:  func() uint64 { _, g := n.dir.Node().State().Identity(); return g },
-		StorageFull: c.storageFull.Load, Held: c.auditor.Held, Note: trail.Of, OnEntry: n.writes.proposed, OnCommand: n.traceCommand,
+		StorageFull: c.storageFull.Load, Held: c.digests.Held, Note: trail.Of, OnEntry: n.writes.proposed, OnCommand: n.traceCommand,
 		Why: c.electionReason,
 	})
 	if err != nil {
@@ -166,7 +166,7 @@ func (c *core) startMember() {
 	c.compactor = janitor.StartCompactor(n.machine, n.part("janitor"))
 	c.startBackup()
 	c.scrubber.Start()
-	c.auditor.Start()
+	c.digests.Start()
 	n.service.Start(&service.Backend{
 		Self: n.id, Machine: n.machine, Gate: c.gate, Proposer: c.proposer, Reads: c.reads, Members: c.manager,
 		Leader: c.leader, Term: c.replica.Term, Conn: n.port.Conn, Describe: c.describe,
@@ -185,7 +185,7 @@ func (c *core) applied(applied []fsm.Applied) {
 	c.proposer.OnApplied(applied)
 	c.hub.OnApplied(applied)
 	c.scrubber.OnApplied(applied)
-	c.auditor.OnApplied(applied)
+	c.digests.OnApplied(applied)
 	if c.leads() {
 		c.node.busiest.onApplied(applied)
 	}
@@ -197,7 +197,7 @@ func (c *core) swapped() {
 		c.node.log.Error("the rules of access cannot be read, and stay as they were", "error", err)
 	}
 	c.node.encryption.again()
-	if err := c.auditor.OnSwapped(); err != nil {
+	if err := c.digests.OnSwapped(); err != nil {
 		c.node.log.Warn("the replica digest of the new state is not known yet", "error", err)
 	}
 	if err := c.hub.Reset(); err != nil {
@@ -238,7 +238,7 @@ func (c *core) close(ctx context.Context, goodbye bool) error {
 		c.compactor.Close()
 	}
 	c.scrubber.Close()
-	c.auditor.Close()
+	c.digests.Close()
 	if c.controller != nil {
 		c.controller.Close()
 	}

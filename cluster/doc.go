@@ -22,7 +22,7 @@
 // # Files
 //
 // A file that adapts a sub-package is named after that package: lead.go lists the jobs of the
-// leader, audit.go lets an auditor ask the other nodes and answers their questions, and so on.
+// leader, scrub.go lets the scrubber ask other nodes and answers their questions, and so on.
 //
 // # Asking other nodes
 //

@@ -20,7 +20,7 @@ func (c *core) startJobs() {
 		"janitor":  c.janitor.Run,
 		"sweeper":  janitor.Sweep,
 		"handover": c.handOverWhenSlow,
-		"audit":    c.auditor.Propose,
+		"digest":   c.digests.Propose,
 		"trail":    trail.Tidy,
 		"members":  trail.TellMembers(c.configuredMembers, func() uint32 { return n.machine.Info().Level }),
 		"quota":    quota.Count,

@@ -76,15 +76,15 @@ var gauges = []number{
 	{"hawser_verify_pending", "Agents with new versions that wait to be verified.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Pending) })},
 	{"hawser_verify_behind_seconds", "How long the first of them has been due.", fromScrub(func(s scrub.Stats) float64 { return s.Behind.Seconds() })},
 	{"hawser_suspect_versions", "Versions that do not verify here and are not decided on.", fromScrub(func(s scrub.Stats) float64 { return float64(s.Suspects) })},
-	{"hawser_audited_index", "Log index of the last audit that this node has applied.", func(n *Node) float64 {
+	{"hawser_audited_index", "Log index of the last check of replica digests that this node has applied.", func(n *Node) float64 {
 		marks, err := n.machine.Marks()
 		if err != nil {
 			return 0
 		}
-		return float64(marks.Audited.Index)
+		return float64(marks.Checked.Index)
 	}},
 	{"hawser_replicas_differ", "1 while replicas differ and this node does not know yet whether a majority has its state; writes are refused.", fromCore(func(c *core) float64 {
-		return boolNumber(c.auditor.Held() != nil)
+		return boolNumber(c.digests.Held() != nil)
 	})},
 	{"hawser_encryption_pending_bytes", "Bytes of the node's files that are not under its newest encryption key yet.", func(n *Node) float64 {
 		rest, _ := n.encryption.rest()

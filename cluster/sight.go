@@ -87,7 +87,7 @@ func (c *core) see() *sight {
 		node: n.id, version: n.cfg.Version, leads: c.leads(), leader: c.replica.Leader(),
 		voters: len(c.replica.voters()), wanted: n.cfg.Voters,
 		disk: get(c.replica, (*consensus.Replica).Disk), logBytes: get(c.replica, (*consensus.Replica).Stats).LogBytes,
-		storageFull: c.storageFull.Load(), held: c.auditor.Held(), scrub: c.scrubber.Stats(),
+		storageFull: c.storageFull.Load(), held: c.digests.Held(), scrub: c.scrubber.Stats(),
 		backupAhead:   c.backups.Status().Ahead,
 		backupOverdue: c.backups.Overdue(), unpurged: c.backups.Status().Unpurged, clientsFull: n.connections.full(), mostClients: n.connections.most,
 	}

@@ -116,8 +116,8 @@ func applyEntry(tx *table.Tx, e Entry, out *Applied, meta *Meta, marks *Marks) e
 		}
 		marks.Applied = Mark{e.Index, tx.Digest(marks.Applied.Digest, e.Index, e.Term, e.Data)}
 		out.Digest = marks.Applied.Digest
-		if tx.Audited {
-			marks.Audited, tx.Audited = marks.Applied, false
+		if tx.ChecksDigest {
+			marks.Checked, tx.ChecksDigest = marks.Applied, false
 		}
 		return nil
 	}

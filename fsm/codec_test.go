@@ -104,7 +104,7 @@ var (
 		&claim.OpenLease{Lease: sampleLease, Instance: "i", TTL: time.Second, Owner: "ci"},
 		&inbox.OpenSession{Namespace: "default", Session: hawser.SessionID{1}, Instance: "i", Owner: "ci"},
 		&history.Erase{Segment: 300, Stamp: 7, From: 4, To: 301, Same: []byte{1, 2}, Content: sampleDelta.Content},
-		&Audit{Mark: Mark{Index: 300, Digest: 1 << 63}},
+		&CheckDigest{Mark: Mark{Index: 300, Digest: 1 << 63}},
 		&trail.Record{Notes: []trail.Note{*sampleNote, {Action: "log in", Code: hawser.CodeUnauthenticated, Count: 300, Aside: true}}},
 		&trail.Record{Facts: []trail.Fact{{Kind: hawser.MomentConditionEnded, Node: "n1", Name: "disk-slow", Since: 1e18}, {Kind: hawser.MomentWriteRefused, Agent: sampleRef.Agent, Instance: "i", Other: "o", Number: 300, Reason: "r", Count: 301, Until: 1e18}}},
 		&trail.Record{Members: []trail.Member{{Node: "n1", Voter: true}, {Node: "n2"}}},
@@ -269,7 +269,7 @@ func FuzzStored(f *testing.F) {
 	f.Add(table.Encode(nil, &a))
 	f.Add(table.Encode(nil, sampleChain))
 	f.Add(table.Encode(nil, &s))
-	f.Add(table.Encode(nil, &progress{Meta: m, Marks: Marks{Applied: Mark{9, 1 << 60}, Audited: Mark{7, 3}}}))
+	f.Add(table.Encode(nil, &progress{Meta: m, Marks: Marks{Applied: Mark{9, 1 << 60}, Checked: Mark{7, 3}}}))
 	f.Add(table.Encode(nil, &progress{Meta: m, state: table.State{Level: table.Level3, Revision: 9}}))
 	f.Add(table.Encode(nil, &table.FloorRecord{Number: 300, Epoch: 2}))
 	f.Add(table.Encode(nil, &sampleResource))

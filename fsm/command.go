@@ -86,7 +86,7 @@ var commandTypes = [...]struct {
 	43: {1, newCommand[effect.FinishEffect]},
 	44: {1, newCommand[effect.ResolveEffect]},
 	45: {1, newCommand[effect.ForgetEffects]},
-	46: {1, newCommand[Audit]},
+	46: {1, newCommand[CheckDigest]},
 	47: {1, newCommand[claim.SetHealth]},
 	48: {1, newCommand[Note]},
 	49: {1, newCommand[claim.ClaimFree]},

@@ -60,9 +60,17 @@ func TestReleased_Rules(t *testing.T) {
 		}
 	}
 	for typ, kind := range kinds { // constants in the releases
-		lines = append(lines, fmt.Sprintf("rule fsm.kind%s = %d", typ.Elem().Name(), kind))
+		lines = append(lines, fmt.Sprintf("rule fsm.kind%s = %d", releasedName(typ.Elem()), kind))
 	}
 	released.Keep(t, "rules.txt", lines)
+}
+
+// releasedName returns the name of a command's type in the recordings. The log holds only its number.
+func releasedName(command reflect.Type) string {
+	if command == reflect.TypeFor[CheckDigest]() {
+		return "Audit"
+	}
+	return command.Name()
 }
 
 // inFSM finds the packages below fsm in the name of a type: each was part of fsm in the release.
@@ -82,10 +90,10 @@ func TestReleased_Commands(t *testing.T) {
 			continue
 		}
 		typ := reflect.TypeOf(known.make()).Elem()
-		line := fmt.Sprintf("command %d %s", kind, typ.Name())
+		line := fmt.Sprintf("command %d %s", kind, releasedName(typ))
 		lines, examples[line] = append(lines, line), known.make()
 		eachField(typ, nil, func(path []reflect.StructField) {
-			line := "field " + typ.Name()
+			line := "field " + releasedName(typ)
 			c := known.make()
 			v := reflect.ValueOf(c).Elem()
 			for _, f := range path {

@@ -96,8 +96,8 @@ func (p *progress) Fields(f *table.Fields) {
 	f.Format()
 	f.Uint(&p.Index, &p.Term, &p.ConfigurationIndex)
 	p.Applied.Fields(f)
-	p.Audited.Fields(f)
-	f.Check(p.ConfigurationIndex <= p.Index && p.Applied.Index <= p.Index && p.Audited.Index <= p.Applied.Index)
+	p.Checked.Fields(f)
+	f.Check(p.ConfigurationIndex <= p.Index && p.Applied.Index <= p.Index && p.Checked.Index <= p.Applied.Index)
 	if f.More(p.state.Level >= table.Level3) {
 		p.state.Fields(f)
 		f.Check(p.state.Level >= table.Level3)

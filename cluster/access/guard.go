@@ -67,7 +67,7 @@ func (g *Guard) Reload() error {
 	if err := g.learn(time.Now()); err != nil {
 		return err
 	}
-	g.judgeStreams(false)
+	g.endForbiddenStreams(false)
 	return nil
 }
 
@@ -111,7 +111,7 @@ func (g *Guard) OnApplied(applied []fsm.Applied) {
 // zero for none.
 func (g *Guard) CaughtUp(at time.Time) {
 	g.contact.catchUp(at)
-	g.judgeStreams(g.contact.look()) // tokens expire, too
+	g.endForbiddenStreams(g.contact.look()) // tokens expire, too
 }
 
 // Require has the node serve nobody but administrators while access control is off, or no longer.

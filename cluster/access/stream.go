@@ -71,7 +71,7 @@ func (s *guarded) RecvMsg(m any) error {
 	if !s.begun {
 		s.begun = true
 		if s.guard.remember(s); s.guard.current.Load() != p { // it changed before the stream was known
-			s.guard.judgeStreams(false)
+			s.guard.endForbiddenStreams(false)
 		}
 	}
 	return nil
@@ -100,8 +100,8 @@ func (g *Guard) forget(s *guarded) {
 	delete(g.streams, s)
 }
 
-// judgeStreams ends the streams that the rules no longer allow, and those that read from a node that lags.
-func (g *Guard) judgeStreams(lags bool) {
+// endForbiddenStreams ends the streams that the rules no longer allow, and those that read from a node that lags.
+func (g *Guard) endForbiddenStreams(lags bool) {
 	now := g.cfg.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()

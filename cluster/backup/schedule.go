@@ -214,7 +214,7 @@ func (s *Schedule) look(ctx context.Context) (more bool, err error) {
 	if growing {
 		s.changed = time.Now()
 	}
-	isCurrent, err := s.judge(ctx, l)
+	isCurrent, err := s.noteIfDue(ctx, l)
 	if err != nil || growing {
 		return false, err
 	}
@@ -264,10 +264,10 @@ func (s *Schedule) list(ctx context.Context) (l listing, unfinished []archives.F
 	return l, unfinished, nil
 }
 
-// judge notes whether an archive is due, and reports whether the newest one is old and lacks nothing.
+// noteIfDue notes whether an archive is due, and reports whether the newest one is old and lacks nothing.
 // Until the place has as many archives as always stay, one is due also without a change: no cluster
 // is to depend on a single file.
-func (s *Schedule) judge(ctx context.Context, l listing) (isCurrent bool, err error) {
+func (s *Schedule) noteIfDue(ctx context.Context, l listing) (isCurrent bool, err error) {
 	newest := l.newest()
 	isOld := newest.Name == "" || l.now.Sub(newest.At) >= s.cfg.Every
 	if isOld && len(l.past) >= archives.Spared && (s.due.IsZero() || newest.Name != s.Status().Newest.Name) {

@@ -244,7 +244,7 @@ func TestTransport_HeartbeatsPassEntriesThatWait(t *testing.T) {
 // raises A's term at once, and A goes on as a leader of T+1: it stores its own
 // no-op of T+1, takes C's entry of the same index and term for it, and never
 // applies what C committed. Without the fast path it does. A replica to which
-// this happens shows it at the next audit.
+// this happens shows it at the next check of digests.
 func TestTransport_HeartbeatsDoNotRaceWithElections(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -261,10 +261,10 @@ func TestTransport_HeartbeatsDoNotRaceWithElections(t *testing.T) {
 				t.Errorf("A applied the committed entry: %v, want %v", got, c.want)
 			}
 			a, others := applied.marks(t), committed.marks(t)
-			if a.Audited.Index != 3 || others.Audited.Index != 3 {
-				t.Fatalf("the audit was not applied: %+v, %+v", a, others)
+			if a.Checked.Index != 3 || others.Checked.Index != 3 {
+				t.Fatalf("the check was not applied: %+v, %+v", a, others)
 			}
-			if same := a.Audited == others.Audited; same != c.want {
+			if same := a.Checked == others.Checked; same != c.want {
 				t.Errorf("A and the others agree: %v, want %v", same, c.want)
 			}
 		})
@@ -309,7 +309,7 @@ func heartbeatRace(t *testing.T, h *hub, a raft.Transport) (applied, committed *
 		t.Fatal(err)
 	}
 	committed = &listFSM{}
-	for i, command := range []fsm.Command{&fsm.LeaderStart{Term: term, Node: "C", ClusterID: [16]byte{1}}, &fsm.Audit{}} {
+	for i, command := range []fsm.Command{&fsm.LeaderStart{Term: term, Node: "C", ClusterID: [16]byte{1}}, &fsm.CheckDigest{}} {
 		index := uint64(2 + i)
 		data := fsm.AppendBatch(nil, fsm.BatchID{byte(index)}, 1, [][]byte{fsm.AppendCommand(nil, command)})
 		entry := sealed(raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: data})

@@ -109,7 +109,7 @@ func (t *table) note(r *Report, token uint64, now time.Time) {
 	}
 	e.judge.Keep(t.keep)
 	t.resize(e)
-	t.judge(r.Agent, e, now)
+	t.updateState(r.Agent, e, now)
 }
 
 // take notes what a report says.
@@ -156,8 +156,8 @@ func (t *table) resize(e *entry) {
 	e.size = size
 }
 
-// judge notes how an instance does, and what of that the log is to know.
-func (t *table) judge(agent hawser.AgentID, e *entry, now time.Time) {
+// updateState notes how an instance does, and what of that the log is to know.
+func (t *table) updateState(agent hawser.AgentID, e *entry, now time.Time) {
 	e.state = e.judge.State(now)
 	if now.Sub(e.at) > silence {
 		e.state = hawser.HealthUnknown
@@ -231,7 +231,7 @@ func (t *table) look(agents []hawser.AgentID, now time.Time) {
 				t.forget(agent, e.lease)
 				continue
 			}
-			t.judge(agent, e, now)
+			t.updateState(agent, e, now)
 		}
 	}
 }

@@ -81,7 +81,7 @@ func TestRunner_JobsEndWithTheTerm(t *testing.T) {
 		r := n.start(Jobs{
 			"works": func(ctx context.Context, term Term) {
 				tell("begins", term.Number)
-				if _, err := term.Submit(ctx, &fsm.Audit{}); !errors.Is(err, context.Canceled) {
+				if _, err := term.Submit(ctx, &fsm.CheckDigest{}); !errors.Is(err, context.Canceled) {
 					t.Errorf("the command ended with %v", err)
 				}
 				tell("ends", term.Number)
@@ -126,11 +126,11 @@ func TestTerm_Submit(t *testing.T) {
 		n := &node{}
 		r := n.start(Jobs{"works": func(ctx context.Context, term Term) {
 			begin := time.Now()
-			if _, err := term.Submit(ctx, &fsm.Audit{}); !errors.Is(err, context.DeadlineExceeded) || time.Since(begin) != submitTimeout {
+			if _, err := term.Submit(ctx, &fsm.CheckDigest{}); !errors.Is(err, context.DeadlineExceeded) || time.Since(begin) != submitTimeout {
 				t.Errorf("%v after %s", err, time.Since(begin))
 			}
 			n.refuses = true
-			if _, err := term.Submit(ctx, &fsm.Audit{}); !errors.Is(err, hawser.ErrRefused) {
+			if _, err := term.Submit(ctx, &fsm.CheckDigest{}); !errors.Is(err, hawser.ErrRefused) {
 				t.Errorf("a refusal gives %v", err)
 			}
 		}})

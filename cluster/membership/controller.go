@@ -17,10 +17,6 @@ const (
 	// decideEvery is the interval between two decisions, changeTimeout the bound of one change.
 	decideEvery   = time.Second
 	changeTimeout = 10 * time.Second
-	// maxLag is how many entries a standby that follows closely may be behind.
-	maxLag = 256
-	// forgetStandby is how long a standby must be dead to be removed.
-	forgetStandby = time.Hour
 )
 
 // ControllerConfig configures a [Controller]. Zero values mean the defaults.
@@ -32,7 +28,7 @@ type ControllerConfig struct {
 	// Wanted is the number of live voters to keep (default 3).
 	Wanted int
 	// Stabilise is how long a voter must be dead, or a standby follow closely,
-	// to be acted upon (default 30 s).
+	// to be acted upon (default [policy.DefaultStabilise]).
 	Stabilise time.Duration
 	Logger    *slog.Logger
 }
@@ -57,7 +53,7 @@ func NewController(cfg ControllerConfig) *Controller {
 	if cfg.Wanted <= 0 {
 		cfg.Wanted = 3
 	}
-	cfg.Stabilise = orDefault(cfg.Stabilise, 30*time.Second)
+	cfg.Stabilise = orDefault(cfg.Stabilise, policy.DefaultStabilise)
 	cfg.Logger = orDiscard(cfg.Logger)
 	c := &Controller{cfg: cfg, closeSince: map[string]time.Time{}, since: map[string]time.Time{}}
 	c.tasks.Go(func(ctx context.Context) { loop.Every(ctx, decideEvery, func() { c.round(ctx) }) })
@@ -102,7 +98,7 @@ func (c *Controller) round(ctx context.Context) {
 func (c *Controller) input(conf Configuration) policy.Input {
 	in := policy.Input{
 		Settled: c.cfg.Raft.CommitIndex() >= conf.Index, LeaderFor: time.Since(c.leads),
-		Wanted: c.cfg.Wanted, MinVoters: c.cfg.Wanted/2 + 1, Stabilise: c.cfg.Stabilise, ForgetStandby: forgetStandby,
+		Wanted: c.cfg.Wanted, MinVoters: c.cfg.Wanted/2 + 1, Stabilise: c.cfg.Stabilise, ForgetStandby: policy.ForgetStandby,
 		Fresh: min(fresh, c.cfg.Stabilise/2),
 	}
 	for id := range c.since {
@@ -130,7 +126,7 @@ func (c *Controller) node(s Server, freshFor time.Duration) policy.Node {
 	if told {
 		n.Silent = min(n.Silent, time.Since(f.Contact))
 	}
-	if !told || n.Silent > freshFor || f.Lag > maxLag {
+	if !told || n.Silent > freshFor || f.Lag > policy.MaxLag {
 		delete(c.closeSince, s.ID)
 		return n
 	}

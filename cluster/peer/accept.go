@@ -95,7 +95,7 @@ func (p *Port) admit(ctx context.Context, raw net.Conn) {
 	if conn == nil {
 		return
 	}
-	v := p.judge(theirs, ours)
+	v := p.verdictOn(theirs, ours)
 	if v == verdictOK && !p.ready(theirs.kind) {
 		v = verdictBusy
 	}

@@ -151,8 +151,8 @@ func (p *Port) answer(c *tls.Conn, t *transcript, v verdict) error {
 	return nil
 }
 
-// judge applies the rules of cluster ids and membership.
-func (p *Port) judge(theirs hello, ours Identity) verdict {
+// verdictOn applies the rules of cluster ids and membership.
+func (p *Port) verdictOn(theirs hello, ours Identity) verdict {
 	remote := theirs.identity
 	if theirs.kind == kindRaft {
 		switch {

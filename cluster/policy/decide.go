@@ -10,6 +10,17 @@ import (
 	"time"
 )
 
+// The leader fills in an [Input] by these numbers (membership.Controller).
+const (
+	// DefaultStabilise is how long a voter must be dead, and a standby must follow closely, before
+	// the standby replaces the voter.
+	DefaultStabilise = 30 * time.Second
+	// MaxLag is how many entries a standby that follows closely may be behind.
+	MaxLag = 256
+	// ForgetStandby is how long a standby must be dead to be removed.
+	ForgetStandby = time.Hour
+)
+
 // Decide returns what to do now. It does not change in.
 func Decide(in Input) Action {
 	c := survey(in)

@@ -114,7 +114,7 @@ func Elect(e Electorate) Election {
 		d.Move = Ask
 		return d
 	}
-	e.judge(&d)
+	e.tally(&d)
 	return d
 }
 
@@ -147,8 +147,8 @@ func (e Electorate) barred() string {
 	return ""
 }
 
-// judge counts who agrees, who would vote for this node and who goes first.
-func (e Electorate) judge(d *Election) {
+// tally counts who agrees, who would vote for this node and who goes first.
+func (e Electorate) tally(d *Election) {
 	agree, votes, better := 1, 1, 0
 	var against, stands []string
 	for _, a := range e.counted() {

@@ -86,7 +86,7 @@ type Config struct {
 	// StorageFull reports that no majority of the voters has room to grow.
 	// Nil for never. It must be quick.
 	StorageFull func() bool
-	// Held returns why no command but an audit is taken at the moment, nil if one
+	// Held returns why no command except fsm.CheckDigest is taken at the moment, nil if one
 	// is. Nil for never. It must be quick.
 	Held func() error
 	// Note returns what the audit trail says of a command, nil for nothing. It is asked

@@ -80,15 +80,15 @@ func (p *Proposer) OnLeadership(l Leadership) {
 	fail(handed, unknown("leadership changed before the command was applied"))
 }
 
-// stepDownLocked ends the term and returns the calls that the caller must
+// stepDownLocked ends the term and returns the proposals that the caller must
 // fail: those that wait and those of registered batches.
-func (p *Proposer) stepDownLocked() (queued, handed []*call) {
+func (p *Proposer) stepDownLocked() (queued, handed []*proposal) {
 	p.setReadyLocked(0)
 	p.mu.term = 0
 	queued = p.drainLocked()
 	for id, b := range p.mu.registered {
 		delete(p.mu.registered, id)
-		handed = append(handed, b.calls...)
+		handed = append(handed, b.proposals...)
 	}
 	p.mu.bulkOut = 0
 	p.mu.stats.Unknown += uint64(len(handed))

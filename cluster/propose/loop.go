@@ -55,7 +55,7 @@ func (p *Proposer) proposeNext() bool {
 	return true
 }
 
-// register moves calls from the queue to a new batch, and their encoded
+// register moves proposals from the queue to a new batch, and their encoded
 // commands, size bytes in all, to p.encoded.
 func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 	p.mu.Lock()
@@ -81,7 +81,7 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 		}
 		lane.remove(c)
 		c.proposed = now
-		b.calls = append(b.calls, c)
+		b.proposals = append(b.proposals, c)
 		p.encoded = append(p.encoded, c.encoded)
 		size += len(c.encoded)
 	}
@@ -91,7 +91,7 @@ func (p *Proposer) register(now time.Time) (id fsm.BatchID, size int, ok bool) {
 		p.mu.bulkOut++
 	}
 	p.mu.stats.Batches++
-	p.mu.stats.Commands += uint64(len(b.calls))
+	p.mu.stats.Commands += uint64(len(b.proposals))
 	p.mu.stats.EntryBytes += uint64(size)
 	return id, size, true
 }
@@ -135,7 +135,7 @@ func (p *Proposer) nudgeLocked(now time.Time) {
 	}
 }
 
-func (p *Proposer) drainLocked() []*call {
+func (p *Proposer) drainLocked() []*proposal {
 	return append(p.mu.normal.drain(), p.mu.bulk.drain()...)
 }
 
@@ -172,18 +172,18 @@ func (p *Proposer) refuse(id fsm.BatchID, err error) {
 	b := p.takeLocked(id)
 	p.mu.Unlock()
 	if b != nil {
-		fail(b.calls, refused(err, p.cfg.Raft.IsLeader()))
+		fail(b.proposals, refused(err, p.cfg.Raft.IsLeader()))
 	}
 }
 
 // expire ends batches that were not applied in time.
 func (p *Proposer) expire(now time.Time) {
-	var late []*call
+	var late []*proposal
 	p.mu.Lock()
 	for id, b := range p.mu.registered {
 		if !now.Before(b.deadline) {
 			p.takeLocked(id)
-			late = append(late, b.calls...)
+			late = append(late, b.proposals...)
 		}
 	}
 	p.mu.stats.Unknown += uint64(len(late))
@@ -215,7 +215,7 @@ func (p *Proposer) untilDeadline(now time.Time) time.Duration {
 }
 
 // OnApplied takes what the own machine has applied, in order, and ends the
-// calls that wait for it. It does not block and keeps nothing of applied.
+// proposals that wait for it. It does not block and keeps nothing of applied.
 func (p *Proposer) OnApplied(applied []fsm.Applied) {
 	for i := range applied {
 		a := &applied[i]
@@ -225,7 +225,7 @@ func (p *Proposer) OnApplied(applied []fsm.Applied) {
 		now := time.Now()
 		if b != nil {
 			if !b.bulk {
-				p.mu.pace.answer(b.calls, b.age(now), now)
+				p.mu.pace.answer(b.proposals, b.age(now), now)
 			}
 			p.nudgeLocked(now)
 		}
@@ -244,11 +244,11 @@ func (p *Proposer) OnApplied(applied []fsm.Applied) {
 
 // finish hands the results to those who wait for them.
 func (p *Proposer) finish(b *batch, results []fsm.Result) {
-	if len(results) != len(b.calls) {
-		fail(b.calls, unknown("the state machine skipped the command"))
+	if len(results) != len(b.proposals) {
+		fail(b.proposals, unknown("the state machine skipped the command"))
 		return
 	}
-	for i, c := range b.calls {
+	for i, c := range b.proposals {
 		c.result = results[i]
 		c.end()
 	}

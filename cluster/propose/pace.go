@@ -34,18 +34,18 @@ type pace struct {
 }
 
 // answer notes that an entry which took so long has answered its callers now.
-func (p *pace) answer(calls []*call, took time.Duration, now time.Time) {
+func (p *pace) answer(proposals []*proposal, took time.Duration, now time.Time) {
 	switch {
 	case p.rest > 0:
 		p.rest--
-	case len(calls) > 1: // a lone caller never waits, and nobody waits for it
-		p.answered, p.probe = p.answered+len(calls), calls[0].agent
+	case len(proposals) > 1: // a lone caller never waits, and nobody waits for it
+		p.answered, p.probe = p.answered+len(proposals), proposals[0].agent
 		p.until = now.Add(min(took, maxPace))
 	}
 }
 
 // arrive counts a command.
-func (p *pace) arrive(c *call) {
+func (p *pace) arrive(c *proposal) {
 	if p.answered > 0 && c.since.Before(p.until) {
 		p.came++
 		p.isProbeBack = p.isProbeBack || c.agent == p.probe && !c.agent.IsZero()

@@ -23,11 +23,11 @@ const keepBytes = 64 << 10
 // Proposer proposes commands on the leader. See the package comment for its
 // rules. Safe for concurrent use.
 type Proposer struct {
-	cfg      Config
-	instance [8]byte // random: the first half of all batch ids
-	cancel   context.CancelFunc
-	wg       sync.WaitGroup
-	calls    sync.Pool // of *call
+	cfg       Config
+	instance  [8]byte // random: the first half of all batch ids
+	cancel    context.CancelFunc
+	wg        sync.WaitGroup
+	proposals sync.Pool // of *proposal
 	// wake has capacity 1; a full channel means that the loop will look.
 	wake chan struct{}
 	// ready is the ready term. Written under mu, read without.
@@ -84,7 +84,7 @@ func New(cfg Config) (*Proposer, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &Proposer{cfg: cfg, cancel: cancel, wake: make(chan struct{}, 1), places: make(chan struct{}, cfg.maxBulk)}
-	p.calls.New = func() any { return &call{done: make(chan struct{}, 1)} }
+	p.proposals.New = func() any { return &proposal{done: make(chan struct{}, 1)} }
 	p.mu.registered, p.mu.readyChanged = make(map[fsm.BatchID]*batch), make(chan struct{})
 	_, _ = rand.Read(p.instance[:]) // documented never to fail
 	p.wg.Go(func() { p.run(ctx) })
@@ -173,14 +173,14 @@ func (p *Proposer) admit(ctx context.Context, size int, grows bool) error {
 
 // held returns why c is not taken at the moment, nil if it is.
 func (p *Proposer) held(c fsm.Command) error {
-	if _, audit := c.(*fsm.Audit); audit || p.cfg.Held == nil {
+	if _, isCheck := c.(*fsm.CheckDigest); isCheck || p.cfg.Held == nil {
 		return nil
 	}
 	return p.cfg.Held()
 }
 
-func (p *Proposer) encode(c fsm.Command, note *trail.Note, size int) *call {
-	waiting := p.calls.Get().(*call) // the pool holds nothing else
+func (p *Proposer) encode(c fsm.Command, note *trail.Note, size int) *proposal {
+	waiting := p.proposals.Get().(*proposal) // the pool holds nothing else
 	buf := waiting.encoded[:0]
 	if size > 0 {
 		buf = slices.Grow(buf, size+1024)
@@ -193,16 +193,16 @@ func (p *Proposer) encode(c fsm.Command, note *trail.Note, size int) *call {
 	return waiting
 }
 
-// reuse keeps a call that nobody else refers to for the next command.
-func (p *Proposer) reuse(c *call) {
+// reuse keeps a proposal that nobody else refers to for the next command.
+func (p *Proposer) reuse(c *proposal) {
 	if cap(c.encoded) > keepBytes {
 		c.encoded = nil
 	}
 	c.result, c.err = fsm.Result{}, nil
-	p.calls.Put(c)
+	p.proposals.Put(c)
 }
 
-func (p *Proposer) enqueue(c *call, bulk bool) error {
+func (p *Proposer) enqueue(c *proposal, bulk bool) error {
 	if len(c.encoded) > maxCommandBytes {
 		return tooLarge(len(c.encoded))
 	}
@@ -240,9 +240,9 @@ func (p *Proposer) refusalLocked() error {
 	return nil
 }
 
-// abandon lets go of a call whose caller's context ended. It returns nil if
-// the call has just ended.
-func (p *Proposer) abandon(c *call, cause error) error {
+// abandon lets go of a proposal whose caller's context ended. It returns nil if
+// the proposal has just ended.
+func (p *Proposer) abandon(c *proposal, cause error) error {
 	p.mu.Lock()
 	withdrawn := c.in != nil
 	if withdrawn {

@@ -10,10 +10,10 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// call is one command on its way and the caller that waits for it.
-type call struct {
+// proposal is one command on its way and the caller that waits for it.
+type proposal struct {
 	encoded []byte
-	// done has room for one signal, sent once by whoever ends the call, after
+	// done has room for one signal, sent once by whoever ends the proposal, after
 	// result and err are written.
 	done   chan struct{}
 	result fsm.Result
@@ -23,29 +23,29 @@ type call struct {
 	// agent is the one that the command saves, zero for none; see pace.
 	agent hawser.AgentID
 
-	// Guarded by Proposer.mu. in is the queue that the call waits in, else nil; since when.
+	// Guarded by Proposer.mu. in is the queue that the proposal waits in, else nil; since when.
 	in    *queue
 	since time.Time
 	// proposed is when it was taken from its queue.
 	proposed   time.Time
-	prev, next *call
+	prev, next *proposal
 }
 
 // end tells the waiter, if it is still there. The sender must not touch the
-// call afterwards.
-func (c *call) end() { c.done <- struct{}{} }
+// proposal afterwards.
+func (c *proposal) end() { c.done <- struct{}{} }
 
-// queue is a list of calls in order of arrival, from which each can be taken
+// queue is a list of proposals in order of arrival, from which each can be taken
 // at once. Guarded by Proposer.mu.
 type queue struct {
-	first, last *call
+	first, last *proposal
 	count       int
 	bytes       int
 	// patient is how many of them are.
 	patient int
 }
 
-func (q *queue) push(c *call) {
+func (q *queue) push(c *proposal) {
 	c.in, c.prev, c.next, c.since = q, q.last, nil, time.Now()
 	if q.last == nil {
 		q.first = c
@@ -60,7 +60,7 @@ func (q *queue) push(c *call) {
 	q.bytes += len(c.encoded)
 }
 
-func (q *queue) remove(c *call) {
+func (q *queue) remove(c *proposal) {
 	if c.prev == nil {
 		q.first = c.next
 	} else {
@@ -79,34 +79,34 @@ func (q *queue) remove(c *call) {
 	q.bytes -= len(c.encoded)
 }
 
-// drain takes all calls out.
-func (q *queue) drain() []*call {
-	calls := make([]*call, 0, q.count)
+// drain takes all proposals out.
+func (q *queue) drain() []*proposal {
+	proposals := make([]*proposal, 0, q.count)
 	for q.first != nil {
-		calls = append(calls, q.first)
+		proposals = append(proposals, q.first)
 		q.remove(q.first)
 	}
-	return calls
+	return proposals
 }
 
-// batch is the calls of one entry, from registration until somebody takes it
+// batch is the proposals of one entry, from registration until somebody takes it
 // out of Proposer.mu.registered. From then on it belongs to the taker.
 type batch struct {
-	calls []*call
+	proposals []*proposal
 	// bulk says that they came from the bulk lane.
 	bulk     bool
 	deadline time.Time
-	// queued is how long the first of the calls had waited.
+	// queued is how long the first of the proposals had waited.
 	queued time.Duration
 }
 
 // age returns for how long the batch has been with raft.
 func (b *batch) age(now time.Time) time.Duration { return now.Sub(b.deadline) + applyTimeout }
 
-// fail ends all calls with one error. They are not used again: the loop may still be
+// fail ends all proposals with one error. They are not used again: the loop may still be
 // reading their buffers.
-func fail(calls []*call, err error) {
-	for _, c := range calls {
+func fail(proposals []*proposal, err error) {
+	for _, c := range proposals {
 		c.err = err
 		c.end()
 	}

@@ -109,7 +109,7 @@ func TestSuspects(t *testing.T) {
 	}
 }
 
-func TestJudge(t *testing.T) {
+func TestDiagnose(t *testing.T) {
 	sums := func(crc uint32) []history.Sum { return []history.Sum{{Segment: 1, Position: 2, Bytes: 3, CRC32C: crc}} }
 	live := func(crc uint32, verified bool) Report {
 		return Report{SHA256: hawser.Hash{9}, State: hawser.VersionLive, Sums: sums(crc), Verified: verified}
@@ -145,7 +145,7 @@ func TestJudge(t *testing.T) {
 		for i, r := range c.others {
 			others[fmt.Sprint(i)] = r
 		}
-		if got, node := judge(live(1, false), others, c.voters, !c.stands); got != c.want || node != c.node {
+		if got, node := diagnose(live(1, false), others, c.voters, !c.stands); got != c.want || node != c.node {
 			t.Errorf("%s: %d at %q, want %d at %q", name, got, node, c.want, c.node)
 		}
 	}

@@ -99,7 +99,7 @@ func (s *Scrubber) ask(ctx context.Context, voters []string, version hawser.Vers
 	defer cancel()
 	others = map[string]Report{}
 	voting := slices.Contains(voters, s.cfg.Self)
-	what, node = judge(own, others, len(voters), voting)
+	what, node = diagnose(own, others, len(voters), voting)
 	for a := range poll.Each(ctx, askTime, poll.Except(voters, s.cfg.Self), func(ctx context.Context, voter string) (Report, error) {
 		return s.cfg.Peers.Stored(ctx, voter, version)
 	}) {
@@ -108,7 +108,7 @@ func (s *Scrubber) ask(ctx context.Context, voters []string, version hawser.Vers
 			continue
 		}
 		others[a.Node] = a.Value
-		if what, node = judge(own, others, len(voters), voting); what == altered {
+		if what, node = diagnose(own, others, len(voters), voting); what == altered {
 			break
 		}
 		if what != undecided {

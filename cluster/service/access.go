@@ -118,7 +118,7 @@ func changeAccess[T proto.Message](
 	if err != nil {
 		return none, err
 	}
-	return route(ctx, b, call[T]{
+	return route(ctx, b, leaderCall[T]{
 		request: r,
 		local: func(ctx context.Context, _ uint32) (T, error) {
 			result, err := b.submit(ctx, command(b))

@@ -293,7 +293,7 @@ func (b *Backend) insist(ctx context.Context, c fsm.Command) (fsm.Result, error)
 		if err == nil {
 			return result, result.Err
 		}
-		retry, mayHaveRun := judge(err)
+		retry, mayHaveRun := mayRetry(err)
 		open = open || mayHaveRun
 		if retry && !errors.Is(err, hawser.ErrNotLeader) && b.Leader().ID == b.Self && pause(budget) == nil {
 			continue

@@ -45,7 +45,7 @@ func (s *Service) ClaimAny(ctx context.Context, r *hawserv1.ClaimAnyRequest) (*h
 		return nil, err
 	}
 	c := claimAny{lease: id, namespace: namespace, prefix: prefix, known: int(r.GetKnown()), more: int(r.GetMore()), generation: r.GetGeneration()}
-	return route(ctx, b, call[*hawserv1.ClaimAnyResponse]{
+	return route(ctx, b, leaderCall[*hawserv1.ClaimAnyResponse]{
 		local:   func(ctx context.Context, _ uint32) (*hawserv1.ClaimAnyResponse, error) { return s.claimAny(ctx, b, c) },
 		request: r,
 		unknown: func(cause error) error {

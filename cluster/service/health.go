@@ -47,7 +47,7 @@ func (s *Service) ListHealth(ctx context.Context, r *hawserv1.ListHealthRequest)
 	if err != nil {
 		return nil, err
 	}
-	return route(ctx, b, call[*hawserv1.ListHealthResponse]{
+	return route(ctx, b, leaderCall[*hawserv1.ListHealthResponse]{
 		local: func(ctx context.Context, _ uint32) (*hawserv1.ListHealthResponse, error) {
 			if r.GetName() != "" {
 				return b.agentHealth(agent)

@@ -160,7 +160,7 @@ func change[T proto.Message](
 	if node == "" && required {
 		return zero, &hawser.Error{Code: hawser.CodeInvalid, Op: "change of members", Msg: "names no node"}
 	}
-	return route(ctx, b, call[T]{
+	return route(ctx, b, leaderCall[T]{
 		request: r,
 		size:    changeSize,
 		budget:  changeBudget,

@@ -38,7 +38,7 @@ func (s *Service) ObserveMetrics(ctx context.Context, r *hawserv1.ObserveMetrics
 	if err != nil {
 		return nil, err
 	}
-	return route(ctx, b, call[*hawserv1.ObserveMetricsResponse]{
+	return route(ctx, b, leaderCall[*hawserv1.ObserveMetricsResponse]{
 		request: r,
 		local: func(ctx context.Context, _ uint32) (*hawserv1.ObserveMetricsResponse, error) {
 			return s.observeMetrics(ctx, b, agent, sets)

@@ -242,7 +242,7 @@ func (b *Backend) linearizable(ctx context.Context) error {
 	defer cancel()
 	for {
 		err := b.Reads.Wait(ctx)
-		if retry, _ := judge(err); err == nil || !retry {
+		if retry, _ := mayRetry(err); err == nil || !retry {
 			return err
 		}
 		if pause(ctx) != nil {

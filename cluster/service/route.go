@@ -34,8 +34,8 @@ const (
 	routePause = 20 * time.Millisecond
 )
 
-// call is one call that must run at the leader.
-type call[T proto.Message] struct {
+// leaderCall is one call that must run at the leader.
+type leaderCall[T proto.Message] struct {
 	// request came from the caller, and goes to another node as it is.
 	request proto.Message
 	// ids are those in it. They count the attempts, from the caller's own count.
@@ -62,7 +62,7 @@ type call[T proto.Message] struct {
 // route takes c to the leader, wherever that is, and repeats it while that
 // may help and cannot harm: with the same request id, so that the machine
 // executes it once. It reports an outcome that stayed open as unknown.
-func route[T proto.Message](ctx context.Context, b *Backend, c call[T]) (T, error) {
+func route[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T]) (T, error) {
 	var zero T
 	ctx, cancel := withBudget(ctx, cmp.Or(c.budget, routeBudget))
 	defer cancel()
@@ -76,7 +76,7 @@ func route[T proto.Message](ctx context.Context, b *Backend, c call[T]) (T, erro
 		if err == nil {
 			return result, nil
 		}
-		retry, mayHaveRun := judge(err)
+		retry, mayHaveRun := mayRetry(err)
 		open = open || mayHaveRun
 		if mayHaveRun {
 			attempt++
@@ -105,7 +105,7 @@ type request interface {
 func identified[T proto.Message](
 	ctx context.Context, b *Backend, r request, id hawser.RequestID, local func(context.Context, history.Request) (T, error),
 ) (T, error) {
-	return route(ctx, b, call[T]{
+	return route(ctx, b, leaderCall[T]{
 		request: r, ids: []*hawserv1.RequestID{r.GetRequest()}, kind: id.Kind, unknown: unknownOutcome(id),
 		local: func(ctx context.Context, attempt uint32) (T, error) { return local(ctx, requestOf(id, attempt)) },
 	})
@@ -114,7 +114,7 @@ func identified[T proto.Message](
 // command is a command for the leader that is harmless to repeat: it names what
 // is to be so, or the machine recognises it when it comes again.
 type command[T proto.Message] struct {
-	// request is as of call; op and key name it in errors.
+	// request is as in leaderCall; op and key name it in errors.
 	request proto.Message
 	op, key string
 	fsm.Command
@@ -124,7 +124,7 @@ type command[T proto.Message] struct {
 	// level; nil refuses the command until then.
 	older  func() (fsm.Command, error)
 	answer func(*hawserv1.Header, fsm.Result) T
-	// settles is as of call.
+	// settles is as in leaderCall.
 	settles func(err error) bool
 	// advice is for callers while nobody knows whether it was executed; "" is that
 	// repeating it is harmless.
@@ -145,7 +145,7 @@ func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]
 	if err != nil {
 		return none, err
 	}
-	return route(ctx, b, call[T]{
+	return route(ctx, b, leaderCall[T]{
 		request: c.request, settles: c.settles,
 		local: func(ctx context.Context, _ uint32) (T, error) {
 			if c.before != nil {
@@ -204,7 +204,7 @@ func withBudget(ctx context.Context, budget time.Duration) (context.Context, con
 }
 
 // once makes one attempt, here or at the leader.
-func once[T proto.Message](ctx context.Context, b *Backend, c call[T], attempt uint32) (T, error) {
+func once[T proto.Message](ctx context.Context, b *Backend, c leaderCall[T], attempt uint32) (T, error) {
 	var zero T
 	leader := b.Leader().ID
 	switch {
@@ -256,9 +256,9 @@ func answeredBy[T any](node string, answer T) T {
 	return answer
 }
 
-// judge says whether another attempt makes sense and whether the failed one
+// mayRetry says whether another attempt makes sense and whether the failed one
 // may have been executed.
-func judge(err error) (retry, mayHaveRun bool) {
+func mayRetry(err error) (retry, mayHaveRun bool) {
 	code := hawser.CodeOf(err)
 	switch code.Retry() {
 	case hawser.RetrySameID:

@@ -16,7 +16,7 @@ import (
 // Claim: a call that an older leader does not know is refused at once, and is not retried.
 func TestFromLeader_UnknownMethod(t *testing.T) {
 	err := fromLeader(status.Error(codes.Unimplemented, "unknown method ObserveMetrics"))
-	if retry, mayHaveRun := judge(err); retry || mayHaveRun || !errors.Is(err, hawser.ErrUnimplemented) {
+	if retry, mayHaveRun := mayRetry(err); retry || mayHaveRun || !errors.Is(err, hawser.ErrUnimplemented) {
 		t.Errorf("%v: retried %t, may have run %t", err, retry, mayHaveRun)
 	}
 }

@@ -27,7 +27,7 @@ func (s *Service) SaveAll(ctx context.Context, r *hawserv1.SaveAllRequest) (*haw
 	for i, save := range r.GetSaves() {
 		requests[i] = save.GetRequest()
 	}
-	return route(ctx, b, call[*hawserv1.SaveAllResponse]{
+	return route(ctx, b, leaderCall[*hawserv1.SaveAllResponse]{
 		request: r, ids: requests, kind: hawser.RequestSave, unknown: unknownOutcome(ids[0]), // what became of one became of all
 		local: func(ctx context.Context, attempt uint32) (*hawserv1.SaveAllResponse, error) {
 			for _, save := range command.Saves {

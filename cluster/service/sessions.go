@@ -35,7 +35,7 @@ func (s *Service) EndSessions(ctx context.Context, r *hawserv1.EndSessionsReques
 	if err != nil {
 		return nil, err
 	}
-	return route(ctx, b, call[*hawserv1.EndSessionsResponse]{
+	return route(ctx, b, leaderCall[*hawserv1.EndSessionsResponse]{
 		request: r,
 		local: func(ctx context.Context, _ uint32) (*hawserv1.EndSessionsResponse, error) {
 			ended, err := b.endSessions(ctx, namespace, r.GetIdentity())

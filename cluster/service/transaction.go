@@ -111,7 +111,7 @@ func (b *Backend) begun(command *commit.BeginTxn) *hawserv1.TransactResponse {
 
 // begin begins a transaction at the leader, or learns that it was begun.
 func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, command *commit.BeginTxn) (*hawserv1.TransactResponse, error) {
-	return route(ctx, b, call[*hawserv1.TransactResponse]{
+	return route(ctx, b, leaderCall[*hawserv1.TransactResponse]{
 		request: r,
 		local: func(ctx context.Context, _ uint32) (*hawserv1.TransactResponse, error) {
 			result, err := b.submit(ctx, command)

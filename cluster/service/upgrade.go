@@ -17,7 +17,7 @@ func (s *Service) FinishUpgrade(ctx context.Context, r *hawserv1.FinishUpgradeRe
 	if err != nil {
 		return nil, err
 	}
-	return route(ctx, b, call[*hawserv1.FinishUpgradeResponse]{
+	return route(ctx, b, leaderCall[*hawserv1.FinishUpgradeResponse]{
 		request: r,
 		local: func(ctx context.Context, _ uint32) (*hawserv1.FinishUpgradeResponse, error) {
 			if err := b.CheckUpgraded(); err != nil {

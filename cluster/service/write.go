@@ -36,7 +36,7 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 	if vote != nil {
 		kind = hawser.RequestTxn
 	}
-	return route(ctx, b, call[*hawserv1.SaveResponse]{
+	return route(ctx, b, leaderCall[*hawserv1.SaveResponse]{
 		request: r, ids: []*hawserv1.RequestID{r.GetRequest()}, kind: kind, unknown: unknownOutcome(id),
 		local: func(ctx context.Context, attempt uint32) (*hawserv1.SaveResponse, error) {
 			command.Request.Attempt = attempt

@@ -7,6 +7,9 @@
 // [Of] makes the note that the leader puts before a command. Saves have none, so that the trail
 // costs them nothing and cannot hold them up.
 //
+// The words of an entry are in the Note method of its command, in package fsm or below it. Calls
+// that are no command have their words in members.go. console/src/deeds.ts matches some of them.
+//
 // A [Gatherer] counts identical refusals and reads over an interval, and then sends a bounded
 // number of notes. The interval grows while the calls continue. So a million refused calls fill
 // neither the disk nor the log. The Gatherer keeps unsent notes for the next attempt. If it has no

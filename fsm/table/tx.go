@@ -24,8 +24,8 @@ type Tx struct {
 	State State
 	// MaxLevel is the highest feature level that the binary knows.
 	MaxLevel uint32
-	// Audited is set when the digest after the entry at hand is to be noted.
-	Audited bool
+	// ChecksDigest is set when the digest after the entry at hand is to be noted.
+	ChecksDigest bool
 	// Key and value are memory to encode a key and a value in. Every method may use it.
 	Key, Value []byte
 	// fields encodes and decodes rows, whose types only their families know: one of their own
@@ -135,7 +135,7 @@ func (tx *Tx) Wipe() {
 	s.Agents, s.Segments, s.Retention, s.Staged, s.Importing, s.Trimmed, s.Events, s.Leases = 0, 0, 0, 0, false, 0, 0, 0
 	maps.DeleteFunc(tx.values, func(key string, _ []byte) bool { return key[0] != prefixMeta })
 	*tx = Tx{
-		State: tx.State, MaxLevel: tx.MaxLevel, Audited: tx.Audited, Source: wiped{tx.Source}, recent: NewRecent(tx.recent.agents.bytes), batch: tx.batch, before: tx.before,
+		State: tx.State, MaxLevel: tx.MaxLevel, ChecksDigest: tx.ChecksDigest, Source: wiped{tx.Source}, recent: NewRecent(tx.recent.agents.bytes), batch: tx.batch, before: tx.before,
 		values: tx.values,
 	}
 }

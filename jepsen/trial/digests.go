@@ -32,9 +32,9 @@ func (t *Trial) digests(ctx context.Context) (check.Verdict, error) {
 	if err != nil {
 		return v, err
 	}
-	// An audit notes the digest of now, and compares the one that the audit before has noted.
+	// A check notes the digest of now, and compares the one that the check before has noted.
 	for range 2 {
-		if err := t.audited(ctx, conn, newest); err != nil {
+		if err := t.awaitCheck(ctx, conn, newest); err != nil {
 			return v, &ShownError{What: "the digests of the nodes", Err: err}
 		}
 		if newest, err = t.highest(ctx, "hawser_audited_index"); err != nil {
@@ -54,9 +54,9 @@ func (t *Trial) digests(ctx context.Context) (check.Verdict, error) {
 	return v, nil
 }
 
-// audited saves, so that there is something to compare, until all nodes have applied
-// an audit after a log index.
-func (t *Trial) audited(ctx context.Context, conn *client.Client, index uint64) error {
+// awaitCheck saves, so that there is something to compare, until all nodes have applied
+// a check after a log index.
+func (t *Trial) awaitCheck(ctx context.Context, conn *client.Client, index uint64) error {
 	for {
 		if _, err := conn.Agent("end").Save(ctx, []byte("and of the digests"), client.Overwrite()); err != nil {
 			return err

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package audit
+package digest
 
 import (
 	"context"
@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// auditEvery is the time between two audits while there are writes.
-	auditEvery = time.Second
+	// checkEvery is the time between two checks while there are writes.
+	checkEvery = time.Second
 	// askTime bounds the questions to all voters.
 	askTime = 2 * time.Second
 	// again is the pause before voters are asked again.
@@ -34,7 +34,7 @@ const (
 	insistences = 60
 )
 
-// Peers is how an Auditor asks the other nodes.
+// Peers is how a Checker asks the other nodes.
 type Peers interface {
 	// Voters returns the ids of the voters of the latest configuration.
 	Voters() []string
@@ -43,7 +43,7 @@ type Peers interface {
 	Compare(ctx context.Context, node string, own fsm.Mark) (digest uint64, known bool, err error)
 }
 
-// Config configures an [Auditor]. All fields but Every are required.
+// Config configures a [Checker]. All fields but Every are required.
 type Config struct {
 	// Self is the node's id.
 	Self string
@@ -55,9 +55,9 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Auditor compares the state of a node with that of the others. Make one with
+// Checker compares the state of a node with that of the others. Make one with
 // [New]. Safe for concurrent use.
-type Auditor struct {
+type Checker struct {
 	cfg   Config
 	tasks loop.Group
 	// wake has capacity 1: there is something to inquire into.
@@ -79,77 +79,77 @@ type Auditor struct {
 	confirmations int
 }
 
-// New returns an Auditor that notes what is applied, and compares, from now on;
+// New returns a Checker that notes what is applied, and compares, from now on;
 // it asks others once it is started.
-func New(cfg Config) (*Auditor, error) {
-	a := &Auditor{cfg: cfg, wake: make(chan struct{}, 1)}
-	return a, a.reset(false)
+func New(cfg Config) (*Checker, error) {
+	c := &Checker{cfg: cfg, wake: make(chan struct{}, 1)}
+	return c, c.reset(false)
 }
 
 // Start starts the loops.
-func (a *Auditor) Start() {
-	a.tasks.Go(a.inquire)
-	a.tasks.Every(auditEvery, a.confirm)
+func (c *Checker) Start() {
+	c.tasks.Go(c.inquire)
+	c.tasks.Every(checkEvery, c.confirm)
 }
 
 // Close ends the loops and joins them. It may be called without Start.
-func (a *Auditor) Close() { a.tasks.Close() }
+func (c *Checker) Close() { c.tasks.Close() }
 
 // OnApplied takes in what the machine has applied. It never waits.
-func (a *Auditor) OnApplied(applied []fsm.Applied) {
+func (c *Checker) OnApplied(applied []fsm.Applied) {
 	for i := range applied {
-		for _, c := range applied[i].Commands {
-			if said, ok := c.(*fsm.Audit); ok {
-				a.audited(said.Mark, fsm.Mark{Index: applied[i].Index, Digest: applied[i].Digest})
+		for _, command := range applied[i].Commands {
+			if said, ok := command.(*fsm.CheckDigest); ok {
+				c.checked(said.Mark, fsm.Mark{Index: applied[i].Index, Digest: applied[i].Digest})
 			}
 		}
 	}
 }
 
-// audited compares what the leader said of an earlier audit, and notes what
+// checked compares what the leader said of an earlier check, and notes what
 // this node has at this one.
-func (a *Auditor) audited(said, own fsm.Mark) {
-	if _, _, differs := a.compare(said); differs {
-		a.hold(said.Index)
+func (c *Checker) checked(said, own fsm.Mark) {
+	if _, _, differs := c.compare(said); differs {
+		c.hold(said.Index)
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.marks.add(own)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.marks.add(own)
 }
 
 // Compare takes what another node has after an entry, and returns what this one
 // has; known is false if it cannot tell, not yet, or has it from another one. If the
 // two differ this node asks the others too. One node alone does not keep it from taking
 // writes.
-func (a *Auditor) Compare(node string, other fsm.Mark) (digest uint64, known bool) {
-	digest, known, differs := a.compare(other)
+func (c *Checker) Compare(node string, other fsm.Mark) (digest uint64, known bool) {
+	digest, known, differs := c.compare(other)
 	if differs {
-		a.cfg.Logger.Error("a replica differs", "entry", other.Index, "node", node, "digest", hex(other.Digest), "own", hex(digest))
+		c.cfg.Logger.Error("a replica differs", "entry", other.Index, "node", node, "digest", hex(other.Digest), "own", hex(digest))
 	}
-	if !a.votes() {
+	if !c.votes() {
 		return 0, false
 	}
 	return digest, known
 }
 
 // votes reports whether what this node has is its own doing, or was confirmed.
-func (a *Auditor) votes() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.adopted == 0
+func (c *Checker) votes() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.adopted == 0
 }
 
 // compare notes a difference, unless this node was found to be right there.
-func (a *Auditor) compare(other fsm.Mark) (digest uint64, known, differs bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	digest, known = a.marks.at(other.Index)
-	if !known || digest == other.Digest || other.Index <= a.sound || other.Index == a.suspect {
+func (c *Checker) compare(other fsm.Mark) (digest uint64, known, differs bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	digest, known = c.marks.at(other.Index)
+	if !known || digest == other.Digest || other.Index <= c.sound || other.Index == c.suspect {
 		return digest, known, false
 	}
-	a.suspect = other.Index
+	c.suspect = other.Index
 	select {
-	case a.wake <- struct{}{}:
+	case c.wake <- struct{}{}:
 	default:
 	}
 	return digest, known, true
@@ -158,31 +158,31 @@ func (a *Auditor) compare(other fsm.Mark) (digest uint64, known, differs bool) {
 // OnSwapped takes in that the machine's state was replaced: what it is now has
 // the past of whoever it came from, so that this node would only repeat what that one
 // says. It has no vote until others have confirmed the state.
-func (a *Auditor) OnSwapped() error { return a.reset(true) }
+func (c *Checker) OnSwapped() error { return c.reset(true) }
 
-func (a *Auditor) reset(adopted bool) error {
-	own, err := a.cfg.Marks()
+func (c *Checker) reset(adopted bool) error {
+	own, err := c.cfg.Marks()
 	if err != nil {
 		return err
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.marks, a.suspect, a.sound = nil, 0, 0
-	a.held.Store(nil)
-	a.adopted, a.confirmations = 0, 0
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.marks, c.suspect, c.sound = nil, 0, 0
+	c.held.Store(nil)
+	c.adopted, c.confirmations = 0, 0
 	if adopted {
-		a.adopted = own.Applied.Index
+		c.adopted = own.Applied.Index
 	}
-	if own.Audited.Index != 0 {
-		a.marks.add(own.Audited)
+	if own.Checked.Index != 0 {
+		c.marks.add(own.Checked)
 	}
 	return nil
 }
 
 // Held returns why writes are to be refused: replicas differ, and this node
 // does not know yet whether it is one of the majority. It is nil otherwise.
-func (a *Auditor) Held() error {
-	if err := a.held.Load(); err != nil {
+func (c *Checker) Held() error {
+	if err := c.held.Load(); err != nil {
 		return *err
 	}
 	return nil
@@ -190,66 +190,66 @@ func (a *Auditor) Held() error {
 
 // Doubt returns why this node's state is not to be given to another one: it
 // differs from some other's, and it is not known yet which is right.
-func (a *Auditor) Doubt() error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.suspect == 0 {
+func (c *Checker) Doubt() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.suspect == 0 {
 		return nil
 	}
 	return &hawser.Error{
 		Code: hawser.CodeUnavailable, Op: "give the state",
-		Msg: fmt.Sprintf("replicas differ since log entry %d or before, and this node's may be wrong", a.suspect),
+		Msg: fmt.Sprintf("replicas differ since log entry %d or before, and this node's may be wrong", c.suspect),
 	}
 }
 
 // hold refuses writes while there is a difference after an entry.
-func (a *Auditor) hold(index uint64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.suspect != index {
+func (c *Checker) hold(index uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.suspect != index {
 		return
 	}
 	var err error = &hawser.Error{
 		Code: hawser.CodeUnavailable, Op: "write",
 		Msg: fmt.Sprintf("replicas differ since log entry %d or before, and no majority of the voters is known to agree; writes are refused until one is", index),
 	}
-	a.held.Store(&err)
+	c.held.Store(&err)
 }
 
 // Propose is the [lead.Job] that says what the leader has, at every interval in which there
 // is something to say.
-func (a *Auditor) Propose(ctx context.Context, t lead.Term) {
-	loop.Every(ctx, auditEvery, func() {
-		own, err := a.cfg.Marks()
-		if err != nil || !a.due(own) {
+func (c *Checker) Propose(ctx context.Context, t lead.Term) {
+	loop.Every(ctx, checkEvery, func() {
+		own, err := c.cfg.Marks()
+		if err != nil || !c.due(own) {
 			return // a machine that failed has stopped the node
 		}
-		if _, err := t.Submit(ctx, &fsm.Audit{Mark: own.Audited}); err != nil && ctx.Err() == nil {
-			t.Logger.Debug("an audit was not proposed; the next one covers it", "error", err)
+		if _, err := t.Submit(ctx, &fsm.CheckDigest{Mark: own.Checked}); err != nil && ctx.Err() == nil {
+			t.Logger.Debug("a check was not proposed; the next one covers it", "error", err)
 		}
 	})
 }
 
 // due reports whether there is something to say: something was applied since the
-// last audit, or between that and the one before, which only the next one tells
+// last check, or between that and the one before, which only the next one tells
 // the others; or replicas are known to differ.
-func (a *Auditor) due(own fsm.Marks) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	n := len(a.marks)
-	quiet := n >= 2 && own.Applied.Index == a.marks[n-1].Index && a.marks[n-1].Index == a.marks[n-2].Index+1
-	return own.Applied.Index != 0 && !quiet || a.suspect != 0
+func (c *Checker) due(own fsm.Marks) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := len(c.marks)
+	quiet := n >= 2 && own.Applied.Index == c.marks[n-1].Index && c.marks[n-1].Index == c.marks[n-2].Index+1
+	return own.Applied.Index != 0 && !quiet || c.suspect != 0
 }
 
 // inquire finds out which replicas are right when some differ.
-func (a *Auditor) inquire(ctx context.Context) {
+func (c *Checker) inquire(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-a.wake:
+		case <-c.wake:
 		}
-		for try := 0; a.look(ctx, try); try++ {
+		for try := 0; c.look(ctx, try); try++ {
 			if !sleep.For(ctx, again) {
 				return
 			}
@@ -259,67 +259,67 @@ func (a *Auditor) inquire(ctx context.Context) {
 
 // look asks the voters and acts on what they answer. It returns whether to ask
 // again.
-func (a *Auditor) look(ctx context.Context, try int) (undecidedYet bool) {
-	own, suspect := a.question(try)
+func (c *Checker) look(ctx context.Context, try int) (undecidedYet bool) {
+	own, suspect := c.question(try)
 	if suspect == 0 {
 		return false
 	}
-	voters := a.cfg.Peers.Voters()
-	what, answers := a.ask(voters, own)
+	voters := c.cfg.Peers.Voters()
+	what, answers := c.ask(voters, own)
 	switch what {
 	case sound:
-		a.clear(own.Index, suspect)
+		c.clear(own.Index, suspect)
 		return false
 	case diverged:
-		a.diverge(own)
+		c.diverge(own)
 		return false
 	case undecided:
-		a.hold(suspect)
+		c.hold(suspect)
 	}
 	if try == 0 && ctx.Err() == nil {
-		a.cfg.Logger.Error("replicas differ and no majority of the voters is known to agree; writes are refused",
+		c.cfg.Logger.Error("replicas differ and no majority of the voters is known to agree; writes are refused",
 			"entry", own.Index, "voters", len(voters), "answers", answers)
 	}
 	return true
 }
 
 // question returns the mark to ask about, and the entry after which somebody
-// differed, 0 for none. Every second time it is the newest audit instead of that
+// differed, 0 for none. Every second time it is the newest check instead of that
 // one: replicas that differed do so for ever, and a voter may have forgotten the
 // older one, or not have come to the newer.
-func (a *Auditor) question(try int) (own fsm.Mark, suspect uint64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.suspect == 0 || len(a.marks) == 0 { // the state was replaced
+func (c *Checker) question(try int) (own fsm.Mark, suspect uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.suspect == 0 || len(c.marks) == 0 { // the state was replaced
 		return fsm.Mark{}, 0
 	}
-	own = a.marks[len(a.marks)-1]
-	if digest, known := a.marks.at(a.suspect); known && try%2 == 0 {
-		own = fsm.Mark{Index: a.suspect, Digest: digest}
+	own = c.marks[len(c.marks)-1]
+	if digest, known := c.marks.at(c.suspect); known && try%2 == 0 {
+		own = fsm.Mark{Index: c.suspect, Digest: digest}
 	}
-	return own, a.suspect
+	return own, c.suspect
 }
 
 // clear ends the suspicion: a majority has what this node has at an entry.
-func (a *Auditor) clear(index, suspect uint64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.sound = max(a.sound, index)
-	if a.suspect == suspect {
-		a.suspect = 0
-		a.held.Store(nil)
+func (c *Checker) clear(index, suspect uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sound = max(c.sound, index)
+	if c.suspect == suspect {
+		c.suspect = 0
+		c.held.Store(nil)
 	}
 }
 
 // diverge stops the node, unless its state was replaced while it asked.
-func (a *Auditor) diverge(own fsm.Mark) {
-	a.mu.Lock()
-	digest, known := a.marks.at(own.Index)
-	a.mu.Unlock()
+func (c *Checker) diverge(own fsm.Mark) {
+	c.mu.Lock()
+	digest, known := c.marks.at(own.Index)
+	c.mu.Unlock()
 	if !known || digest != own.Digest {
 		return
 	}
-	a.cfg.Halt(&halt.Error{
+	c.cfg.Halt(&halt.Error{
 		Reason: halt.Diverged, Where: fmt.Sprintf("state after log entry %d", own.Index),
 		Err:  fmt.Errorf("its digest is %s, and a majority of the voters agrees on another one", hex(own.Digest)),
 		Hint: "move the data directory away, keep it for a report, and start empty with --join",
@@ -330,23 +330,23 @@ func (a *Auditor) diverge(own fsm.Mark) {
 // how many answers that took. Nodes without an answer are left out.
 // Those that have not answered by then are still told: the one that differs may
 // be among them, and a leader learns of it only thereby.
-func (a *Auditor) ask(voters []string, own fsm.Mark) (what verdict, answers int) {
+func (c *Checker) ask(voters []string, own fsm.Mark) (what verdict, answers int) {
 	answered := make(chan poll.Answer[reply], len(voters))
-	a.tasks.Go(func(ctx context.Context) {
+	c.tasks.Go(func(ctx context.Context) {
 		defer close(answered)
-		for got := range a.tell(ctx, poll.Except(voters, a.cfg.Self), own) {
+		for got := range c.tell(ctx, poll.Except(voters, c.cfg.Self), own) {
 			if got.Value.known {
-				a.logDifference(got, own)
+				c.logDifference(got, own)
 				answered <- got
 			} else {
-				a.tasks.Go(func(ctx context.Context) { a.insist(ctx, got.Node, own) })
+				c.tasks.Go(func(ctx context.Context) { c.insist(ctx, got.Node, own) })
 			}
 		}
 	})
 	others := map[string]uint64{}
-	voting := slices.Contains(voters, a.cfg.Self) && a.votes()
+	voting := slices.Contains(voters, c.cfg.Self) && c.votes()
 	for {
-		if what = judge(own.Digest, others, len(voters), voting); what != undecided {
+		if what = byMajority(own.Digest, others, len(voters), voting); what != undecided {
 			return what, len(others)
 		}
 		got, more := <-answered
@@ -364,30 +364,30 @@ type reply struct {
 }
 
 // tell tells nodes what this node has after an entry, and yields what they have.
-func (a *Auditor) tell(ctx context.Context, nodes []string, own fsm.Mark) iter.Seq[poll.Answer[reply]] {
+func (c *Checker) tell(ctx context.Context, nodes []string, own fsm.Mark) iter.Seq[poll.Answer[reply]] {
 	return poll.Each(ctx, askTime, nodes, func(ctx context.Context, node string) (reply, error) {
-		digest, known, err := a.cfg.Peers.Compare(ctx, node, own)
+		digest, known, err := c.cfg.Peers.Compare(ctx, node, own)
 		return reply{digest, known && err == nil}, err
 	})
 }
 
-func (a *Auditor) logDifference(got poll.Answer[reply], own fsm.Mark) {
+func (c *Checker) logDifference(got poll.Answer[reply], own fsm.Mark) {
 	if got.Value.digest != own.Digest {
-		a.cfg.Logger.Error("a replica differs", "entry", own.Index, "node", got.Node, "digest", hex(got.Value.digest), "own", hex(own.Digest))
+		c.cfg.Logger.Error("a replica differs", "entry", own.Index, "node", got.Node, "digest", hex(got.Value.digest), "own", hex(own.Digest))
 	}
 }
 
 // insist tells a node that did not answer, for some time. One call for each node
 // is enough, for replicas that differed do so for ever.
-func (a *Auditor) insist(ctx context.Context, node string, own fsm.Mark) {
-	if _, busy := a.insisting.LoadOrStore(node, true); busy {
+func (c *Checker) insist(ctx context.Context, node string, own fsm.Mark) {
+	if _, busy := c.insisting.LoadOrStore(node, true); busy {
 		return
 	}
-	defer a.insisting.Delete(node)
+	defer c.insisting.Delete(node)
 	for tries := 0; tries < insistences && sleep.For(ctx, askTime); tries++ {
-		for got := range a.tell(ctx, []string{node}, own) {
+		for got := range c.tell(ctx, []string{node}, own) {
 			if got.Value.known {
-				a.logDifference(got, own)
+				c.logDifference(got, own)
 				return
 			}
 		}
@@ -397,10 +397,10 @@ func (a *Auditor) insist(ctx context.Context, node string, own fsm.Mark) {
 // Vet asks nodes whether a state that this node is about to take over is one that
 // they have had too. A node that takes over a state takes over its digest, and would
 // vote for it.
-func (a *Auditor) Vet(ctx context.Context, nodes []string, state fsm.Marks) (err error) {
-	for got := range a.tell(ctx, nodes, state.Audited) {
-		if got.Value.known && got.Value.digest != state.Audited.Digest {
-			err = errors.Join(err, fmt.Errorf("after log entry %d it is not what node %s has", state.Audited.Index, got.Node))
+func (c *Checker) Vet(ctx context.Context, nodes []string, state fsm.Marks) (err error) {
+	for got := range c.tell(ctx, nodes, state.Checked) {
+		if got.Value.known && got.Value.digest != state.Checked.Digest {
+			err = errors.Join(err, fmt.Errorf("after log entry %d it is not what node %s has", state.Checked.Index, got.Node))
 		}
 	}
 	return err

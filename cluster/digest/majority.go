@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package audit
+package digest
 
 // verdict is a node's judgement of its own state.
 type verdict uint8
@@ -15,10 +15,10 @@ const (
 	diverged
 )
 
-// judge compares the node's own digest with what other voters answered, by
+// byMajority compares the node's own digest with what other voters answered, by
 // node. Voters is how many there are, this node included if it is one, which
 // voting says.
-func judge(own uint64, others map[string]uint64, voters int, voting bool) verdict {
+func byMajority(own uint64, others map[string]uint64, voters int, voting bool) verdict {
 	votes := map[uint64]int{}
 	if voting {
 		votes[own]++

@@ -1,13 +1,13 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package audit finds replicas that differ, and stops them.
+// Package digest finds replicas that differ, and stops them.
 //
 // Replicas apply the same entries, so they must come to the same state. A replica can still
 // diverge: through a bug in the program or a library, a memory error, or two releases that execute
 // a command differently. Nothing else would notice, and the replica would keep answering, voting
 // and leading. The machine therefore keeps a hash of everything that it has done ([fsm.Mark]). Once
-// a second while there are writes, the leader logs the hash that it had at its last audit. Every
+// a second while there are writes, the leader logs the hash that it had at its last check. Every
 // replica compares that hash with its own.
 //
 // A node that finds a difference refuses writes and asks every voter for its hash at that entry. A
@@ -21,9 +21,9 @@
 //   - No majority agrees, or not enough answer: writes stay refused, and the
 //     question is asked again. An operator decides which state counts.
 //
-// CockroachDB's consistency checker and TigerBeetle's state checker work the same way. The audit
+// CockroachDB's consistency checker and TigerBeetle's state checker work the same way. The check
 // detects bugs such as hashicorp/raft#695.
 //
-// An [Auditor] owns two goroutines, ended and joined by Close; package lead runs
-// [Auditor.Propose]. Applied entries are noted on raft's goroutine, which never waits.
-package audit
+// A [Checker] owns two goroutines, ended and joined by Close; package lead runs
+// [Checker.Propose]. Applied entries are noted on raft's goroutine, which never waits.
+package digest

@@ -29,26 +29,25 @@ func (m *Mark) Fields(f *table.Fields) {
 // Marks are what a machine keeps of its past. They are stored with its [Meta] and
 // change together with it.
 type Marks struct {
-	// Applied is of the last command entry, Audited of the last one with an Audit.
-	Applied, Audited Mark
+	// Applied is of the last command entry, Checked of the last one with a CheckDigest.
+	Applied, Checked Mark
 }
 
-// Audit states the leader's replica digest after an entry of an earlier Audit. The machine only
-// notes its own digest at this one, for the next: whoever takes what was applied compares (see
-// package audit).
-type Audit struct {
+// CheckDigest states the leader's replica digest after the entry of an earlier CheckDigest. The machine
+// only notes its own digest at this entry, for the next check. Package cluster/digest compares the two.
+type CheckDigest struct {
 	Mark Mark
 }
 
 // Fields implements [table.Record].
-func (a *Audit) Fields(f *table.Fields) { a.Mark.Fields(f) }
+func (c *CheckDigest) Fields(f *table.Fields) { c.Mark.Fields(f) }
 
 // Traits implements [Treated].
-func (a *Audit) Traits() table.Traits { return table.Traits{DuringImport: true} }
+func (c *CheckDigest) Traits() table.Traits { return table.Traits{DuringImport: true} }
 
 // Apply has the digest of this entry noted. It is not visible to users, so
 // there is no new revision.
-func (a *Audit) Apply(tx *table.Tx) (table.Result, error) {
-	tx.Audited = true
+func (c *CheckDigest) Apply(tx *table.Tx) (table.Result, error) {
+	tx.ChecksDigest = true
 	return tx.Result(), nil
 }

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package audit
+package digest
 
 import (
 	"context"
@@ -16,36 +16,36 @@ const (
 	independent = 2
 	// uncontradicted is how many times in a row it must be that one voter confirms a state
 	// and all others answer and do not contradict, where there are not so many: what is
-	// wrong the others notice within two audits.
+	// wrong the others notice within two checks.
 	uncontradicted = 10
 )
 
 // confirm asks the other voters about a state that was taken over from one of them,
 // unless it is confirmed.
-func (a *Auditor) confirm(ctx context.Context) {
-	if own, adopted := a.unconfirmed(); adopted != 0 {
-		a.confirmed(adopted, a.count(ctx, own))
+func (c *Checker) confirm(ctx context.Context) {
+	if own, adopted := c.unconfirmed(); adopted != 0 {
+		c.confirmed(adopted, c.count(ctx, own))
 	}
 }
 
-// unconfirmed returns what this node had at its last audit after a state was taken over,
-// and that state's last entry: 0 if there is none to confirm, or no such audit yet.
-func (a *Auditor) unconfirmed() (own fsm.Mark, adopted uint64) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	n := len(a.marks)
-	if a.adopted == 0 || n == 0 || a.marks[n-1].Index <= a.adopted || a.suspect != 0 {
+// unconfirmed returns what this node had at its last check after a state was taken over,
+// and that state's last entry: 0 if there is none to confirm, or no such check yet.
+func (c *Checker) unconfirmed() (own fsm.Mark, adopted uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := len(c.marks)
+	if c.adopted == 0 || n == 0 || c.marks[n-1].Index <= c.adopted || c.suspect != 0 {
 		return own, 0
 	}
-	return a.marks[n-1], a.adopted
+	return c.marks[n-1], c.adopted
 }
 
 // answers are how many other voters have the same, have something else, and could not be
 // asked; the rest cannot tell.
 type answers struct{ same, other, failed int }
 
-func (a *Auditor) count(ctx context.Context, own fsm.Mark) (n answers) {
-	for got := range a.tell(ctx, poll.Except(a.cfg.Peers.Voters(), a.cfg.Self), own) {
+func (c *Checker) count(ctx context.Context, own fsm.Mark) (n answers) {
+	for got := range c.tell(ctx, poll.Except(c.cfg.Peers.Voters(), c.cfg.Self), own) {
 		switch {
 		case got.Err != nil:
 			n.failed++
@@ -60,17 +60,17 @@ func (a *Auditor) count(ctx context.Context, own fsm.Mark) (n answers) {
 }
 
 // confirmed takes in what others have said of a state that was taken over.
-func (a *Auditor) confirmed(adopted uint64, got answers) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+func (c *Checker) confirmed(adopted uint64, got answers) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	switch {
-	case a.adopted != adopted || a.suspect != 0:
+	case c.adopted != adopted || c.suspect != 0:
 		return
 	case got.other > 0 || got.failed > 0 && got.same < independent || got.same == 0:
-		a.confirmations = 0
+		c.confirmations = 0
 		return
 	}
-	if a.confirmations++; got.same >= independent || a.confirmations >= uncontradicted {
-		a.adopted, a.confirmations = 0, 0
+	if c.confirmations++; got.same >= independent || c.confirmations >= uncontradicted {
+		c.adopted, c.confirmations = 0, 0
 	}
 }

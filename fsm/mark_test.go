@@ -17,7 +17,7 @@ import (
 // A record that one replica has with another byte shows in the digest as soon
 // as an entry's effect depends on it, and from then on for ever, over restarts.
 // Until then replicas agree: the digest is of what was done, not of what is.
-func TestAudit_ShowsADifference(t *testing.T) {
+func TestCheckDigest_ShowsADifference(t *testing.T) {
 	a, b := agentID("a"), agentID("b")
 	dirs := [2]string{filepath.Join(t.TempDir(), "one"), filepath.Join(t.TempDir(), "two")}
 	var at [2]fsm.Marks
@@ -43,8 +43,8 @@ func TestAudit_ShowsADifference(t *testing.T) {
 
 	first := newSave(a, "state", "1")
 	first.Schema = "first"
-	apply(command(1, 1, first), command(2, 1, &fsm.Audit{}))
-	if !equal() || at[0].Audited != (fsm.Mark{Index: 2, Digest: at[0].Applied.Digest}) || said[0][1].Digest != at[0].Applied.Digest {
+	apply(command(1, 1, first), command(2, 1, &fsm.CheckDigest{}))
+	if !equal() || at[0].Checked != (fsm.Mark{Index: 2, Digest: at[0].Applied.Digest}) || said[0][1].Digest != at[0].Applied.Digest {
 		t.Fatalf("replicas of one log: %+v and %+v, applied %+v", at[0], at[1], said[0])
 	}
 	alterValues(t, dirs[1], []byte("first"), []byte("fIrst"))
@@ -57,8 +57,8 @@ func TestAudit_ShowsADifference(t *testing.T) {
 		t.Fatal("a fork of what was altered did not show")
 	}
 	before := at
-	apply(command(5, 2, &fsm.Audit{Mark: before[0].Audited}))
-	if equal() || at[0].Audited.Digest == at[1].Audited.Digest || at[0].Audited.Index != 5 || at[1].Audited.Index != 5 {
+	apply(command(5, 2, &fsm.CheckDigest{Mark: before[0].Checked}))
+	if equal() || at[0].Checked.Digest == at[1].Checked.Digest || at[0].Checked.Index != 5 || at[1].Checked.Index != 5 {
 		t.Errorf("later: %+v and %+v", at[0], at[1])
 	}
 }
@@ -103,7 +103,7 @@ func alterValues(t *testing.T, dir string, from, to []byte) {
 // program that write other things for the same entry stop each other (ADR 0019).
 // When this fails, and neither the generator of the log nor the library that packs
 // contents has changed, the change needs a feature level.
-func TestAudit_SameEntriesSameWrites(t *testing.T) {
+func TestCheckDigest_SameEntriesSameWrites(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	r := newReplica(t, rng, newGenerator(t, rng).log(400), nil)
 	for r.next < len(r.log) {

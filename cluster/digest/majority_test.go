@@ -1,14 +1,14 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package audit
+package digest
 
 import (
 	"fmt"
 	"testing"
 )
 
-func TestJudge(t *testing.T) {
+func TestByMajority(t *testing.T) {
 	type m = map[string]uint64
 	for _, c := range []struct {
 		name   string
@@ -34,13 +34,13 @@ func TestJudge(t *testing.T) {
 		{"a standby unlike most voters", 1, m{"b": 2, "c": 2, "d": 1}, 3, false, diverged},
 		{"nobody answers", 1, m{}, 3, true, undecided},
 	} {
-		if what := judge(c.own, c.others, c.voters, c.votes); what != c.want {
+		if what := byMajority(c.own, c.others, c.voters, c.votes); what != c.want {
 			t.Errorf("%s: verdict %d, want %d", c.name, what, c.want)
 		}
 	}
 }
 
-// What is asked about may be as old as the newest keepMarks audits.
+// What is asked about may be as old as the newest keepMarks checks.
 func TestMarks(t *testing.T) {
 	var m marks
 	for i := range uint64(3 * keepMarks) {

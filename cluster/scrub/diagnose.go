@@ -40,11 +40,11 @@ const (
 	broken
 )
 
-// judge compares what this node has, which does not verify, with what other
+// diagnose compares what this node has, which does not verify, with what other
 // voters reported, by node. Voters is how many there are, this node included
 // if it is one, which voting says. For altered bytes it returns a node that has
 // the right ones: whoever does is right, because the hash is.
-func judge(own Report, others map[string]Report, voters int, voting bool) (verdict, string) {
+func diagnose(own Report, others map[string]Report, voters int, voting bool) (verdict, string) {
 	nodes := slices.Sorted(maps.Keys(others))
 	majority := voters/2 + 1
 	foreign := 0

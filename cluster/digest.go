@@ -8,17 +8,17 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/cluster/audit"
+	"github.com/hawserdb/hawser/cluster/digest"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/peerpb"
 )
 
-// newAuditor makes the node's auditor, which compares what is applied from now
+// newChecker makes the node's checker of digests, which compares what is applied from now
 // on and asks others once it is started.
-func (c *core) newAuditor() (*audit.Auditor, error) {
+func (c *core) newChecker() (*digest.Checker, error) {
 	n := c.node
-	return audit.New(audit.Config{
-		Self: n.id, Marks: n.machine.Marks, Peers: auditPeers{c}, Halt: n.halt, Logger: n.part("audit"),
+	return digest.New(digest.Config{
+		Self: n.id, Marks: n.machine.Marks, Peers: digestPeers{c}, Halt: n.halt, Logger: n.part("digest"),
 	})
 }
 
@@ -27,30 +27,30 @@ func (c *core) sound() error {
 	if err := c.node.Err(); err != nil {
 		return &hawser.Error{Code: hawser.CodeUnavailable, Op: "give the state", Msg: "this node stops itself", Err: err}
 	}
-	return c.auditor.Doubt()
+	return c.digests.Doubt()
 }
 
 // vet asks the other members whether they have had the state in dir too, which
 // was fetched from one of them.
 func (c *core) vet(ctx context.Context, dir string) error {
 	marks, err := fsm.ReadMarks(dir, fsm.Options{FS: c.node.dir.FS(), Keys: c.node.keys})
-	if err != nil || marks.Audited.Index == 0 {
+	if err != nil || marks.Checked.Index == 0 {
 		return err
 	}
-	if err := c.auditor.Vet(ctx, c.roster.others(), marks); err != nil {
+	if err := c.digests.Vet(ctx, c.roster.others(), marks); err != nil {
 		return fmt.Errorf("a fetched state is not taken over: %w", err)
 	}
 	return nil
 }
 
-// auditPeers is audit.Peers.
-type auditPeers struct{ core *core }
+// digestPeers is digest.Peers.
+type digestPeers struct{ core *core }
 
-// Voters implements audit.Peers.
-func (p auditPeers) Voters() []string { return p.core.replica.voters() }
+// Voters implements digest.Peers.
+func (p digestPeers) Voters() []string { return p.core.replica.voters() }
 
-// Compare implements audit.Peers.
-func (p auditPeers) Compare(ctx context.Context, node string, own fsm.Mark) (digest uint64, known bool, err error) {
+// Compare implements digest.Peers.
+func (p digestPeers) Compare(ctx context.Context, node string, own fsm.Mark) (theirs uint64, known bool, err error) {
 	r, err := ask(ctx, p.core, node, peerpb.PeerClient.Compare, &peerpb.CompareRequest{Index: own.Index, Digest: own.Digest})
 	return r.GetDigest(), r.GetKnown(), err
 }
@@ -61,6 +61,6 @@ func (p *peerServer) Compare(ctx context.Context, r *peerpb.CompareRequest) (*pe
 	if err != nil {
 		return nil, err
 	}
-	digest, known := c.auditor.Compare(caller, fsm.Mark{Index: r.GetIndex(), Digest: r.GetDigest()})
-	return &peerpb.CompareResponse{Known: known, Digest: digest}, nil
+	own, known := c.digests.Compare(caller, fsm.Mark{Index: r.GetIndex(), Digest: r.GetDigest()})
+	return &peerpb.CompareResponse{Known: known, Digest: own}, nil
 }

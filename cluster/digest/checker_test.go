@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package audit
+package digest
 
 import (
 	"context"
@@ -36,14 +36,14 @@ type group struct {
 	index    uint64
 	nodes    []*node
 	voters   int
-	audits   int
+	checks   int
 }
 
 // node is one replica. What it does with an entry is a text.
 type node struct {
 	id      string
 	marks   fsm.Marks
-	auditor *Auditor
+	checker *Checker
 	halted  error
 	silent  bool
 	delay   time.Duration
@@ -59,7 +59,7 @@ func newGroup(t *testing.T, n int) *group {
 		g.nodes = append(g.nodes, &node{id: fmt.Sprintf("n%d", i+1)})
 	}
 	for i, n := range g.nodes {
-		auditor, err := New(Config{
+		checker, err := New(Config{
 			Self: n.id, Marks: func() (fsm.Marks, error) {
 				defer g.lock()()
 				return n.marks, nil
@@ -76,8 +76,8 @@ func newGroup(t *testing.T, n int) *group {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.auditor = auditor
-		auditor.Start()
+		n.checker = checker
+		checker.Start()
 	}
 	g.lead(0)
 	return g
@@ -87,13 +87,13 @@ func newGroup(t *testing.T, n int) *group {
 func (g *group) lead(node int) {
 	ctx, stepDown := context.WithCancel(g.t.Context())
 	g.set(func() { g.leader, g.stepDown = node, stepDown })
-	go g.nodes[node].auditor.Propose(ctx, lead.Term{Logger: slog.New(slog.DiscardHandler), Submit: g.submit})
+	go g.nodes[node].checker.Propose(ctx, lead.Term{Logger: slog.New(slog.DiscardHandler), Submit: g.submit})
 }
 
 func (g *group) submit(_ context.Context, c fsm.Command) (fsm.Result, error) {
-	g.apply("audit", c.(*fsm.Audit))
+	g.apply("check", c.(*fsm.CheckDigest))
 	defer g.lock()()
-	g.audits++
+	g.checks++
 	return fsm.Result{}, nil
 }
 
@@ -112,12 +112,12 @@ func (g *group) set(change func()) {
 func (g *group) close() {
 	g.stepDown()
 	for _, n := range g.nodes {
-		n.auditor.Close()
+		n.checker.Close()
 	}
 }
 
 // apply has all replicas apply one entry, each to its own effect.
-func (g *group) apply(effect string, audit *fsm.Audit, others ...string) {
+func (g *group) apply(effect string, check *fsm.CheckDigest, others ...string) {
 	defer g.lock()()
 	g.index++
 	for i, n := range g.nodes {
@@ -128,7 +128,7 @@ func (g *group) apply(effect string, audit *fsm.Audit, others ...string) {
 		if i < len(others) && others[i] != "" {
 			own = others[i]
 		}
-		step := func() { n.apply(index, own, audit) }
+		step := func() { n.apply(index, own, check) }
 		if n.slow {
 			n.behind = append(n.behind, step)
 			continue
@@ -137,14 +137,14 @@ func (g *group) apply(effect string, audit *fsm.Audit, others ...string) {
 	}
 }
 
-func (n *node) apply(index uint64, effect string, audit *fsm.Audit) {
+func (n *node) apply(index uint64, effect string, check *fsm.CheckDigest) {
 	n.marks.Applied = fsm.Mark{Index: index, Digest: xxhash.Sum64String(fmt.Sprint(n.marks.Applied.Digest, index, effect))}
 	applied := fsm.Applied{Index: index, Digest: n.marks.Applied.Digest, Commands: []fsm.Command{&fsm.LeaderStart{}}}
-	if audit != nil {
-		applied.Commands = append(applied.Commands, audit)
-		n.marks.Audited = n.marks.Applied
+	if check != nil {
+		applied.Commands = append(applied.Commands, check)
+		n.marks.Checked = n.marks.Applied
 	}
-	n.auditor.OnApplied([]fsm.Applied{applied})
+	n.checker.OnApplied([]fsm.Applied{applied})
 }
 
 type groupPeers struct{ g *group }
@@ -158,11 +158,11 @@ func (p groupPeers) Voters() []string {
 	return ids
 }
 
-func (g *group) find(id string) (a *Auditor, delay time.Duration, deaf bool) {
+func (g *group) find(id string) (a *Checker, delay time.Duration, deaf bool) {
 	defer g.lock()()
 	for _, n := range g.nodes {
 		if n.id == id {
-			return n.auditor, n.delay, n.silent || n.halted != nil
+			return n.checker, n.delay, n.silent || n.halted != nil
 		}
 	}
 	return nil, 0, false
@@ -189,7 +189,7 @@ func (p groupPeers) Compare(ctx context.Context, id string, own fsm.Mark) (uint6
 func (g *group) swap(node, donor int) {
 	g.t.Helper()
 	g.set(func() { g.nodes[node].marks = g.nodes[donor].marks })
-	if err := g.nodes[node].auditor.OnSwapped(); err != nil {
+	if err := g.nodes[node].checker.OnSwapped(); err != nil {
 		g.t.Fatal(err)
 	}
 }
@@ -208,7 +208,7 @@ func (g *group) check(after time.Duration, want string) {
 			if stopped, ok := errors.AsType[*halt.Error](n.halted); !ok || stopped.Reason != halt.Diverged {
 				g.t.Errorf("%s stopped with %v", n.id, n.halted)
 			}
-		} else if err := n.auditor.Held(); err != nil {
+		} else if err := n.checker.Held(); err != nil {
 			how = "held"
 			if !errors.Is(err, hawser.ErrUnavailable) {
 				g.t.Errorf("%s is held by %v", n.id, err)
@@ -221,7 +221,7 @@ func (g *group) check(after time.Duration, want string) {
 	}
 }
 
-func TestAuditor(t *testing.T) {
+func TestChecker(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		run  func(g *group)
@@ -231,36 +231,36 @@ func TestAuditor(t *testing.T) {
 				g.apply("a save", nil)
 				g.check(700*time.Millisecond, "ok ok ok")
 			}
-			if g.audits < 6 || g.audits > 8 {
-				g.t.Errorf("%d audits in 7 s", g.audits)
+			if g.checks < 6 || g.checks > 8 {
+				g.t.Errorf("%d checks in 7 s", g.checks)
 			}
 		}},
-		{"one write has two audits: one that covers it, one that tells", func(g *group) {
+		{"one write has two checks: one that covers it, one that tells", func(g *group) {
 			g.apply("a save", nil, "", "", "another")
 			g.check(time.Minute, "ok ok stopped")
-			if g.audits != 2 {
-				g.t.Errorf("%d audits of one write", g.audits)
+			if g.checks != 2 {
+				g.t.Errorf("%d checks of one write", g.checks)
 			}
 			g.apply("a save", nil)
 			g.check(time.Minute, "ok ok stopped")
-			if g.audits != 4 {
-				g.t.Errorf("%d audits of two writes", g.audits)
+			if g.checks != 4 {
+				g.t.Errorf("%d checks of two writes", g.checks)
 			}
 		}},
 		{"a leader that steps down leaves it to the next", func(g *group) {
 			g.apply("a save", nil, "", "", "another")
-			g.check(auditEvery, "ok ok ok")
+			g.check(checkEvery, "ok ok ok")
 			g.stepDown()
 			g.check(time.Minute, "ok ok ok")
-			if g.audits != 1 {
-				g.t.Errorf("%d audits, one of them under the leader", g.audits)
+			if g.checks != 1 {
+				g.t.Errorf("%d checks, one of them under the leader", g.checks)
 			}
 			g.lead(1)
-			g.check(auditEvery, "ok ok stopped")
+			g.check(checkEvery, "ok ok stopped")
 		}},
 		{"a follower that differs stops within two intervals", func(g *group) {
 			g.apply("a save", nil, "", "", "another")
-			g.check(2*auditEvery-time.Millisecond, "ok ok ok")
+			g.check(2*checkEvery-time.Millisecond, "ok ok ok")
 			g.check(time.Millisecond, "ok ok stopped")
 			g.apply("a save", nil)
 			g.check(time.Minute, "ok ok stopped")
@@ -313,40 +313,40 @@ func TestAuditor(t *testing.T) {
 		}},
 		{"a wrong state that is fetched before it is noticed does not count twice", func(g *group) {
 			g.apply("a save", nil)
-			g.check(3*auditEvery, "ok ok ok")
+			g.check(3*checkEvery, "ok ok ok")
 			g.apply("a save", nil, "another")
 			g.swap(2, 0)
-			g.check(3*auditEvery, "held held held")
+			g.check(3*checkEvery, "held held held")
 			g.apply("a save", nil)
 			g.check(time.Minute, "held held held")
 		}},
 		{"a state that was fetched counts when two others have confirmed it", func(g *group) {
 			g.apply("a save", nil)
-			g.check(3*auditEvery, "ok ok ok")
+			g.check(3*checkEvery, "ok ok ok")
 			for i := range 6 { // every node in turn, twice
 				g.swap(i%3, (i+1)%3)
-				if g.nodes[i%3].auditor.votes() {
+				if g.nodes[i%3].checker.votes() {
 					g.t.Fatal("it votes at once")
 				}
 				g.apply("a save", nil)
-				g.check(3*auditEvery, "ok ok ok")
-				if !g.nodes[i%3].auditor.votes() {
+				g.check(3*checkEvery, "ok ok ok")
+				if !g.nodes[i%3].checker.votes() {
 					g.t.Fatal("it never votes again")
 				}
 			}
 			g.apply("a save", nil, "", "another")
-			g.check(3*auditEvery, "ok stopped ok")
+			g.check(3*checkEvery, "ok stopped ok")
 		}},
-		{"where there is one other voter, it counts after ten audits", func(g *group) {
+		{"where there is one other voter, it counts after ten checks", func(g *group) {
 			g.set(func() { g.voters = 2 })
 			g.apply("a save", nil)
-			g.check(3*auditEvery, "ok ok ok")
+			g.check(3*checkEvery, "ok ok ok")
 			g.swap(1, 0)
 			for range 9 {
 				g.apply("a save", nil)
-				g.check(auditEvery, "ok ok ok")
+				g.check(checkEvery, "ok ok ok")
 			}
-			if g.nodes[1].auditor.votes() {
+			if g.nodes[1].checker.votes() {
 				g.t.Error("it votes too soon")
 			}
 			g.set(func() { g.nodes[0].silent = true }) // then it begins anew
@@ -355,9 +355,9 @@ func TestAuditor(t *testing.T) {
 			g.set(func() { g.nodes[0].silent = false })
 			for range 12 {
 				g.apply("a save", nil)
-				g.check(auditEvery, "ok ok ok")
+				g.check(checkEvery, "ok ok ok")
 			}
-			if !g.nodes[1].auditor.votes() {
+			if !g.nodes[1].checker.votes() {
 				g.t.Error("it never votes")
 			}
 		}},
@@ -371,7 +371,7 @@ func TestAuditor(t *testing.T) {
 		{"a leader that is told last stops all the same", func(g *group) {
 			g.set(func() { g.nodes[0].delay = askTime / 2 })
 			g.apply("a save", nil, "another")
-			g.check(2*auditEvery+100*time.Millisecond, "ok ok ok")
+			g.check(2*checkEvery+100*time.Millisecond, "ok ok ok")
 			g.check(askTime, "stopped ok ok")
 		}},
 		{"a leader that cannot be told for a while stops all the same", func(g *group) {
@@ -383,11 +383,11 @@ func TestAuditor(t *testing.T) {
 		}},
 		{"one that says another digest stops nobody and holds nothing up", func(g *group) {
 			g.apply("a save", nil)
-			g.check(3*auditEvery, "ok ok ok")
-			liar := g.nodes[1].marks.Audited
+			g.check(3*checkEvery, "ok ok ok")
+			liar := g.nodes[1].marks.Checked
 			liar.Digest++
 			for range 100 {
-				if digest, known := g.nodes[0].auditor.Compare("somebody", liar); !known || digest == liar.Digest {
+				if digest, known := g.nodes[0].checker.Compare("somebody", liar); !known || digest == liar.Digest {
 					g.t.Fatalf("it was told %x, %v", digest, known)
 				}
 				g.check(time.Millisecond, "ok ok ok")
@@ -396,17 +396,17 @@ func TestAuditor(t *testing.T) {
 		{"a state that is replaced while the node asks is not stopped", func(g *group) {
 			g.set(func() { g.nodes[0].delay, g.nodes[1].delay = time.Second, time.Second })
 			g.apply("a save", nil, "", "", "another")
-			g.check(2*auditEvery+100*time.Millisecond, "ok ok held")
+			g.check(2*checkEvery+100*time.Millisecond, "ok ok held")
 			g.swap(2, 0)
 			g.check(time.Minute, "ok ok ok")
 		}},
 		{"a state is vetted by who has had it", func(g *group) {
 			g.apply("a save", nil)
-			g.check(3*auditEvery, "ok ok ok")
+			g.check(3*checkEvery, "ok ok ok")
 			good, bad := g.nodes[0].marks, g.nodes[0].marks
-			bad.Audited.Digest++
-			unknown := fsm.Marks{Audited: mark(1<<40, "from elsewhere")}
-			vet := func(m fsm.Marks) error { return g.nodes[2].auditor.Vet(g.t.Context(), []string{"n1", "n2"}, m) }
+			bad.Checked.Digest++
+			unknown := fsm.Marks{Checked: mark(1<<40, "from elsewhere")}
+			vet := func(m fsm.Marks) error { return g.nodes[2].checker.Vet(g.t.Context(), []string{"n1", "n2"}, m) }
 			if err := errors.Join(vet(good), vet(unknown)); err != nil {
 				g.t.Error(err)
 			}
@@ -415,24 +415,24 @@ func TestAuditor(t *testing.T) {
 					n.delay = 100 * time.Millisecond
 				}
 			})
-			if err := vet(bad); err == nil || g.nodes[0].auditor.Doubt() == nil {
+			if err := vet(bad); err == nil || g.nodes[0].checker.Doubt() == nil {
 				g.t.Errorf("a state that nobody has had: %v, and the others suspect nothing", err)
 			}
 			g.check(time.Second, "ok ok ok")
-			if err := g.nodes[0].auditor.Doubt(); err != nil {
+			if err := g.nodes[0].checker.Doubt(); err != nil {
 				g.t.Errorf("a majority agrees, and still: %v", err)
 			}
 		}},
-		{"a restart forgets nothing of the last audit", func(g *group) {
+		{"a restart forgets nothing of the last check", func(g *group) {
 			g.apply("a save", nil, "", "", "another")
 			g.check(1500*time.Millisecond, "ok ok ok")
 			n := g.nodes[2]
-			n.auditor.Close()
-			again, err := New(n.auditor.cfg)
+			n.checker.Close()
+			again, err := New(n.checker.cfg)
 			if err != nil {
 				g.t.Fatal(err)
 			}
-			g.set(func() { n.auditor = again })
+			g.set(func() { n.checker = again })
 			again.Start()
 			g.apply("a save", nil)
 			g.check(time.Second, "ok ok stopped")
