@@ -18,6 +18,7 @@ import (
 	words "github.com/hawserdb/hawser/internal/access"
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/internal/textfile"
 )
 
@@ -78,10 +79,8 @@ func (n *Node) foundAccess(ctx context.Context) {
 			}
 		}
 		waited = true
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, foundAccessEvery) {
 			return
-		case <-time.After(foundAccessEvery):
 		}
 	}
 }

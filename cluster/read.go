@@ -22,10 +22,10 @@ func (p *peerServer) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermRes
 	if err != nil {
 		return nil, err
 	}
-	a := c.answer()
+	applied, _ := c.node.machine.Applied()
 	resp := &peerpb.TermResponse{
-		Node: a.Node, Term: a.Term, Wall: a.Wall.UnixNano(), AppliedIndex: a.AppliedIndex, LastIndex: a.LastIndex,
-		FeatureLevel: a.FeatureLevel, HoldNanos: int64(c.node.holdLeft()),
+		Node: c.node.id, Term: c.replica.Term(), Wall: c.node.cfg.Tuning.Wall.Now().UnixNano(), AppliedIndex: applied, LastIndex: c.replica.LastIndex(),
+		FeatureLevel: fsm.MaxLevel, HoldNanos: int64(c.node.holdLeft()),
 		GossipAddress: c.gossipAddress(), ClientAddress: c.node.clientAddr, PeerAddress: c.node.peerAddr,
 		AppendMicros: uint64(get(c.replica, (*consensus.Replica).AppendTime).Microseconds()),
 	}
@@ -36,28 +36,13 @@ func (p *peerServer) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermRes
 	return resp, nil
 }
 
-// answer describes this node to another voter.
-func (c *core) answer() read.Answer {
-	applied, _ := c.node.machine.Applied()
-	return read.Answer{
-		Node: c.node.id, Term: c.replica.Term(), Wall: c.node.cfg.Tuning.Wall.Now(), AppliedIndex: applied,
-		LastIndex: c.replica.LastIndex(), FeatureLevel: fsm.MaxLevel,
-	}
-}
-
-// askVoter asks another voter, or this node, about itself.
+// askVoter asks another voter for its term and its clock.
 func (c *core) askVoter(ctx context.Context, voter string, term uint64) (read.Answer, error) {
-	if voter == c.node.id {
-		return c.answer(), nil
-	}
-	r, err := ask(ctx, c, voter, peerpb.PeerClient.Term, &peerpb.TermRequest{Leader: c.node.id, Term: term})
+	r, err := c.askTerm(ctx, voter, &peerpb.TermRequest{Leader: c.node.id, Term: term})
 	if err != nil {
 		return read.Answer{}, err
 	}
-	return read.Answer{
-		Node: r.GetNode(), Term: r.GetTerm(), Wall: time.Unix(0, r.GetWall()), AppliedIndex: r.GetAppliedIndex(),
-		LastIndex: r.GetLastIndex(), FeatureLevel: r.GetFeatureLevel(),
-	}, nil
+	return read.Answer{Node: r.GetNode(), Term: r.GetTerm(), Wall: time.Unix(0, r.GetWall())}, nil
 }
 
 // ReadIndex implements peerpb.PeerServer.

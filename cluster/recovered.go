@@ -19,6 +19,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/internal/access"
 	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/sleep"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -91,10 +92,8 @@ func (n *Node) recoverAccess(ctx context.Context) {
 			}
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, recoverEvery) {
 			return
-		case <-time.After(recoverEvery):
 		}
 	}
 }

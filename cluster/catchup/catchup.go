@@ -60,8 +60,7 @@ type Config struct {
 	Logger *slog.Logger
 
 	// For tests.
-	readMeta  func(dir string) (fsm.Meta, error)
-	afterStep func(step string) error
+	readMeta func(dir string) (fsm.Meta, error)
 }
 
 // CatchUp fetches the state of another member when the log does not reach. It
@@ -93,7 +92,7 @@ func New(cfg Config) *CatchUp {
 	}
 	c := &CatchUp{cfg: cfg, wake: make(chan struct{}, 1)}
 	c.fetch = fetcher{
-		fs: cfg.FS, dir: cfg.Dir, remote: cfg.Members, keys: cfg.Keys, free: cfg.Free, readMeta: cfg.readMeta, afterStep: cfg.afterStep,
+		fs: cfg.FS, dir: cfg.Dir, remote: cfg.Members, keys: cfg.Keys, free: cfg.Free, readMeta: cfg.readMeta,
 	}
 	return c
 }

@@ -186,7 +186,7 @@ func (s *Source) Read(ctx context.Context, id, name string, offset int64, send f
 		if err := s.sending.Wait(ctx, int64(len(b))); err != nil {
 			return err
 		}
-		if s.isStopping() {
+		if s.tasks.Context().Err() != nil {
 			return errStopping
 		}
 		if _, err := src.ReadAt(b, offset); err != nil {
@@ -200,13 +200,4 @@ func (s *Source) Read(ctx context.Context, id, name string, offset int64, send f
 		s.touch(o)
 	}
 	return nil
-}
-
-func (s *Source) isStopping() bool {
-	select {
-	case <-s.stopping:
-		return true
-	default:
-		return false
-	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/loop"
 	"github.com/hawserdb/hawser/internal/pacer"
 	"github.com/hawserdb/hawser/internal/seal"
 	"github.com/hawserdb/hawser/internal/throttle"
@@ -73,12 +74,8 @@ func (c SourceConfig) withDefaults() SourceConfig {
 type Source struct {
 	cfg           SourceConfig
 	sending, hash *throttle.Throttle
-	stop          context.CancelFunc
-	stopping      <-chan struct{} // closed by stop
-	// preparing begins the making of an offer in a goroutine of running.
-	preparing func(*offer)
-	running   sync.WaitGroup
-	sent      atomic.Int64
+	tasks         loop.Group
+	sent          atomic.Int64
 
 	mu      sync.Mutex
 	closed  bool
@@ -108,13 +105,11 @@ func NewSource(cfg SourceConfig) (*Source, error) {
 	if err := cfg.FS.RemoveAll(cfg.Dir); err != nil {
 		return nil, err
 	}
-	ctx, stop := context.WithCancel(context.Background())
 	s := &Source{
-		cfg: cfg, sending: throttle.New(cfg.BytesPerSecond, cfg.Pacer), hash: throttle.New(4*cfg.BytesPerSecond, cfg.Pacer), stop: stop, stopping: ctx.Done(),
+		cfg: cfg, sending: throttle.New(cfg.BytesPerSecond, cfg.Pacer), hash: throttle.New(4*cfg.BytesPerSecond, cfg.Pacer),
 		offered: map[string]*offer{},
 	}
-	s.preparing = func(o *offer) { s.running.Go(func() { s.prepare(ctx, o) }) }
-	s.running.Go(func() { s.expire(ctx) })
+	s.tasks.Every(expiry/4, s.expire)
 	return s, nil
 }
 
@@ -126,8 +121,7 @@ func (s *Source) Close() error {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
-	s.stop()
-	s.running.Wait()
+	s.tasks.Close()
 	return s.cfg.FS.RemoveAll(s.cfg.Dir)
 }
 
@@ -158,7 +152,7 @@ func (s *Source) Manifest(ctx context.Context, id string, minIndex uint64, telli
 			if err := telling(o.prepared.Load(), o.total.Load()); err != nil {
 				return nil, err
 			}
-		case <-s.stopping:
+		case <-s.tasks.Context().Done():
 			return nil, errStopping
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
@@ -192,18 +186,13 @@ func (s *Source) find(id string, minIndex uint64) (*offer, error) {
 	o := &offer{id: newID(), done: make(chan struct{}), made: now, read: now}
 	o.dir = filepath.Join(s.cfg.Dir, o.id)
 	s.offered[o.id] = o
-	s.preparing(o)
+	s.tasks.Go(func(ctx context.Context) { s.prepare(ctx, o) })
 	return o, nil
 }
 
 // mayServe reports whether the offer is at index at least, or may become so.
 func (o *offer) mayServe(index uint64) bool {
-	select {
-	case <-o.done:
-		return o.err == nil && o.manifest.Meta.Index >= index
-	default:
-		return true
-	}
+	return !isClosed(o.done) || o.err == nil && o.manifest.Meta.Index >= index
 }
 
 func newID() string {
@@ -224,13 +213,9 @@ func (s *Source) makeRoomLocked(now time.Time) error {
 			idle = o
 		}
 	}
-	select {
-	case <-idle.done:
-		if now.Sub(idle.read) >= busyFor {
-			s.dropLocked(idle)
-			return nil
-		}
-	default:
+	if isClosed(idle.done) && now.Sub(idle.read) >= busyFor {
+		s.dropLocked(idle)
+		return nil
 	}
 	return &hawser.Error{Code: hawser.CodeOverloaded, Op: "checkpoint", Msg: fmt.Sprintf("%d checkpoints are being fetched from this node", maxCheckpoints)}
 }
@@ -250,21 +235,12 @@ func (s *Source) touch(o *offer) {
 }
 
 // expire removes checkpoints that nobody reads.
-func (s *Source) expire(ctx context.Context) {
-	tick := time.NewTicker(expiry / 4)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-tick.C:
-			s.mu.Lock()
-			for _, o := range s.offered {
-				if ready := isClosed(o.done); ready && now.Sub(o.read) >= expiry {
-					s.dropLocked(o)
-				}
-			}
-			s.mu.Unlock()
+func (s *Source) expire(context.Context) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, o := range s.offered {
+		if isClosed(o.done) && time.Since(o.read) >= expiry {
+			s.dropLocked(o)
 		}
 	}
 }

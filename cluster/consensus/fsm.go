@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"runtime/debug"
-	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -27,8 +26,6 @@ type machineFSM struct {
 	onConfiguration func(index uint64)
 	// floor is told what is committed, before anybody is told that it is applied.
 	floor *floor
-	// batches counts the batches that were applied.
-	batches atomic.Uint64
 }
 
 var (
@@ -61,7 +58,6 @@ func (f *machineFSM) ApplyBatch(logs []*raft.Log) []any {
 	if err != nil {
 		return answers // nothing more is applied: the latch is closed
 	}
-	f.batches.Add(1)
 	if f.onApplied != nil {
 		f.onApplied(applied)
 	}

@@ -44,9 +44,8 @@ type logStore struct {
 	// raft counts back from where the log ends when it truncates, which is
 	// not where it ended when we decided.
 	keepFrom atomic.Uint64
-	// appends counts calls that stored entries; pace is how long they take.
-	appends atomic.Uint64
-	pace    pace
+	// pace is how long appends take.
+	pace pace
 
 	// reads is held shared by reads of the backend and exclusively by
 	// deletions: raft-wal may close a file under a reader that comes just as
@@ -242,7 +241,6 @@ func (s *logStore) stored(logs []raft.Log) {
 	}
 	s.tail.add(logs)
 	s.sizes.add(logs[len(logs)-1].Index, bytes)
-	s.appends.Add(1)
 	s.mu.Lock()
 	before := s.configs.latest().index
 	if s.first == 0 {

@@ -65,7 +65,7 @@ func (r *Replica) Snapshot() error {
 	r.logs.keepFrom.Store(r.keepFrom())
 	ctx, cancel := context.WithTimeout(context.Background(), snapshotWait)
 	defer cancel()
-	err := awaitClosing(ctx, r.closing, func() raft.Future { return instance.Snapshot() })
+	err := await(ctx, r.closing, func() raft.Future { return instance.Snapshot() })
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return fmt.Errorf("snapshot: %w", err)
 	}
@@ -101,9 +101,9 @@ func (r *Replica) slowest() uint64 {
 	return lowest
 }
 
-// awaitClosing is await for a call that may itself block, cut short when
-// closing is closed.
-func awaitClosing(ctx context.Context, closing <-chan struct{}, call func() raft.Future) error {
+// await makes a call of raft, which may block, and waits for its future, which may never be
+// answered (raft#498). It ends early with ctx, or when closing is closed.
+func await(ctx context.Context, closing <-chan struct{}, call func() raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- call().Error() }()
 	select {

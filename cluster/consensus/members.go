@@ -32,7 +32,7 @@ func (r *Replica) Bootstrap(voters []string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), changeWait)
 	defer cancel()
-	err := awaitClosing(ctx, r.closing, func() raft.Future { return r.raft.Load().BootstrapCluster(conf) })
+	err := await(ctx, r.closing, func() raft.Future { return r.raft.Load().BootstrapCluster(conf) })
 	if errors.Is(err, raft.ErrCantBootstrap) {
 		return r.refuse("bootstrap", r.cfg.ID, "this node has state already")
 	}
@@ -123,7 +123,7 @@ func (r *Replica) change(ctx context.Context, op, id string, do func(*raft.Raft,
 	deadline, _ := ctx.Deadline()
 	wait := max(time.Until(deadline)/2, time.Millisecond) // until raft takes it up
 	instance := r.raft.Load()
-	return r.changed(op, id, awaitClosing(ctx, r.closing, func() raft.Future { return do(instance, wait) }))
+	return r.changed(op, id, await(ctx, r.closing, func() raft.Future { return do(instance, wait) }))
 }
 
 // changed puts raft's answer in our words.

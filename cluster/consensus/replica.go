@@ -220,7 +220,7 @@ func (r *Replica) shutdown(ctx context.Context) error {
 	r.latch.unpark()
 	// Connections go first, so that raft's calls to others end at once.
 	err := r.trans.stop()
-	if werr := await(ctx, future); werr != nil {
+	if werr := await(ctx, nil, func() raft.Future { return future }); werr != nil {
 		return errors.Join(err, fmt.Errorf("raft did not stop, its files stay open: %w", werr))
 	}
 	return errors.Join(err, r.snaps.close(), r.closeStores())
@@ -236,17 +236,4 @@ func (r *Replica) closeStores() error {
 		errs = append(errs, r.stable.Close())
 	}
 	return errors.Join(errs...)
-}
-
-// await waits for a future of raft's, which may never be answered (raft#498).
-// The goroutine that asks it ends when the future is answered.
-func await(ctx context.Context, f raft.Future) error {
-	done := make(chan error, 1)
-	go func() { done <- f.Error() }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

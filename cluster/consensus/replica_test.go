@@ -357,7 +357,7 @@ func TestReplica_ProposeErrors(t *testing.T) {
 		t.Errorf("on a follower: %v", err)
 	}
 	instance := leader.replica.raft.Load()
-	if err := await(t.Context(), instance.Shutdown()); err != nil {
+	if err := await(t.Context(), nil, instance.Shutdown); err != nil {
 		t.Fatal(err)
 	}
 	if err := leader.replica.Propose([]byte("x")); err == nil {

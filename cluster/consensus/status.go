@@ -125,14 +125,13 @@ type Stats struct {
 	// LastContact is when this replica heard from its leader last; zero if it
 	// never did. It means nothing on the leader.
 	LastContact time.Time
-	// LogBytes is about the size of the log, and CachedBytes what of it is
-	// held in memory.
-	LogBytes, CachedBytes int64
+	// LogBytes is about the size of the log.
+	LogBytes int64
 	// AppendedBytes counts what was ever appended, from the first entry that
 	// the log held when it was opened.
 	AppendedBytes int64
-	// Since Open: batches appended and applied, snapshots taken.
-	Appends, Applies, Snapshots uint64
+	// Snapshots counts those taken since Open.
+	Snapshots uint64
 	// Peers has the leader's knowledge of the others, by id.
 	Peers map[string]PeerProgress
 	// Failure has the reason why the replica stopped taking part, nil if it takes part.
@@ -147,9 +146,8 @@ func (r *Replica) Stats() Stats {
 		State: stateName(instance.State()), Leader: r.Leader(), Term: r.Term(),
 		FirstIndex: first, LastIndex: last, CommitIndex: r.CommitIndex(), AppliedIndex: r.appliedIndex(),
 		LastContact: instance.LastContact(),
-		CachedBytes: r.logs.tail.size(),
-		Appends:     r.logs.appends.Load(), Applies: r.fsm.batches.Load(), Snapshots: r.snapshotsTaken.Load(),
-		Peers: r.trans.peers.all(), Failure: r.latch.Err(),
+		Snapshots:   r.snapshotsTaken.Load(),
+		Peers:       r.trans.peers.all(), Failure: r.latch.Err(),
 	}
 	if last != 0 {
 		s.AppendedBytes = r.logs.sizes.total(last)

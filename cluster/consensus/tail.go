@@ -92,10 +92,3 @@ func (t *tail) cutLocked(i, j int) {
 }
 
 func (t *tail) clearLocked() { t.entries, t.bytes = nil, 0 }
-
-// size returns the bytes held.
-func (t *tail) size() int64 {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.bytes
-}

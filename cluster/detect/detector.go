@@ -13,6 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/policy"
+	"github.com/hawserdb/hawser/internal/loop"
 	"github.com/hawserdb/hawser/internal/poll"
 )
 
@@ -60,9 +61,8 @@ type Config struct {
 
 // Detector watches the leader. Its methods may be called from any goroutine.
 type Detector struct {
-	cfg    Config
-	cancel context.CancelFunc
-	tasks  sync.WaitGroup
+	cfg   Config
+	tasks loop.Group
 	// wake has capacity 1: something about the line changed.
 	wake chan struct{}
 
@@ -93,18 +93,14 @@ type target struct {
 
 // New starts a Detector.
 func New(cfg Config) *Detector {
-	ctx, cancel := context.WithCancel(context.Background())
-	d := &Detector{cfg: cfg, cancel: cancel, wake: make(chan struct{}, 1)}
-	d.tasks.Go(func() { d.run(ctx) })
+	d := &Detector{cfg: cfg, wake: make(chan struct{}, 1)}
+	d.tasks.Go(d.run)
 	return d
 }
 
 // Close stops the Detector and waits for what it started. It may be called
 // again.
-func (d *Detector) Close() {
-	d.cancel()
-	d.tasks.Wait()
-}
+func (d *Detector) Close() { d.tasks.Close() }
 
 // Notes says what is wrong with the leader, and why no more is done about it.
 func (d *Detector) Notes() []string {

@@ -48,7 +48,7 @@ func (d *Detector) follow(ctx context.Context, to target) {
 		return
 	}
 	ctx, d.hangUp = context.WithCancel(ctx)
-	d.tasks.Go(func() { d.keepLine(ctx, to) })
+	d.tasks.Go(func(context.Context) { d.keepLine(ctx, to) })
 }
 
 // keepLine keeps a line to a leader. The process that answered first
@@ -130,7 +130,7 @@ func (d *Detector) pingIfDoubtful(ctx context.Context, s policy.Sight) {
 	if d.mute.IsZero() {
 		d.mute = time.Now()
 	}
-	d.tasks.Go(func() { d.ping(ctx, to) })
+	d.tasks.Go(func(context.Context) { d.ping(ctx, to) })
 }
 
 func (d *Detector) ping(ctx context.Context, to target) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser/internal/engine"
 	"github.com/hawserdb/hawser/internal/loop"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -79,7 +80,7 @@ func (c *Compactor) preload(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			c.logger.Warn("reading agents into memory failed", "error", err)
 		}
-		if !more || !rest(ctx, time.Since(began)) {
+		if !more || !sleep.For(ctx, time.Since(began)) {
 			return
 		}
 	}
@@ -101,7 +102,7 @@ func (c *Compactor) look(ctx context.Context) error {
 }
 
 func (c *Compactor) compact(ctx context.Context, before engine.Metrics) error {
-	if !rest(ctx, rand.N(stagger)) {
+	if !sleep.For(ctx, rand.N(stagger)) {
 		return nil
 	}
 	start := time.Now()
@@ -114,7 +115,7 @@ func (c *Compactor) compact(ctx context.Context, before engine.Metrics) error {
 		if err := c.store.CompactPiece(ctx, piece); err != nil {
 			return err
 		}
-		if !rest(ctx, pieceShare*time.Since(began)) {
+		if !sleep.For(ctx, pieceShare*time.Since(began)) {
 			return nil
 		}
 	}

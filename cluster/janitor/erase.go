@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // eraseEvery is how often the contents of versions are looked for that somebody has removed.
@@ -91,7 +92,7 @@ func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, 
 	}
 	start := time.Now()
 	err = j.propose(ctx, c).Err
-	if !rest(ctx, j.pace.took(time.Since(start))) || errors.Is(err, hawser.ErrRefused) {
+	if !sleep.For(ctx, j.pace.took(time.Since(start))) || errors.Is(err, hawser.ErrRefused) {
 		return false, nil
 	}
 	return err == nil, err

@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // expireTogether is how many agents are deleted in one entry.
@@ -72,5 +73,5 @@ func (j *Janitor) expireAgents(ctx context.Context) bool {
 			return false
 		}
 	}
-	return rest(ctx, shareOfTime*time.Since(start))
+	return sleep.For(ctx, shareOfTime*time.Since(start))
 }

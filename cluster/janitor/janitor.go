@@ -17,6 +17,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/loop"
 	"github.com/hawserdb/hawser/internal/pacer"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // turn is the time from one look for work to the next.
@@ -186,7 +187,7 @@ func (j *Janitor) submitAll(ctx context.Context, commands []fsm.Command) ([]fsm.
 			j.term.Logger.Warn("housekeeping was refused", "error", res.Err)
 		}
 	}
-	return results, rest(ctx, j.pace.took(time.Since(start))) && ok
+	return results, sleep.For(ctx, j.pace.took(time.Since(start))) && ok
 }
 
 // propose proposes a command. The result's Err is also that of the proposal.

@@ -4,7 +4,6 @@
 package janitor
 
 import (
-	"context"
 	"time"
 
 	"github.com/hawserdb/hawser/internal/pacer"
@@ -60,16 +59,4 @@ func (p *pace) took(d time.Duration) (pause time.Duration) {
 		p.numbers = min(p.numbers+stepNumbers, maxNumbers*p.hurry)
 	}
 	return min(max(max(shareOfTime*d, p.pacer.Rest(d))/time.Duration(p.hurry), minPause), maxPause)
-}
-
-// rest waits, and reports whether the janitor goes on.
-func rest(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -44,7 +45,7 @@ type pass struct {
 func (j *Janitor) prune(ctx context.Context) bool {
 	if len(j.pass.due) == 0 {
 		start := time.Now()
-		return j.scan() && rest(ctx, shareOfTime*time.Since(start))
+		return j.scan() && sleep.For(ctx, shareOfTime*time.Since(start))
 	}
 	j.pace.hurry = j.pass.hurry()
 	group := j.pass.group(j.pace.numbers, maxGroup*j.pace.hurry)

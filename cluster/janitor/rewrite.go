@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -126,7 +127,7 @@ func (j *Janitor) replace(ctx context.Context, r history.Rewrite, idle time.Dura
 	}
 	start := time.Now()
 	err = j.propose(ctx, &history.Replace{Segment: r.Segment, Position: r.Position, Stamp: r.Stamp, Content: content}).Err
-	if !rest(ctx, j.pace.took(time.Since(start))) {
+	if !sleep.For(ctx, j.pace.took(time.Since(start))) {
 		return false
 	}
 	if err != nil { // mostly a segment that has changed meanwhile: it is found again

@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/loop"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -286,10 +287,7 @@ func (m *Manager) load(ctx context.Context, term lead.Term, t *table) {
 			return
 		}
 		term.Logger.DebugContext(ctx, "leases: not loaded", "err", err) // as long as an archive is being restored
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryPause):
-		}
+		sleep.For(ctx, retryPause)
 		m.mu.Lock()
 		stale := m.table != t
 		m.mu.Unlock()

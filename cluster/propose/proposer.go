@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/trail"
+	"github.com/hawserdb/hawser/internal/loop"
 )
 
 // keepBytes is the largest buffer of a command that is kept for the next.
@@ -25,8 +26,7 @@ const keepBytes = 64 << 10
 type Proposer struct {
 	cfg       Config
 	instance  [8]byte // random: the first half of all batch ids
-	cancel    context.CancelFunc
-	wg        sync.WaitGroup
+	tasks     loop.Group
 	proposals sync.Pool // of *proposal
 	// wake has capacity 1; a full channel means that the loop will look.
 	wake chan struct{}
@@ -82,12 +82,11 @@ func New(cfg Config) (*Proposer, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	p := &Proposer{cfg: cfg, cancel: cancel, wake: make(chan struct{}, 1), places: make(chan struct{}, cfg.maxBulk)}
+	p := &Proposer{cfg: cfg, wake: make(chan struct{}, 1), places: make(chan struct{}, cfg.maxBulk)}
 	p.proposals.New = func() any { return &proposal{done: make(chan struct{}, 1)} }
 	p.mu.registered, p.mu.readyChanged = make(map[fsm.BatchID]*batch), make(chan struct{})
 	_, _ = rand.Read(p.instance[:]) // documented never to fail
-	p.wg.Go(func() { p.run(ctx) })
+	p.tasks.Go(p.run)
 	return p, nil
 }
 
@@ -293,6 +292,5 @@ func (p *Proposer) Close() {
 	p.mu.Unlock()
 	fail(queued, closing())
 	fail(handed, unknown("the node stopped before the command was applied"))
-	p.cancel()
-	p.wg.Wait()
+	p.tasks.Close()
 }

@@ -18,10 +18,6 @@ type Answer struct {
 	Term uint64
 	// Wall is its wall clock.
 	Wall time.Time
-	// AppliedIndex and LastIndex tell how far its machine and its log are.
-	AppliedIndex, LastIndex uint64
-	// FeatureLevel is the highest that its binary knows.
-	FeatureLevel uint32
 }
 
 // Machine is the part of the state machine that reads wait for.

@@ -7,10 +7,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/loop"
 )
 
 const op = "read index"
@@ -20,15 +20,12 @@ const op = "read index"
 type Indexer struct {
 	cfg    Config
 	asker  *asker
-	leader *gatherer // callers of LeaderIndex
-	remote *gatherer // callers on other nodes than the leader
-	cancel context.CancelFunc
-	wg     sync.WaitGroup // loops, joined before the asker's goroutines
-	once   sync.Once
+	leader *gatherer  // callers of LeaderIndex
+	remote *gatherer  // callers on other nodes than the leader
+	loops  loop.Group // joined before the asker's goroutines
 	// samples takes the requests of Sample. Unbuffered: the loop takes one, or
 	// the requester gives up.
 	samples chan sampleRequest
-	closing chan struct{} // closed by Close
 }
 
 // New starts an Indexer. Close ends it.
@@ -36,32 +33,25 @@ func New(cfg Config) (*Indexer, error) {
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
 	x := &Indexer{
 		cfg:     cfg,
 		asker:   &asker{ask: cfg.Ask, onAnswer: cfg.OnAnswer, timeout: roundTimeout, asking: make(map[string]struct{})},
 		leader:  newGatherer(op, maxWaiting),
 		remote:  newGatherer(op, maxWaiting),
-		cancel:  cancel,
 		samples: make(chan sampleRequest),
-		closing: make(chan struct{}),
 	}
-	x.wg.Go(func() { x.serveLeader(ctx) })
-	x.wg.Go(func() { x.remote.serve(ctx, x.askLeader) })
+	x.loops.Go(x.serveLeader)
+	x.loops.Go(func(ctx context.Context) { x.remote.serve(ctx, x.askLeader) })
 	return x, nil
 }
 
 // Close fails all callers with [hawser.CodeUnavailable], ends the goroutines
 // and waits for them. It may be called more than once.
 func (x *Indexer) Close() {
-	x.once.Do(func() {
-		close(x.closing)
-		x.cancel()
-		x.wg.Wait()
-		x.asker.wg.Wait()
-		x.leader.close()
-		x.remote.close()
-	})
+	x.loops.Close()
+	x.asker.wg.Wait()
+	x.leader.close()
+	x.remote.close()
 }
 
 // LeaderIndex returns, on the leader, an index that covers every write that

@@ -109,7 +109,7 @@ func (x *Indexer) Sample(ctx context.Context, term uint64) error {
 	request := sampleRequest{term: term, done: make(chan error, 1)}
 	select {
 	case x.samples <- request:
-	case <-x.closing:
+	case <-x.loops.Context().Done():
 		return closedError("ask the voters")
 	case <-ctx.Done():
 		return ended("ask the voters", ctx.Err())

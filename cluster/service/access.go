@@ -38,13 +38,16 @@ func (s *Service) CreateToken(ctx context.Context, r *hawserv1.CreateTokenReques
 		return nil, err
 	}
 	c.ID, c.Hash = access.TokenID(r.GetId()), words.Hash(r.GetSha256())
-	return changeAccess(ctx, s, r, "create token", r.GetIdentity(), func(b *Backend) fsm.Command {
-		if r.GetTtl() != nil {
-			c.Expires = b.Now().Add(r.GetTtl().AsDuration()).UnixNano()
-		}
-		return c
-	}, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.CreateTokenResponse {
-		return &hawserv1.CreateTokenResponse{Header: h}
+	return routeCommand(ctx, s, command[*hawserv1.CreateTokenResponse]{
+		request: r, op: "create token", key: r.GetIdentity(), Command: c, duringImport: true,
+		before: func(b *Backend) {
+			if r.GetTtl() != nil {
+				c.Expires = b.Now().Add(r.GetTtl().AsDuration()).UnixNano()
+			}
+		},
+		answer: func(h *hawserv1.Header, _ fsm.Result) *hawserv1.CreateTokenResponse {
+			return &hawserv1.CreateTokenResponse{Header: h}
+		},
 	})
 }
 
@@ -61,7 +64,7 @@ func (s *Service) RevokeTokens(ctx context.Context, r *hawserv1.RevokeTokensRequ
 	default:
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "revoke token", Key: hex.EncodeToString(r.GetId()), Msg: "an id has 8 bytes"}
 	}
-	return changeAccess(ctx, s, r, "revoke token", r.GetIdentity(), func(*Backend) fsm.Command { return c },
+	return changeAccess(ctx, s, r, "revoke token", r.GetIdentity(), c,
 		func(h *hawserv1.Header, result fsm.Result) *hawserv1.RevokeTokensResponse {
 			return &hawserv1.RevokeTokensResponse{Header: h, Revoked: result.Pruned}
 		})
@@ -80,7 +83,7 @@ func (s *Service) SetRule(ctx context.Context, r *hawserv1.SetRuleRequest) (*haw
 		return nil, err
 	}
 	rule.Role = role
-	return changeAccess(ctx, s, r, "access rule", rule.Identity, func(*Backend) fsm.Command { return &access.SetRule{Rule: rule} },
+	return changeAccess(ctx, s, r, "access rule", rule.Identity, &access.SetRule{Rule: rule},
 		func(h *hawserv1.Header, result fsm.Result) *hawserv1.SetRuleResponse {
 			return &hawserv1.SetRuleResponse{Header: h, Replaced: result.Released}
 		})
@@ -103,34 +106,17 @@ func (s *Service) Enforce(ctx context.Context, r *hawserv1.EnforceRequest) (*haw
 	if err := check(ctx); err != nil {
 		return nil, err
 	}
-	return changeAccess(ctx, s, r, "enforce rules", "", func(*Backend) fsm.Command { return &access.Enforce{On: r.GetOn()} },
+	return changeAccess(ctx, s, r, "enforce rules", "", &access.Enforce{On: r.GetOn()},
 		func(h *hawserv1.Header, _ fsm.Result) *hawserv1.EnforceResponse {
 			return &hawserv1.EnforceResponse{Header: h}
 		})
 }
 
-// changeAccess takes a change to the leader, also while an archive is being restored.
+// changeAccess is execute, also while an archive is being restored.
 func changeAccess[T proto.Message](
-	ctx context.Context, s *Service, r proto.Message, op, key string, command func(*Backend) fsm.Command, answer func(*hawserv1.Header, fsm.Result) T,
+	ctx context.Context, s *Service, r proto.Message, op, key string, c fsm.Command, answer func(*hawserv1.Header, fsm.Result) T,
 ) (T, error) {
-	var none T
-	b, err := s.ready()
-	if err != nil {
-		return none, err
-	}
-	return route(ctx, b, leaderCall[T]{
-		request: r,
-		local: func(ctx context.Context, _ uint32) (T, error) {
-			result, err := b.submit(ctx, command(b))
-			if err != nil {
-				return none, err
-			}
-			return answer(b.header(b.Machine.Info(), result.Revision), result), nil
-		},
-		unknown: func(cause error) error {
-			return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: op, Key: key, Msg: "it may have been executed; repeating it is harmless", Err: cause}
-		},
-	})
+	return routeCommand(ctx, s, command[T]{request: r, op: op, key: key, Command: c, answer: answer, duringImport: true})
 }
 
 // ShowAccess implements hawserv1.AccessServer.

@@ -62,9 +62,8 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 	if err != nil {
 		return unexecuted(err)
 	}
-	info := view.Info()
 	first := &hawserv1.ExportResponse{
-		Header: b.header(info, info.Revision), Agents: agents,
+		Header: b.headerOf(view), Agents: agents,
 		CommittedIndex: from.Committed, LastIndex: from.Last, Work: r.GetWork() && view.HasWork(),
 		Access: !access.IsZero(), AccessWithheld: withheld,
 	}

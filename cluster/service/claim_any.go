@@ -48,11 +48,7 @@ func (s *Service) ClaimAny(ctx context.Context, r *hawserv1.ClaimAnyRequest) (*h
 	return route(ctx, b, leaderCall[*hawserv1.ClaimAnyResponse]{
 		local:   func(ctx context.Context, _ uint32) (*hawserv1.ClaimAnyResponse, error) { return s.claimAny(ctx, b, c) },
 		request: r,
-		unknown: func(cause error) error {
-			return &hawser.Error{
-				Code: hawser.CodeOutcomeUnknown, Op: "claim any", Key: prefix, Msg: "some may have been claimed; repeating it is harmless", Err: cause,
-			}
-		},
+		unknown: outcomeUnknown("claim any", prefix, "some may have been claimed; repeating it is harmless"),
 	})
 }
 

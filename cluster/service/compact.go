@@ -19,9 +19,8 @@ func (s *Service) Compact(ctx context.Context, _ *hawserv1.CompactRequest) (*haw
 	if err != nil {
 		return nil, err
 	}
-	info := b.Machine.Info()
 	return &hawserv1.CompactResponse{
-		Header:      b.header(info, info.Revision),
+		Header:      b.here(),
 		EngineBytes: uint64(disk.Engine), LogBytes: uint64(disk.Log), LogAppendedBytes: uint64(disk.LogAppended),
 	}, nil
 }

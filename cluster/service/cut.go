@@ -85,17 +85,15 @@ func (s *Service) RollbackTo(ctx context.Context, r *hawserv1.RollbackToRequest)
 	if err != nil {
 		return nil, err
 	}
-	return identified(ctx, b, r, id, func(ctx context.Context, q history.Request) (*hawserv1.RollbackToResponse, error) {
-		result, err := b.submit(ctx, &cut.RollbackCut{
+	return identified(ctx, b, r, id, func(q history.Request) fsm.Command {
+		return &cut.RollbackCut{
 			Cut: name, Revision: revision, Request: q, LeaveOut: r.GetLeaveOut(), Instance: r.GetInstance(), Reason: r.GetReason(),
-		})
-		if err != nil {
-			return nil, err
 		}
+	}, func(h *hawserv1.Header, result fsm.Result) *hawserv1.RollbackToResponse {
 		return &hawserv1.RollbackToResponse{
-			Header: b.header(b.Machine.Info(), result.Revision), Agents: agentRollbacks(result.Rollback.Agents),
+			Header: h, Agents: agentRollbacks(result.Rollback.Agents),
 			Repeated: result.Repeated, Time: timestamppb.New(result.Rollback.Time),
-		}, nil
+		}
 	})
 }
 
@@ -130,8 +128,7 @@ func (s *Service) ShowCut(ctx context.Context, r *hawserv1.ShowCutRequest) (*haw
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	return &hawserv1.ShowCutResponse{Header: b.header(info, info.Revision), Cut: wire.CutToProto(cut)}, nil
+	return &hawserv1.ShowCutResponse{Header: b.headerOf(view), Cut: wire.CutToProto(cut)}, nil
 }
 
 // PlanRollback implements hawserv1.CutsServer.
@@ -145,8 +142,7 @@ func (s *Service) PlanRollback(ctx context.Context, r *hawserv1.PlanRollbackRequ
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	return &hawserv1.PlanRollbackResponse{Header: b.header(info, info.Revision), Agents: agentRollbacks(plan.Agents), Problem: plan.Problem}, nil
+	return &hawserv1.PlanRollbackResponse{Header: b.headerOf(view), Agents: agentRollbacks(plan.Agents), Problem: plan.Problem}, nil
 }
 
 // ListCuts implements hawserv1.CutsServer.

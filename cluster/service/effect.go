@@ -183,8 +183,7 @@ func (s *Service) ShowEffect(ctx context.Context, r *hawserv1.ShowEffectRequest)
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	return &hawserv1.ShowEffectResponse{Header: b.header(info, info.Revision), Effect: wire.EffectToProto(e)}, nil
+	return &hawserv1.ShowEffectResponse{Header: b.headerOf(view), Effect: wire.EffectToProto(e)}, nil
 }
 
 // effectOf returns the agent of a call about one of its effects.

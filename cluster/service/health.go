@@ -62,8 +62,7 @@ func (s *Service) ListHealth(ctx context.Context, r *hawserv1.ListHealthRequest)
 }
 
 func (b *Backend) agentHealth(agent hawser.AgentID) (*hawserv1.ListHealthResponse, error) {
-	info := b.Machine.Info()
-	resp := &hawserv1.ListHealthResponse{Header: b.header(info, info.Revision)}
+	resp := &hawserv1.ListHealthResponse{Header: b.here()}
 	var err error
 	resp.Instances, err = b.named(b.Health.Agent(agent))
 	return resp, err
@@ -247,7 +246,7 @@ func (s *Service) Note(ctx context.Context, r *hawserv1.NoteRequest) (*hawserv1.
 	}
 	c := &fsm.Note{Agent: agent, Kind: kind, Number: r.GetNumber(), Instance: r.GetInstance(), Reason: r.GetReason(), Generation: r.GetGeneration()}
 	return routeCommand(ctx, s, command[*hawserv1.NoteResponse]{
-		op: "note", key: agent.String(), Command: c, advice: "repeating it may record it twice",
+		op: "note", key: agent.String(), Command: c, advice: "it may have been executed; repeating it may record it twice",
 		answer: func(h *hawserv1.Header, _ fsm.Result) *hawserv1.NoteResponse {
 			return &hawserv1.NoteResponse{Header: h}
 		},

@@ -33,14 +33,10 @@ func (s *Service) Rollback(ctx context.Context, r *hawserv1.RollbackRequest) (*h
 	if err != nil {
 		return nil, err
 	}
-	return identified(ctx, b, r, id, func(ctx context.Context, q history.Request) (*hawserv1.RollbackResponse, error) {
-		result, err := b.submit(ctx, &history.Rollback{Agent: agent, Request: q, Expect: id.Expect, Number: r.GetVersion(), Instance: r.GetInstance(), Fence: r.GetFence(), Force: r.GetForce()})
-		if err != nil {
-			return nil, err
-		}
-		return &hawserv1.RollbackResponse{
-			Header: b.header(b.Machine.Info(), result.Revision), Version: wire.VersionToProto(result.Version), Repeated: result.Repeated,
-		}, nil
+	return identified(ctx, b, r, id, func(q history.Request) fsm.Command {
+		return &history.Rollback{Agent: agent, Request: q, Expect: id.Expect, Number: r.GetVersion(), Instance: r.GetInstance(), Fence: r.GetFence(), Force: r.GetForce()}
+	}, func(h *hawserv1.Header, result fsm.Result) *hawserv1.RollbackResponse {
+		return &hawserv1.RollbackResponse{Header: h, Version: wire.VersionToProto(result.Version), Repeated: result.Repeated}
 	})
 }
 
@@ -65,14 +61,10 @@ func (s *Service) Fork(ctx context.Context, r *hawserv1.ForkRequest) (*hawserv1.
 	if err != nil {
 		return nil, err
 	}
-	return identified(ctx, b, r, id, func(ctx context.Context, q history.Request) (*hawserv1.ForkResponse, error) {
-		result, err := b.submit(ctx, &history.Fork{Agent: agent, Request: q, Source: source, Number: r.GetSourceVersion(), Instance: r.GetInstance(), Fence: r.GetFence()})
-		if err != nil {
-			return nil, err
-		}
-		return &hawserv1.ForkResponse{
-			Header: b.header(b.Machine.Info(), result.Revision), Version: wire.VersionToProto(result.Version), Repeated: result.Repeated,
-		}, nil
+	return identified(ctx, b, r, id, func(q history.Request) fsm.Command {
+		return &history.Fork{Agent: agent, Request: q, Source: source, Number: r.GetSourceVersion(), Instance: r.GetInstance(), Fence: r.GetFence()}
+	}, func(h *hawserv1.Header, result fsm.Result) *hawserv1.ForkResponse {
+		return &hawserv1.ForkResponse{Header: h, Version: wire.VersionToProto(result.Version), Repeated: result.Repeated}
 	})
 }
 
@@ -125,8 +117,7 @@ func (s *Service) Impact(ctx context.Context, r *hawserv1.ImpactRequest) (*hawse
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	resp := &hawserv1.ImpactResponse{Header: b.header(info, info.Revision), Truncated: truncated}
+	resp := &hawserv1.ImpactResponse{Header: b.headerOf(view), Truncated: truncated}
 	for _, a := range affected {
 		m := &hawserv1.Affected{Agent: wire.AgentToProto(a.Agent), Versions: a.Versions[:min(len(a.Versions), maxAffected)]}
 		if !a.Via.IsZero() {

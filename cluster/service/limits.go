@@ -25,8 +25,7 @@ func (s *Service) Limits(ctx context.Context, r *hawserv1.LimitsRequest) (*hawse
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	resp := &hawserv1.LimitsResponse{Header: b.header(info, info.Revision)}
+	resp := &hawserv1.LimitsResponse{Header: b.headerOf(view)}
 	for _, l := range limited {
 		m := &hawserv1.Limited{Identity: l.Identity, Namespace: l.Namespace, Limits: wire.LimitsToProto(l.Limits)}
 		if l.Namespace != "" {

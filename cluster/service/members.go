@@ -92,10 +92,9 @@ func (s *Service) Members(_ context.Context, r *hawserv1.MembersRequest) (*hawse
 
 // Promote implements hawserv1.ClusterServer.
 func (s *Service) Promote(ctx context.Context, r *hawserv1.PromoteRequest) (*hawserv1.PromoteResponse, error) {
-	return change(ctx, s, r, r.GetNode(), true, &hawserv1.PromoteResponse{}, func(ctx context.Context, b *Backend, resp *hawserv1.PromoteResponse) error {
+	return change(ctx, s, r, r.GetNode(), true, func(ctx context.Context, b *Backend) (*hawserv1.PromoteResponse, error) {
 		err := b.Members.Promote(ctx, r.GetNode(), r.GetExpectConfiguration())
-		resp.Header = b.here()
-		return err
+		return &hawserv1.PromoteResponse{Header: b.here()}, err
 	})
 }
 
@@ -104,10 +103,9 @@ func (s *Service) Remove(ctx context.Context, r *hawserv1.RemoveRequest) (*hawse
 	if b, err := s.ready(); err == nil {
 		r.Node = b.idOf(r.GetNode())
 	}
-	return change(ctx, s, r, r.GetNode(), true, &hawserv1.RemoveResponse{}, func(ctx context.Context, b *Backend, resp *hawserv1.RemoveResponse) error {
+	return change(ctx, s, r, r.GetNode(), true, func(ctx context.Context, b *Backend) (*hawserv1.RemoveResponse, error) {
 		err := b.Members.Remove(ctx, r.GetNode(), r.GetExpectConfiguration(), r.GetForce())
-		resp.Header = b.here()
-		return err
+		return &hawserv1.RemoveResponse{Header: b.here()}, err
 	})
 }
 
@@ -129,10 +127,9 @@ func (b *Backend) idOf(name string) string {
 
 // TransferLeadership implements hawserv1.ClusterServer.
 func (s *Service) TransferLeadership(ctx context.Context, r *hawserv1.TransferLeadershipRequest) (*hawserv1.TransferLeadershipResponse, error) {
-	return change(ctx, s, r, r.GetNode(), false, &hawserv1.TransferLeadershipResponse{}, func(ctx context.Context, b *Backend, resp *hawserv1.TransferLeadershipResponse) error {
+	return change(ctx, s, r, r.GetNode(), false, func(ctx context.Context, b *Backend) (*hawserv1.TransferLeadershipResponse, error) {
 		err := b.Members.Transfer(ctx, r.GetNode())
-		resp.Header = b.here()
-		return err
+		return &hawserv1.TransferLeadershipResponse{Header: b.here()}, err
 	})
 }
 
@@ -149,8 +146,7 @@ const changeBudget = 15 * time.Second
 // names no node is not. No repetition is recognised, so its refusal
 // says nothing of the attempt before.
 func change[T proto.Message](
-	ctx context.Context, s *Service, r proto.Message, node string, required bool, resp T,
-	local func(context.Context, *Backend, T) error,
+	ctx context.Context, s *Service, r proto.Message, node string, required bool, local func(context.Context, *Backend) (T, error),
 ) (T, error) {
 	var zero T
 	b, err := s.ready()
@@ -167,22 +163,12 @@ func change[T proto.Message](
 		once:    node == "",
 		local: func(ctx context.Context, _ uint32) (T, error) {
 			b.note(ctx, r, nil)
-			err := local(ctx, b, resp)
+			resp, err := local(ctx, b)
 			if err != nil {
 				b.note(ctx, r, err)
 			}
 			return resp, err
 		},
-		unknown: func(cause error) error {
-			return &hawser.Error{
-				Code: hawser.CodeOutcomeUnknown, Op: "change of members", Key: node, Msg: "look at the members before repeating it", Err: cause,
-			}
-		},
+		unknown: outcomeUnknown("change of members", node, "look at the members before repeating it"),
 	})
-}
-
-// here returns the header of an answer about the node itself.
-func (b *Backend) here() *hawserv1.Header {
-	info := b.Machine.Info()
-	return b.header(info, info.Revision)
 }

@@ -173,7 +173,7 @@ func executeMessage[T proto.Message](
 	return routeCommand(ctx, s, command[T]{
 		request: r, op: op, key: key, Command: c, answer: answer,
 		settles: func(err error) bool { return errors.Is(err, hawser.ErrRequestMismatch) },
-		advice:  "repeat it unchanged",
+		advice:  "it may have been executed; repeat it unchanged",
 	})
 }
 
@@ -225,8 +225,7 @@ func (b *Backend) inbox(view *fsm.View, agent hawser.AgentID, after uint64) (res
 	if err != nil {
 		return nil, false, err
 	}
-	info := view.Info()
-	resp = &hawserv1.InboxResponse{Header: b.header(info, info.Revision), Messages: messagesToProto(in.Messages)}
+	resp = &hawserv1.InboxResponse{Header: b.headerOf(view), Messages: messagesToProto(in.Messages)}
 	return resp, in.More, nil
 }
 

@@ -43,11 +43,7 @@ func (s *Service) ObserveMetrics(ctx context.Context, r *hawserv1.ObserveMetrics
 		local: func(ctx context.Context, _ uint32) (*hawserv1.ObserveMetricsResponse, error) {
 			return s.observeMetrics(ctx, b, agent, sets)
 		},
-		unknown: func(cause error) error {
-			return &hawser.Error{
-				Code: hawser.CodeOutcomeUnknown, Op: "observe", Key: agent.String(), Msg: "it may have been executed; repeating it is harmless", Err: cause,
-			}
-		},
+		unknown: outcomeUnknown("observe", agent.String(), harmless),
 	})
 }
 
@@ -77,7 +73,7 @@ func (s *Service) observeMetrics(ctx context.Context, b *Backend, agent hawser.A
 	if err != nil {
 		return nil, err
 	}
-	resp := &hawserv1.ObserveMetricsResponse{Header: b.header(b.Machine.Info(), result.Revision)}
+	resp := &hawserv1.ObserveMetricsResponse{Header: b.headerAfter(result)}
 	for _, v := range verdicts {
 		resp.Verdicts = append(resp.Verdicts, &hawserv1.MetricVerdict{Judged: v.Judged, Odd: v.Odd})
 	}
@@ -99,8 +95,7 @@ func (s *Service) UsualMetrics(ctx context.Context, r *hawserv1.UsualMetricsRequ
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	resp := &hawserv1.UsualMetricsResponse{Header: b.header(info, info.Revision)}
+	resp := &hawserv1.UsualMetricsResponse{Header: b.headerOf(view)}
 	for _, set := range sets {
 		resp.Sets = append(resp.Sets, &hawserv1.MetricSet{Values: set})
 	}

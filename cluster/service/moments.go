@@ -42,8 +42,7 @@ func (s *Service) History(ctx context.Context, r *hawserv1.HistoryRequest) (*haw
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	resp := &hawserv1.HistoryResponse{Header: b.header(info, info.Revision), Last: last, More: more}
+	resp := &hawserv1.HistoryResponse{Header: b.headerOf(view), Last: last, More: more}
 	var members []string
 	for _, m := range b.Describe().GetMembers() {
 		members = append(members, m.GetId())

@@ -81,8 +81,7 @@ func (s *Service) Observe(r *hawserv1.ObserveRequest, stream grpc.ServerStreamin
 }
 
 func (b *Backend) observed(view *fsm.View, name hawser.Resource, of hawser.LeaseID) (*hawserv1.ObserveResponse, error) {
-	info := view.Info()
-	resp := &hawserv1.ObserveResponse{Header: b.header(info, info.Revision)}
+	resp := &hawserv1.ObserveResponse{Header: b.headerOf(view)}
 	if of.IsZero() {
 		holding, _, err := view.Claims().Holding(name)
 		resp.Holding = wire.HoldingToProto(holding)

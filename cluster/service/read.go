@@ -25,8 +25,7 @@ func (s *Service) Show(ctx context.Context, r *hawserv1.ShowRequest) (*hawserv1.
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	resp := &hawserv1.ShowResponse{Header: b.header(info, info.Revision), Agent: wire.AgentInfoToProto(found)}
+	resp := &hawserv1.ShowResponse{Header: b.headerOf(view), Agent: wire.AgentInfoToProto(found)}
 	if r.GetVersion() == 0 {
 		resp.Version = resp.GetAgent().GetVersion()
 		return resp, nil
@@ -130,8 +129,7 @@ func (s *Service) Heads(ctx context.Context, r *hawserv1.HeadsRequest) (*hawserv
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	return &hawserv1.HeadsResponse{Header: b.header(info, info.Revision), Versions: heads}, nil
+	return &hawserv1.HeadsResponse{Header: b.headerOf(view), Versions: heads}, nil
 }
 
 // Outcome implements hawserv1.StateServer. It is always linearizable.
@@ -152,8 +150,7 @@ func (s *Service) Outcome(ctx context.Context, r *hawserv1.OutcomeRequest) (*haw
 		return nil, err
 	}
 	defer closeView(view)
-	info := view.Info()
-	resp := &hawserv1.OutcomeResponse{Header: b.header(info, info.Revision)}
+	resp := &hawserv1.OutcomeResponse{Header: b.headerOf(view)}
 	outcome, err := view.Outcome(agent, id.Kind, requestOf(id, r.GetRequest().GetAttempt()), id.Expect)
 	if err != nil {
 		return nil, err

@@ -45,8 +45,7 @@ func (s *Service) Restore(r *hawserv1.RestoreRequest, stream grpc.ServerStreamin
 		}
 		first.Messages, first.MoreMessages = messagesToProto(in.Messages), in.More
 	}
-	info := view.Info()
-	first.Header, first.Version, first.Chain = b.header(info, info.Revision), wire.VersionToProto(version), wire.ChainToProto(path.Chain)
+	first.Header, first.Version, first.Chain = b.headerOf(view), wire.VersionToProto(version), wire.ChainToProto(path.Chain)
 	ref := hawser.VersionRef{Agent: agent, Number: version.Number}
 	restore := restoring{view: view, ref: ref, send: stream.Send, more: r.GetEffects() && path.HasEffects}
 	err = restore.all(path.Places[held:], held == 0, first)

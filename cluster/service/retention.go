@@ -98,8 +98,7 @@ func (s *Service) Retention(ctx context.Context, r *hawserv1.RetentionRequest) (
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	resp := &hawserv1.RetentionResponse{Header: b.header(info, info.Revision), Rules: wire.RulesToProto(rules)}
+	resp := &hawserv1.RetentionResponse{Header: b.headerOf(view), Rules: wire.RulesToProto(rules)}
 	for _, p := range policies {
 		resp.Policies = append(resp.Policies, policyToProto(p))
 	}

@@ -101,13 +101,19 @@ type request interface {
 	GetRequest() *hawserv1.RequestID
 }
 
-// identified is route for r, whose id is id.
+// identified takes the command of r, whose id is id, to the leader. Each attempt makes its own command.
 func identified[T proto.Message](
-	ctx context.Context, b *Backend, r request, id hawser.RequestID, local func(context.Context, history.Request) (T, error),
+	ctx context.Context, b *Backend, r request, id hawser.RequestID, command func(history.Request) fsm.Command, answer func(*hawserv1.Header, fsm.Result) T,
 ) (T, error) {
 	return route(ctx, b, leaderCall[T]{
 		request: r, ids: []*hawserv1.RequestID{r.GetRequest()}, kind: id.Kind, unknown: unknownOutcome(id),
-		local: func(ctx context.Context, attempt uint32) (T, error) { return local(ctx, requestOf(id, attempt)) },
+		local: func(ctx context.Context, attempt uint32) (none T, _ error) {
+			result, err := b.submit(ctx, command(requestOf(id, attempt)))
+			if err != nil {
+				return none, err
+			}
+			return answer(b.headerAfter(result), result), nil
+		},
 	})
 }
 
@@ -126,9 +132,10 @@ type command[T proto.Message] struct {
 	answer func(*hawserv1.Header, fsm.Result) T
 	// settles is as in leaderCall.
 	settles func(err error) bool
-	// advice is for callers while nobody knows whether it was executed; "" is that
-	// repeating it is harmless.
+	// advice is for callers while nobody knows whether it was executed; "" is harmless.
 	advice string
+	// duringImport takes the command also while an archive is being restored.
+	duringImport bool
 }
 
 // execute takes the command of r to the leader, without anything special.
@@ -141,7 +148,11 @@ func execute[T proto.Message](
 // routeCommand takes c to the leader.
 func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]) (T, error) {
 	var none T
-	b, err := s.open()
+	open := s.open
+	if c.duringImport {
+		open = s.ready
+	}
+	b, err := open()
 	if err != nil {
 		return none, err
 	}
@@ -159,14 +170,20 @@ func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]
 			if err != nil {
 				return none, err
 			}
-			return c.answer(b.header(b.Machine.Info(), result.Revision), result), nil
+			return c.answer(b.headerAfter(result), result), nil
 		},
-		unknown: func(cause error) error {
-			return &hawser.Error{
-				Code: hawser.CodeOutcomeUnknown, Op: c.op, Key: c.key, Msg: "it may have been executed; " + cmp.Or(c.advice, "repeating it is harmless"), Err: cause,
-			}
-		},
+		unknown: outcomeUnknown(c.op, c.key, cmp.Or(c.advice, harmless)),
 	})
+}
+
+// harmless is the advice for a call that names the state that it wants.
+const harmless = "it may have been executed; repeating it is harmless"
+
+// outcomeUnknown returns leaderCall.unknown for a call without a request id.
+func outcomeUnknown(op, key, advice string) func(error) error {
+	return func(cause error) error {
+		return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: op, Key: key, Msg: advice, Err: cause}
+	}
 }
 
 // atLevel returns the command to propose at the cluster's feature level.

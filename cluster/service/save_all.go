@@ -80,7 +80,7 @@ func (b *Backend) saveAll(ctx context.Context, command *history.SaveAll) (*hawse
 	if err != nil {
 		return nil, err
 	}
-	resp := &hawserv1.SaveAllResponse{Header: b.header(b.Machine.Info(), result.Revision), Repeated: result.Repeated}
+	resp := &hawserv1.SaveAllResponse{Header: b.headerAfter(result), Repeated: result.Repeated}
 	for _, saved := range result.Saves {
 		resp.Saves = append(resp.Saves, &hawserv1.SaveResponse{
 			Version: wire.VersionToProto(saved.Version), Repeated: saved.Repeated, Chain: wire.ChainToProto(saved.Chain),

@@ -221,5 +221,22 @@ func (b *Backend) header(info fsm.Info, revision hawser.Revision) *hawserv1.Head
 	return h
 }
 
+// here returns the header of an answer about the node itself.
+func (b *Backend) here() *hawserv1.Header {
+	info := b.Machine.Info()
+	return b.header(info, info.Revision)
+}
+
+// headerOf returns the header of an answer that was read from view.
+func (b *Backend) headerOf(view *fsm.View) *hawserv1.Header {
+	info := view.Info()
+	return b.header(info, info.Revision)
+}
+
+// headerAfter returns the header of the answer to a command.
+func (b *Backend) headerAfter(result fsm.Result) *hawserv1.Header {
+	return b.header(b.Machine.Info(), result.Revision)
+}
+
 // maxCall bounds a call whose caller set no deadline.
 const maxCall = 30 * time.Second

@@ -47,9 +47,7 @@ func (s *Service) EndSessions(ctx context.Context, r *hawserv1.EndSessionsReques
 			}
 			return &hawserv1.EndSessionsResponse{Header: b.here(), Ended: uint64(ended), More: ended == endedAtOnce}, nil
 		},
-		unknown: func(cause error) error {
-			return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: op, Key: r.GetIdentity(), Msg: "some may have ended; repeating it is harmless", Err: cause}
-		},
+		unknown: outcomeUnknown(op, r.GetIdentity(), "some may have ended; repeating it is harmless"),
 	})
 }
 

@@ -105,8 +105,7 @@ func (b *Backend) begun(command *commit.BeginTxn) *hawserv1.TransactResponse {
 	if err != nil {
 		return nil // the log tells why
 	}
-	info := view.Info()
-	return &hawserv1.TransactResponse{Header: b.header(info, info.Revision), Transaction: wire.TxnToProto(t)}
+	return &hawserv1.TransactResponse{Header: b.headerOf(view), Transaction: wire.TxnToProto(t)}
 }
 
 // begin begins a transaction at the leader, or learns that it was begun.
@@ -118,7 +117,7 @@ func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, comman
 			if err != nil {
 				return nil, err
 			}
-			return &hawserv1.TransactResponse{Header: b.header(b.Machine.Info(), result.Revision), Transaction: wire.TxnToProto(*result.Txn)}, nil
+			return &hawserv1.TransactResponse{Header: b.headerAfter(result), Transaction: wire.TxnToProto(*result.Txn)}, nil
 		},
 		stream: func(ctx context.Context, conn *grpc.ClientConn) (*hawserv1.TransactResponse, error) {
 			ctx, cancel := context.WithCancel(ctx) // the leader tells more than its beginning
@@ -224,8 +223,7 @@ func (b *Backend) transaction(view *fsm.View, id hawser.TxnID) (*hawserv1.Transa
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	return &hawserv1.TransactResponse{Header: b.header(info, info.Revision), Transaction: wire.TxnToProto(t)}, nil
+	return &hawserv1.TransactResponse{Header: b.headerOf(view), Transaction: wire.TxnToProto(t)}, nil
 }
 
 // Participate implements hawserv1.TransactionsServer. The node that is asked
@@ -272,8 +270,7 @@ func (b *Backend) work(view *fsm.View, agent hawser.AgentID) (*hawserv1.Particip
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	resp := &hawserv1.ParticipateResponse{Header: b.header(info, info.Revision), Payload: work.Payload}
+	resp := &hawserv1.ParticipateResponse{Header: b.headerOf(view), Payload: work.Payload}
 	for _, t := range work.Open {
 		resp.Open = append(resp.Open, wire.TxnToProto(t))
 	}
@@ -360,8 +357,7 @@ func (s *Service) ShowTransaction(ctx context.Context, r *hawserv1.ShowTransacti
 	if err != nil {
 		return nil, err
 	}
-	info := view.Info()
-	return &hawserv1.ShowTransactionResponse{Header: b.header(info, info.Revision), Transaction: wire.TxnToProto(t)}, nil
+	return &hawserv1.ShowTransactionResponse{Header: b.headerOf(view), Transaction: wire.TxnToProto(t)}, nil
 }
 
 // ListTransactions implements hawserv1.TransactionsServer.

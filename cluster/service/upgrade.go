@@ -6,7 +6,6 @@ package service
 import (
 	"context"
 
-	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 )
@@ -29,8 +28,6 @@ func (s *Service) FinishUpgrade(ctx context.Context, r *hawserv1.FinishUpgradeRe
 			b.note(ctx, r, nil)
 			return &hawserv1.FinishUpgradeResponse{Header: b.here(), FeatureLevel: fsm.MaxLevel}, nil
 		},
-		unknown: func(cause error) error {
-			return &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: "finish upgrade", Msg: "it may have been executed; repeating it is harmless", Err: cause}
-		},
+		unknown: outcomeUnknown("finish upgrade", "", harmless),
 	})
 }

@@ -54,7 +54,7 @@ func (b *Backend) stageVote(ctx context.Context, vote *commit.VoteTxn) (*hawserv
 	if err != nil {
 		return nil, err
 	}
-	return &hawserv1.SaveResponse{Header: b.header(b.Machine.Info(), result.Revision), Repeated: result.Repeated, Chain: wire.ChainToProto(result.Chain)}, nil
+	return &hawserv1.SaveResponse{Header: b.headerAfter(result), Repeated: result.Repeated, Chain: wire.ChainToProto(result.Chain)}, nil
 }
 
 // rebuildVote compares what a delta makes of its base with its hash. A keyframe
@@ -101,8 +101,7 @@ func (b *Backend) voted(ctx context.Context, vote *commit.VoteTxn) (*hawserv1.Sa
 	if err != nil || !taken {
 		return nil, err
 	}
-	info := view.Info()
-	return &hawserv1.SaveResponse{Header: b.header(info, info.Revision), Repeated: true}, nil
+	return &hawserv1.SaveResponse{Header: b.headerOf(view), Repeated: true}, nil
 }
 
 // Vote implements hawserv1.TransactionsServer.

@@ -55,7 +55,7 @@ func (b *Backend) save(ctx context.Context, command *history.Save, vote *commit.
 		return nil, err
 	}
 	return &hawserv1.SaveResponse{
-		Header:   b.header(b.Machine.Info(), result.Revision),
+		Header:   b.headerAfter(result),
 		Version:  wire.VersionToProto(result.Version),
 		Repeated: result.Repeated,
 		Chain:    wire.ChainToProto(result.Chain),
@@ -76,19 +76,13 @@ func (s *Service) Delete(ctx context.Context, r *hawserv1.DeleteRequest) (*hawse
 	if err != nil {
 		return nil, err
 	}
-	return identified(ctx, b, r, id, func(ctx context.Context, q history.Request) (*hawserv1.DeleteResponse, error) {
+	return identified(ctx, b, r, id, func(q history.Request) fsm.Command {
 		remember := b.Machine.Info().Level >= table.Level2
-		result, err := b.submit(ctx, &history.Delete{
+		return &history.Delete{
 			Agent: agent, Request: q, Fence: r.GetFence(), Keep: remember && !r.GetPurge(), Purge: remember && r.GetPurge(),
-		})
-		if err != nil {
-			return nil, err
 		}
-		return &hawserv1.DeleteResponse{
-			Header:   b.header(b.Machine.Info(), result.Revision),
-			Number:   result.Number,
-			Repeated: result.Repeated,
-		}, nil
+	}, func(h *hawserv1.Header, result fsm.Result) *hawserv1.DeleteResponse {
+		return &hawserv1.DeleteResponse{Header: h, Number: result.Number, Repeated: result.Repeated}
 	})
 }
 
