@@ -34,6 +34,21 @@ resources:
 
 # Further settings of "hawser server", as environment variables: {HAWSER_LOG_LEVEL: debug}
 settings: {}
+# Further environment variables, as in "env" of a container. Use them for values from Secrets.
+extraEnv: []
+
+# Further volumes of each node, and where they are mounted, as in a pod: for backups, or for keys.
+# The names data, secret and tls are taken.
+extraVolumes: []
+extraVolumeMounts: []
+
+# The nodes' service account. They never call the Kubernetes API, and get no token for it.
+serviceAccount:
+  # Makes the account. Otherwise name one that exists, or leave the name empty for the namespace's default.
+  create: false
+  # With create, the default is the name of the release.
+  name: ""
+  annotations: {}
 
 networkPolicy:
   enabled: true
@@ -46,3 +61,5 @@ topologyKey: kubernetes.io/hostname
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}
+# A PriorityClass that exists. A high priority keeps other pods from evicting nodes.
+priorityClassName: ""

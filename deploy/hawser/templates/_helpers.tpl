@@ -17,8 +17,15 @@ app.kubernetes.io/name: hawser-upgrade
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end -}}
 
+{{- define "hawser.account" -}}
+{{- .Values.serviceAccount.name | default (ternary .Release.Name "" .Values.serviceAccount.create) -}}
+{{- end -}}
+
 {{- define "hawser.pod" -}}
 automountServiceAccountToken: false
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}

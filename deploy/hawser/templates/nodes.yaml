@@ -24,6 +24,9 @@ spec:
     spec:
       terminationGracePeriodSeconds: 60
       {{- include "hawser.pod" . | nindent 6 }}
+      {{- with include "hawser.account" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -62,6 +65,9 @@ spec:
             {{- range $name, $value := .Values.settings }}
             - {name: {{ $name }}, value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}}
             {{- end }}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - {name: clients, containerPort: 7420}
             - {name: nodes, containerPort: 7421}
@@ -84,7 +90,13 @@ spec:
             {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       {{- include "hawser.volumes" . | nindent 6 }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -21,6 +21,10 @@ spec:
     spec:
       restartPolicy: Never
       {{- include "hawser.pod" . | nindent 6 }}
+      {{- /* An account that this upgrade creates does not exist yet when the job runs. */}}
+      {{- if and .Values.serviceAccount.name (not .Values.serviceAccount.create) }}
+      serviceAccountName: {{ quote .Values.serviceAccount.name }}
+      {{- end }}
       containers:
         {{- range $i := until (int $present) }}
         - name: node-{{ $i }}
