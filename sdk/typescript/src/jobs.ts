@@ -3,18 +3,19 @@
 
 // A queue for any number of workers. A job is an agent, and the worker that does it holds the lock of the same name.
 
+import { Agenda } from "./agenda.js";
 import type { Agent } from "./agent.js";
 import { random } from "./bytes.js";
 import type { Hawser } from "./client.js";
 import { hasCode } from "./errors.js";
 import { sleep } from "./http.js";
 import { nameOf } from "./lines.js";
-import { decodeRow, encodeRow, Rows } from "./rows.js";
+import { decodeRow, encodeRow } from "./rows.js";
 
 const pause = 1000; // ms after an error of the cluster
 const longestBackoff = 300_000;
 const recheck = 30_000; // ms until a worker looks at a locked job again, if no event comes first
-const longestTimer = 2 ** 31 - 1;
+const remembered = 10_000;
 
 /** Work that waits in a queue. */
 export interface Job<T> {
@@ -34,6 +35,8 @@ export interface JobsOptions {
   ttl?: number | undefined;
   /** How many jobs `follow` handles at once; 100. */
   concurrency?: number | undefined;
+  /** @internal How many due jobs `follow` keeps in memory, and how many later ones. */
+  remembered?: number | undefined;
   /** Gets the errors after which a job is tried again. */
   onError: (error: unknown) => void;
 }
@@ -100,37 +103,30 @@ export class Jobs<T> {
 
   /**
    * Calls `offer` for each job that is due and not locked, until the signal aborts. `offer` has `take` called, in any
-   * process. `follow` outlasts outages of the cluster, and returns when all calls of `offer` have ended.
+   * process. `follow` outlasts outages of the cluster, and returns when all calls of `offer` have ended. It keeps at
+   * most 20,000 jobs in memory, and finds the others by listing the queue again.
    */
   async follow(offer: (name: string, job: Job<T>) => Promise<void>, signal: AbortSignal): Promise<void> {
-    const timers = new Map<string, ReturnType<typeof setTimeout>>();
-    const waiting = new Set<string>(); // jobs to look at, the oldest first
     const visits = new Map<string, Promise<void>>();
-    const lookIn = (name: string, ms: number | undefined) => {
-      clearTimeout(timers.get(name));
-      timers.delete(name);
-      if (signal.aborted) return;
-      if (ms !== undefined && ms > 0) timers.set(name, setTimeout(lookIn, Math.min(ms, longestTimer), name, 0));
-      else if (ms !== undefined) waiting.add(name);
-      for (const next of waiting) {
-        if (visits.size >= (this.#options.concurrency ?? 100)) break;
-        if (visits.has(next)) continue;
-        waiting.delete(next);
-        const visit = this.#visit(next, offer, signal).then((rest) => {
-          visits.delete(next);
-          lookIn(next, rest);
+    const agenda: Agenda = new Agenda(this.#options.remembered ?? remembered, () => {
+      while (!signal.aborted && visits.size < (this.#options.concurrency ?? 100)) {
+        const name = agenda.next(visits);
+        if (name === undefined) return;
+        const visit = this.#visit(name, offer, signal).then((rest) => {
+          visits.delete(name);
+          agenda.plan(name, rest);
         });
-        visits.set(next, visit);
+        visits.set(name, visit);
       }
-    };
+    });
+    const listing = this.#list(agenda, signal);
     while (!signal.aborted) {
       try {
         const kinds = ["VERSION_SAVED", "AGENT_DELETED", "LOCK_ENDED"];
         const events = await this.#hawser.watch({ prefix: this.#prefix, kinds, signal });
         try {
-          const jobs = await new Rows(this.#hawser, this.#prefix).list();
-          for (const { name, labels } of jobs) lookIn(name, Number(labels.due) - Date.now());
-          for await (const { name } of events) lookIn(name, 0);
+          agenda.reset();
+          for await (const { name } of events) agenda.plan(name, 0);
         } finally {
           events.close();
         }
@@ -138,8 +134,23 @@ export class Jobs<T> {
         await this.#pause(error, signal);
       }
     }
-    for (const timer of timers.values()) clearTimeout(timer);
-    await Promise.all(visits.values());
+    agenda.close();
+    await Promise.all([listing, ...visits.values()]);
+  }
+
+  /** Lists the queue, a page at a time, whenever the agenda lacks a job that is due. */
+  async #list(agenda: Agenda, signal: AbortSignal): Promise<void> {
+    for (let notBefore = 0; await agenda.missed(notBefore); notBefore = Date.now() + pause) {
+      try {
+        for await (const { agent, version } of this.#hawser.agents({ prefix: this.#prefix, limit: Number.MAX_SAFE_INTEGER })) {
+          if (signal.aborted) return;
+          if (version) await agenda.found(agent, Number(version.labels.due));
+        }
+      } catch (error) {
+        if (!signal.aborted) this.#options.onError(error);
+        agenda.reset();
+      }
+    }
   }
 
   /** Offers a job if it can be taken. Returns the ms until the next look at it, or `undefined` if it is gone. */

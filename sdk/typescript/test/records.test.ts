@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { after, before, test } from "node:test";
 import { runInNewContext } from "node:vm";
+import { Agenda } from "../src/agenda.js";
 import { Hawser } from "../src/index.js";
 import { decodeRow, encodeRow, type Job, Jobs, Rows } from "../src/records.js";
 import { type Server, startServer } from "../src/testing.js";
@@ -23,8 +24,13 @@ after(async () => {
 const ttl = 600_000; // no lock ends because the machine is busy
 
 /** Works on a queue until the end of the tests. */
-function worker<T>(prefix: string, work: (job: Job<T>) => Promise<number | undefined>, concurrency?: number) {
-  const jobs = new Jobs<T>(new Hawser(hawser.url), prefix, { ttl, concurrency, onError: () => {} });
+function worker<T>(
+  prefix: string,
+  work: (job: Job<T>) => Promise<number | undefined>,
+  concurrency?: number,
+  remembered?: number,
+) {
+  const jobs = new Jobs<T>(new Hawser(hawser.url), prefix, { ttl, concurrency, remembered, onError: () => {} });
   const stop = new AbortController();
   const following = jobs.follow((name) => jobs.take(name, work), stop.signal);
   stops.push(() => {
@@ -69,6 +75,38 @@ test("two workers do each job once, and a key joins jobs that wait", async () =>
   for (let i = 1; i < 8; i++) await jobs.add(i);
   await until(async () => (await new Rows(hawser, "shared").list()).length === 1);
   assert.deepEqual(done.sort(), [0, 1, 2, 3, 4, 5, 6, 7]);
+});
+
+test("an agenda is bounded, keeps the earliest jobs, and asks for a list when it lacks a due job", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
+  const agenda = new Agenda(10, () => {});
+  for (let i = 1000; i > 0; i--) agenda.plan(`later ${i}`, i);
+  assert.ok(agenda.size <= 10);
+  t.mock.timers.tick(2);
+  assert.deepEqual([agenda.next(new Set(["later 1"])), agenda.next(new Set())], ["later 2", "later 1"]);
+  const missed = agenda.missed(0);
+  t.mock.timers.tick(10);
+  assert.ok(await missed);
+  for (let i = 0; i < 1000; i++) agenda.plan(`now ${i}`, 0);
+  assert.equal(agenda.size, 10);
+  assert.ok(await agenda.missed(0));
+  agenda.close();
+});
+
+test("a worker does more jobs than it remembers", async () => {
+  const jobs = new Jobs<number>(hawser, "long", { onError: assert.ifError });
+  const add = async (from: number, delay: number) => {
+    for (let i = from; i < from + 6; i++) await jobs.add(i, { delay });
+  };
+  await Promise.all([add(100, 2 ** 32), add(0, 0), add(6, 1000)]);
+  const done: number[] = [];
+  worker<number>("long", async (job) => void done.push(job.payload), 1, 2);
+  await Promise.all([add(12, 0), add(18, 500)]);
+  await until(async () => (await new Rows(hawser, "long").list()).length === 6);
+  assert.deepEqual(
+    done.sort((a, b) => a - b),
+    [...Array(24).keys()],
+  );
 });
 
 test("a job comes again with its id, after an error and when it asks for that", async () => {

@@ -1,0 +1,112 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Which jobs a worker looks at, and when. The queue may be longer than memory, so the agenda forgets jobs,
+// and says when the worker must list the queue to find them again.
+
+const longestTimer = 2 ** 31 - 1;
+
+/** @internal Holds up to `most` jobs that are due, and up to `most` jobs that are due later. */
+export class Agenda {
+  /** The jobs to look at now, the oldest first. */
+  readonly #due = new Set<string>();
+  readonly #later = new Map<string, { at: number; timer: ReturnType<typeof setTimeout> }>();
+  readonly #most: number;
+  readonly #onDue: () => void;
+  /** When the first forgotten job is due. */
+  #missed = Number.POSITIVE_INFINITY;
+  #isClosed = false;
+  /** Ends the wait of `missed` or `found`. Only one call waits at a time. */
+  #wake = () => {};
+
+  /** `onDue` is called when the time of a job has come. */
+  constructor(most: number, onDue: () => void) {
+    this.#most = most;
+    this.#onDue = onDue;
+  }
+
+  get size(): number {
+    return this.#due.size + this.#later.size;
+  }
+
+  /** Plans the next look at a job in so many ms. `undefined` plans none. A look that is due already stays. */
+  plan(name: string, ms: number | undefined): void {
+    this.#cancel(name);
+    if (this.#isClosed) return;
+    if (ms !== undefined && ms > 0) this.#postpone(name, ms);
+    else if (ms !== undefined && this.#due.size < this.#most) this.#due.add(name);
+    else if (ms !== undefined && !this.#due.has(name)) this.#miss(0);
+    this.#onDue();
+  }
+
+  /** Plans a job from a list, as soon as there is room. A plan that exists may be newer than the list, and stays. */
+  async found(name: string, at: number): Promise<void> {
+    while (!this.#isClosed && !(at > Date.now()) && this.#due.size >= this.#most) await this.#change(longestTimer);
+    if (!this.#later.has(name)) this.plan(name, at - Date.now());
+  }
+
+  /** Removes and returns the oldest due job that is not busy. */
+  next(busy: Pick<Set<string>, "has">): string | undefined {
+    for (const name of this.#due) {
+      if (busy.has(name)) continue;
+      this.#due.delete(name);
+      this.#wake();
+      return name;
+    }
+    return undefined;
+  }
+
+  /** Forgets all plans for later, and asks for a list. */
+  reset(): void {
+    for (const name of this.#later.keys()) this.#cancel(name);
+    this.#miss(0);
+  }
+
+  /** Waits until the queue must be listed, but at least until `notBefore`. Returns false after `close`. */
+  async missed(notBefore: number): Promise<boolean> {
+    while (!this.#isClosed) {
+      const wait = Math.max(this.#missed, notBefore) - Date.now();
+      if (wait <= 0) break;
+      await this.#change(wait);
+    }
+    this.#missed = Number.POSITIVE_INFINITY;
+    return !this.#isClosed;
+  }
+
+  /** Ends all timers and waits. */
+  close(): void {
+    this.#isClosed = true;
+    this.reset();
+  }
+
+  #postpone(name: string, ms: number): void {
+    const at = Date.now() + ms;
+    if (at >= this.#missed) return; // the list comes first
+    this.#later.set(name, { at, timer: setTimeout(() => this.plan(name, 0), Math.min(ms, longestTimer)) });
+    if (this.#later.size <= this.#most) return;
+    const byTime = [...this.#later].sort(([, a], [, b]) => a.at - b.at);
+    for (const [forgotten, plan] of byTime.slice(Math.ceil(this.#most / 2))) {
+      this.#cancel(forgotten);
+      this.#miss(plan.at);
+    }
+  }
+
+  #cancel(name: string): void {
+    clearTimeout(this.#later.get(name)?.timer);
+    this.#later.delete(name);
+  }
+
+  #miss(at: number): void {
+    this.#missed = Math.min(this.#missed, at);
+    this.#wake();
+  }
+
+  async #change(ms: number): Promise<void> {
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+      timer = setTimeout(resolve, Math.min(ms, longestTimer));
+    });
+    clearTimeout(timer);
+  }
+}
