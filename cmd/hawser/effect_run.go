@@ -39,6 +39,9 @@ was too long, or the journal has dropped it as old, the call runs nothing and fa
 code 4). If the cluster is unavailable, hawser tries for up to five minutes to record the
 outcome.
 
+While another call runs COMMAND, this call says that the effect is running, and where.
+With --on-unknown retry it waits for that call. Otherwise it ends as for an unknown outcome.
+
 If COMMAND ended in any other way, or hawser died, the outcome is unknown. --on-unknown
 decides what the next call does. With ask, the call fails (exit code 4) until somebody
 records the outcome with "hawser effect resolve". With retry, it runs COMMAND again. With
@@ -78,10 +81,19 @@ func (p *program) runEffect(c *cli.Context) error {
 		return err
 	}
 	options := []client.EffectOption{client.EffectDescription(c.String(flagDescription)), client.WithFence(fence)}
-	return withCalls(c, p.getenv(envInstance), func(conn *client.Client, _ caller) error {
+	return withCalls(c, p.getenv(envInstance), func(conn *client.Client, call caller) error {
 		unread := make(chan os.Signal, 1) // a SIGPIPE that nobody takes would end this process
 		signal.Notify(unread, syscall.SIGPIPE)
 		defer signal.Stop(unread)
+		leave, err := p.enterEffect(c, conn, call, policy)
+		if errors.Is(err, errRunning) && policy == hawser.OnUnknownSkip {
+			say(p.stderr, "hawser: %s; it is skipped\n", escape(err.Error()))
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		defer leave()
 		ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout)) // for the beginning
 		defer cancel()
 		var hasRun bool

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"bufio"
 	"errors"
 	"os"
 	"os/exec"
@@ -12,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/long"
 )
 
 // Claim: a command that has ended well is not run again, and its output is printed instead; one
@@ -103,4 +105,47 @@ func TestProcesses_EffectRun(t *testing.T) {
 	f.want(t, 0, "", "agent", "run", "buyer", "--", f.bin, "effect", "run", "buyer", "owned", "--", "true")
 	f.want(t, codeConflict, "", "effect", "run", "buyer", "late", "--", "true")
 	f.want(t, 0, "", "effect", "forget", "buyer", "--through", "1") // people need no fence for that
+}
+
+// Claim: while a command runs, another call says so and runs nothing, whatever its policy. Soon after the first
+// call is killed nobody knows the outcome, and a call that waits to retry runs the command.
+func TestProcesses_EffectRunSaysRunning(t *testing.T) {
+	long.Medium(t)
+	t.Parallel()
+	f := startFleet(t, 1)
+	f.want(t, 0, "state", "state", "save", "buyer")
+	start := func(id string, args ...string) (cmd *exec.Cmd, stdout, stderr *bufio.Reader) {
+		cmd = exec.CommandContext(t.Context(), f.bin, append([]string{"effect", "run", "buyer", id}, args...)...)
+		cmd.Env = append(cmd.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ","))
+		_, inErr := cmd.StdinPipe() // open until Wait
+		out, outErr := cmd.StdoutPipe()
+		said, saidErr := cmd.StderrPipe()
+		noError(t, errors.Join(inErr, outErr, saidErr, cmd.Start()))
+		t.Cleanup(func() { _ = cmd.Wait() })
+		return cmd, bufio.NewReader(out), bufio.NewReader(said)
+	}
+	wantLine := func(r *bufio.Reader, text string) {
+		t.Helper()
+		if line, err := r.ReadString('\n'); !strings.Contains(line, text) {
+			t.Fatalf("got %q and %v, want %q", line, err, text)
+		}
+	}
+	second := func(code int, id, policy string) string {
+		got := f.want(t, code, "", "effect", "run", "buyer", id, "--on-unknown", policy, "--", "echo", "twice")
+		return got.stdout + got.stderr
+	}
+	var first []*exec.Cmd
+	for _, id := range []string{"pay", "mail"} {
+		cmd, out, _ := start(id, "--", "sh", "-c", "echo begun; read end")
+		wantLine(out, "begun")
+		first = append(first, cmd)
+	}
+	for policy, code := range map[string]int{"ask": codeConflict, "skip": codeOK} {
+		eventually(t, func() bool { return strings.Contains(second(code, "pay", policy), "it is running at") })
+	}
+	_, retried, said := start("mail", "--on-unknown", "retry", "--", "echo", "again")
+	wantLine(said, "waiting for its end")
+	noError(t, errors.Join(first[0].Process.Kill(), first[1].Process.Kill()))
+	eventually(t, func() bool { return strings.Contains(second(codeConflict, "pay", "ask"), "effect resolve") })
+	wantLine(retried, "again")
 }

@@ -1,0 +1,116 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/sleep"
+)
+
+// The journal does not know whether the process that began an effect is alive. So "effect run" holds a lock
+// from before the beginning until the outcome is recorded. The lock only informs: the journal alone decides
+// who may run the command.
+
+// lookAtEffect is how often a call looks whether the holder of the lock has begun or ended the effect.
+const lookAtEffect = 250 * time.Millisecond
+
+var errRunning = errors.New("is running")
+
+// effectLock names the lock of an effect. It is below the agent's name, so the agent's rules of access cover it.
+func effectLock(agent hawser.AgentID, effect string) string {
+	sum := sha256.Sum256([]byte(effect))
+	return fmt.Sprintf("%s/hawser-effect-%x", agent.Name, sum[:8])
+}
+
+// enterEffect takes the effect's lock if this call may run the command. It returns an error that matches
+// errRunning while another call runs the command, unless the policy is to retry: then it waits.
+func (p *program) enterEffect(c *cli.Context, conn *client.Client, call caller, policy hawser.EffectPolicy) (leave func(), err error) {
+	agent, id := conn.Agent(c.Args().First()), c.Args().Get(1)
+	name := effectLock(agent.ID(), id)
+	if len(name) > hawser.MaxAgentName {
+		return func() {}, nil
+	}
+	for told := false; ; {
+		var lock *client.Lock
+		var running error
+		err := call(func(ctx context.Context) error {
+			e, err := agent.ShowEffect(ctx, id)
+			if err != nil && !errors.Is(err, hawser.ErrNotFound) || e.State.Finished() {
+				return err
+			}
+			if e.State == hawser.EffectOpen {
+				if running, err = runningError(ctx, conn, name, e); running != nil || err != nil || policy != hawser.OnUnknownRetry {
+					return err
+				}
+			}
+			lock, err = conn.Lock(ctx, name, client.NoWait())
+			return err
+		})
+		switch {
+		case lock != nil:
+			return keepLock(c, conn, name, lock), nil
+		case running != nil && policy != hawser.OnUnknownRetry:
+			return nil, hint(running, "repeat the command later: it prints the recorded output")
+		case running != nil && !told:
+			told = true
+			say(p.stderr, "hawser: %s; waiting for its end\n", escape(running.Error()))
+		case running == nil && !errors.Is(err, hawser.ErrBusy):
+			return func() {}, err
+		}
+		if !sleep.For(c.Context, lookAtEffect) {
+			return nil, c.Err()
+		}
+	}
+}
+
+// runningError says who runs an open effect. It is nil if nobody holds the effect's lock.
+func runningError(ctx context.Context, conn *client.Client, lock string, e hawser.Effect) (running, err error) {
+	for h, err := range conn.Holdings(ctx, hawser.ResourceLock, lock) {
+		if err != nil {
+			return nil, err
+		}
+		if h.Resource.Name.Name == lock && len(h.Holders) > 0 {
+			return &hawser.Error{
+				Code: hawser.CodeBusy, Op: "effect", Key: e.Agent.String() + " " + e.ID,
+				Err: fmt.Errorf("it %w at %q since %s", errRunning, h.Holders[0].Instance, clock(e.BegunAt)),
+			}, nil
+		}
+	}
+	return nil, nil
+}
+
+// keepLock holds a lock until leave is called. It takes the lock again after an outage, and the command
+// goes on meanwhile.
+func keepLock(c *cli.Context, conn *client.Client, name string, lock *client.Lock) (leave func()) {
+	base := context.WithoutCancel(c.Context) // the command outlasts a signal by --grace
+	ctx, stop := context.WithCancel(base)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for sleep.For(ctx, lookAtEffect) {
+			if lock.Err() == nil {
+				continue
+			}
+			if again, err := conn.Lock(ctx, name); err == nil {
+				lock = again
+			}
+		}
+	}()
+	return func() {
+		stop()
+		<-ended
+		ctx, cancel := context.WithTimeout(base, hawser.DefaultTTL)
+		defer cancel()
+		_ = lock.Release(ctx) // the lock ends with its TTL too
+	}
+}
