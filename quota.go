@@ -15,6 +15,9 @@ type Limits struct {
 	// Requests and Traffic are how many calls, and bytes in both directions, each node takes
 	// in a second. Streams is how many streams each node has open.
 	Requests, Traffic, Streams uint64
+	// Saves is how many saves a second each agent may make, in the whole cluster. Votes in
+	// transactions do not count. The limit needs feature level 3.
+	Saves uint64
 }
 
 // StoresLess reports whether l bounds what is stored.

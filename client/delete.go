@@ -6,6 +6,7 @@ package client
 import (
 	"context"
 	"errors"
+	"iter"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -147,4 +148,24 @@ func (a *Agent) Undelete(ctx context.Context) (hawser.Version, error) {
 	v := wire.VersionFromProto(resp.GetVersion())
 	a.setPosition(positionAt(v, hawser.Generation(resp.GetHeader().GetGeneration())))
 	return v, nil
+}
+
+// DeletedAgents lists the agents that [Agent.Undelete] can bring back. It selects and pages as
+// [Client.Agents] does. Nodes of older releases answer with hawser.ErrUnimplemented.
+func (c *Client) DeletedAgents(ctx context.Context, prefix string, opts ...ListOption) iter.Seq2[hawser.DeletedAgent, error] {
+	prefix, err := hawser.NewPrefix(prefix)
+	if err != nil {
+		return failed[hawser.DeletedAgent](err)
+	}
+	o := listOptions(opts)
+	return list(o, func(limit uint32, token string) ([]hawser.DeletedAgent, string, error) {
+		req := &hawserv1.DeletedAgentsRequest{Namespace: c.cfg.Namespace, Prefix: prefix, Limit: limit, PageToken: token, Read: o.proto()}
+		resp, err := hawserv1.NewStateClient(c.read("deleted agents", prefix, o)).DeletedAgents(ctx, req)
+		return convert(resp.GetAgents(), func(m *hawserv1.DeletedAgent) hawser.DeletedAgent {
+			return hawser.DeletedAgent{
+				ID: hawser.AgentID{Namespace: m.GetAgent().GetNamespace(), Name: m.GetAgent().GetName()}, Versions: m.GetVersions(),
+				StoredSize: int64(m.GetStoredSize()), DeletedAt: m.GetDeletedAt().AsTime(), Recreated: m.GetRecreated(),
+			}
+		}), resp.GetNextPageToken(), err
+	})
 }

@@ -187,7 +187,7 @@ func (cl *call) send(budget *countdown, f sendFunc) callState {
 	v := classify(err, at.peer.Addr != nil && !at.unfinished)
 	code := hawser.CodeOf(v.err)
 	cl.open = cl.open || met && v.executed && cl.kind != readOnly
-	cl.place.late = code == hawser.CodeOverloaded
+	cl.place.late = code == hawser.CodeOverloaded && !isAgentsLimit(v.err)
 	if took >= cl.tour.patience-answerTime {
 		e.patience.Missed(cl.tour.patience)
 		cl.place.late = true

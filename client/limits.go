@@ -5,6 +5,8 @@ package client
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
@@ -51,5 +53,23 @@ func (c *Cluster) LimitIdentity(ctx context.Context, identity string, limits haw
 
 func (c *Cluster) setLimits(ctx context.Context, r *hawserv1.SetLimitsRequest) error {
 	_, err := hawserv1.NewClusterClient(c.client.change("set limits", r.GetIdentity()+r.GetNamespace())).SetLimits(ctx, r)
-	return err
+	if err != nil || r.GetLimits().GetSaves() == 0 {
+		return err
+	}
+	limited, err := c.Limits(ctx) // a leader of an older release ignores the field
+	if err != nil || slices.ContainsFunc(limited, func(l Limited) bool {
+		return l.Identity == r.GetIdentity() && l.Namespace == r.GetNamespace() && l.Limits.Saves != 0
+	}) {
+		return err
+	}
+	return &hawser.Error{
+		Code: hawser.CodeUnimplemented, Op: "set limits", Key: r.GetIdentity() + r.GetNamespace(),
+		Msg: "the cluster has taken all limits except the limit on saves; upgrade its nodes",
+	}
+}
+
+// isAgentsLimit reports whether err refuses only one agent's saves. The client then slows no other agent.
+func isAgentsLimit(err error) bool {
+	refusal, ok := errors.AsType[*hawser.Error](err)
+	return ok && refusal.Op == wire.OpLimitSaves
 }

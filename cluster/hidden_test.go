@@ -106,7 +106,8 @@ func TestAccess_TransactionsOfOthersAreLikeNone(t *testing.T) {
 	})
 }
 
-// Claim: a refusal by a limit tells what the namespace stores only to a caller who may read all of it.
+// Claim: a refusal by a limit and the list of namespaces tell what a namespace stores only to a caller who may
+// read all of it.
 func TestAccess_LimitsTellNothingOfOthers(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1)
 	admin := as(t, c, 0, guarded(t, c))
@@ -126,6 +127,17 @@ func TestAccess_LimitsTellNothingOfOthers(t *testing.T) {
 		}
 		return nil
 	})
+	for conn, agents := range map[*client.Client]uint64{admin: 2, whole: 2, part: 0} {
+		listed := 0
+		for size, err := range conn.NamespaceSizes(t.Context()) {
+			if listed++; err != nil || size.Agents != agents || size.CountedAt.IsZero() != (agents == 0) {
+				t.Errorf("the size is %+v, want %d agents: %v", size, agents, err)
+			}
+		}
+		if listed != 1 {
+			t.Errorf("%d namespaces are listed", listed)
+		}
+	}
 	_, forked := part.Agent("crew/a").Fork(t.Context(), "crew/b")
 	for _, err := range []error{save(part), forked} {
 		if !errors.Is(err, hawser.ErrStorageFull) || strings.ContainsAny(err.Error(), "0123456789") || !strings.Contains(err.Error(), "limit of versions") {

@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cluster/quota"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/cluster/trail"
 	"github.com/hawserdb/hawser/fsm"
@@ -94,6 +95,8 @@ type Node struct {
 	tracer *tracing.Tracer
 	// guard decides who may do what.
 	guard *access.Guard
+	// limits holds callers to their limits, on both ports.
+	limits *quota.Keeper
 	// recovering says that a recovered administrator is yet to be brought to the leader.
 	recovering atomic.Bool
 	idle       idleClock
@@ -296,6 +299,7 @@ func (n *Node) serve(ports listeners) error {
 	if err := n.prepareMembership(c); err != nil {
 		return err
 	}
+	n.limits = quota.New(n.machine)
 	n.peers = serveGRPC(n.peersServer(), n.port.RPC())
 	n.connections = limitClients(ports.client, n.part("clients"))
 	n.trail = n.startTrail()

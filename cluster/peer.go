@@ -25,7 +25,7 @@ type peerServer struct {
 // peersServer returns the server of the peer port. Calls of clients that other
 // nodes forward arrive there too.
 func (n *Node) peersServer() *grpc.Server {
-	path := &service.Path{Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer, Forwarded: true}
+	path := &service.Path{Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer, Forwarded: true, Limits: n.limits.Forwarded()}
 	server := grpc.NewServer(append(n.port.ServerOptions(),
 		grpc.InTapHandle(service.Tap),
 		grpc.StaticStreamWindowSize(streamWindow),

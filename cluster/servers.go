@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/cluster/quota"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/internal/exchange"
 )
@@ -100,7 +99,7 @@ func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *gr
 	admitted := &admission{limit: maxCalls, shortLimit: maxShortCalls, arrival: maxArrival}
 	path := &service.Path{
 		Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer,
-		Limits: quota.New(n.machine), Trail: n.trail, Observe: calls.observe, AwaitArchive: n.cfg.AwaitArchive,
+		Limits: n.limits, Trail: n.trail, Observe: calls.observe, AwaitArchive: n.cfg.AwaitArchive,
 	}
 	server := grpc.NewServer(append([]grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxMessage),

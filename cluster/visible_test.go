@@ -58,6 +58,10 @@ func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 	}
 	saveEach(t, admin, "hidden/z")
 	for i, name := range []string{"a-hidden", "crew", "crew-hidden", "crew-x/a", "crew/a", "crew/b/c", "hidden/a"} {
+		saveEach(t, admin, name)
+		if err := admin.Agent(name).Delete(ctx); err != nil {
+			t.Fatal(err)
+		}
 		own, err := admin.Agent(name).Claim(ctx)
 		if err == nil {
 			_, err = own.Save(ctx, []byte("x"), client.Label(hawser.LabelAsks, "why?"))

@@ -109,6 +109,8 @@ var (
 		&trail.Record{Facts: []trail.Fact{{Kind: hawser.MomentConditionEnded, Node: "n1", Name: "disk-slow", Since: 1e18}, {Kind: hawser.MomentWriteRefused, Agent: sampleRef.Agent, Instance: "i", Other: "o", Number: 300, Reason: "r", Count: 301, Until: 1e18}}},
 		&trail.Record{Members: []trail.Member{{Node: "n1", Voter: true}, {Node: "n2"}}},
 		&quota.SetLimits{Limited: quota.Limited{Namespace: "n", Limits: hawser.Limits{Bytes: 300, Agents: 301, Versions: 302, Requests: 303, Traffic: 304, Streams: 305}}},
+		&quota.SetLimits{Limited: quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 306}}},
+		&inbox.DropMessage{Agent: sampleSave.Agent, Number: 300, Generation: 301, Reason: "r", Force: true},
 		&quota.Count{Namespace: "n"},
 		&metric.Observe{Agent: sampleSave.Agent, Why: "w", Far: 300, Sets: []metric.Set{{Odd: true, Values: map[string]float64{"a": -1.5, "b": 300}}}},
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Keep: true},

@@ -106,6 +106,7 @@ var commandTypes = [...]struct {
 	63: {table.Level2, newCommand[history.Bury]},
 	64: {table.Level2, newCommand[archive.ImportWork]},
 	65: {table.Level3, newCommand[metric.Observe]},
+	66: {table.Level3, newCommand[inbox.DropMessage]},
 }
 
 func newCommand[T any, P interface {

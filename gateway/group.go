@@ -137,15 +137,28 @@ func (s *Server) detail(ctx context.Context, c *client.Client, agents []listedAg
 type namespacesRequest struct {
 	paged
 	reading
+	Sizes bool `query:"sizes" doc:"adds sizes, and the namespaces that have only deleted agents"`
 }
 
 type namespacesAnswer struct {
-	Namespaces []string `json:"namespaces"`
-	Next       string   `json:"next" doc:"the page to ask for next, empty after the last"`
+	Namespaces []string             `json:"namespaces"`
+	Sizes      []view.NamespaceSize `json:"sizes,omitempty" doc:"of the namespaces that the caller may read entirely"`
+	Next       string               `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 func (s *Server) namespaces(ctx context.Context, in *namespacesRequest) (*namespacesAnswer, error) {
-	next := in.Page
-	names, err := collect(s.client.Namespaces(ctx, in.listOptions(in.paged, &next)...), func(name string) string { return name })
-	return &namespacesAnswer{names, next}, err
+	out := &namespacesAnswer{Next: in.Page}
+	options := in.listOptions(in.paged, &out.Next)
+	var err error
+	if !in.Sizes {
+		out.Namespaces, err = collect(s.client.Namespaces(ctx, options...), func(name string) string { return name })
+		return out, err
+	}
+	out.Namespaces, err = collect(s.client.NamespaceSizes(ctx, options...), func(size client.NamespaceSize) string {
+		if !size.CountedAt.IsZero() {
+			out.Sizes = append(out.Sizes, view.NamespaceSize(size))
+		}
+		return size.Namespace
+	})
+	return out, err
 }

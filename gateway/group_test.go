@@ -89,6 +89,9 @@ func TestGroups(t *testing.T) {
 		if names := a.call("GET", "/v1/namespaces", "").want(t, 200, ""); !strings.Contains(names.body, `["default"]`) {
 			t.Errorf("the namespaces are %s", names.body)
 		}
+		if sizes := a.call("GET", "/v1/namespaces?sizes=true", "").want(t, 200, ""); !strings.Contains(sizes.body, `"sizes":[{"namespace":"default","agents":6,"versions":7,`) {
+			t.Errorf("the sizes are %s", sizes.body)
+		}
 	})
 }
 

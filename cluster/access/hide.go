@@ -283,6 +283,10 @@ func (e *eraser) namespaces(m *hawserv1.NamespacesResponse) {
 	if e.found = true; !e.erase {
 		return
 	}
+	sizes := map[string]*hawserv1.NamespaceSize{} // the service counts only what the caller may read
+	for _, info := range m.GetNamespaces() {
+		sizes[info.GetName()] = info.GetSize()
+	}
 	m.Namespaces, m.NextPageToken = nil, ""
 	var names []string
 	for _, rule := range e.policy.rules.Of(e.identity) {
@@ -292,6 +296,6 @@ func (e *eraser) namespaces(m *hawserv1.NamespacesResponse) {
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		m.Namespaces = append(m.Namespaces, &hawserv1.NamespaceInfo{Name: name})
+		m.Namespaces = append(m.Namespaces, &hawserv1.NamespaceInfo{Name: name, Size: sizes[name]})
 	}
 }

@@ -151,6 +151,7 @@ var Table = []Row{
 	on(hawserv1.State_Show_FullMethodName, words.Read, ofAgent, func(q *question, r *hawserv1.ShowRequest) { q.look(r.GetAgent()) }),
 	agentRow[*hawserv1.DeleteRequest](hawserv1.State_Delete_FullMethodName, words.Write),
 	agentRow[*hawserv1.UndeleteRequest](hawserv1.State_Undelete_FullMethodName, words.Write),
+	listRow[*hawserv1.DeletedAgentsRequest](hawserv1.State_DeletedAgents_FullMethodName),
 	agentRow[*hawserv1.OutcomeRequest](hawserv1.State_Outcome_FullMethodName, words.Read),
 	on(hawserv1.State_Rollback_FullMethodName, words.Write, "the agent; "+ofClaim, func(q *question, r *hawserv1.RollbackRequest) {
 		q.agent(words.Write, r.GetAgent())
@@ -217,6 +218,7 @@ var Table = []Row{
 	}),
 	agentRow[*hawserv1.InboxRequest](hawserv1.Messages_Inbox_FullMethodName, words.Read),
 	agentRow[*hawserv1.ListMessagesRequest](hawserv1.Messages_ListMessages_FullMethodName, words.Read),
+	agentRow[*hawserv1.DropMessageRequest](hawserv1.Messages_DropMessage_FullMethodName, words.Operate),
 
 	on(hawserv1.Cuts_MakeCut_FullMethodName, words.Write, "the cut's name and each agent", func(q *question, r *hawserv1.MakeCutRequest) {
 		q.agent(words.Write, r.GetName())

@@ -32,6 +32,13 @@ type subject struct{ identity, namespace string }
 
 // Keeper holds the callers of a node to their limits. Safe for concurrent use.
 type Keeper struct {
+	*ledger
+	// onlySaves is set by [Keeper.Forwarded].
+	onlySaves bool
+}
+
+// ledger has the meters of a node.
+type ledger struct {
 	machine Machine
 
 	mu sync.Mutex
@@ -41,11 +48,15 @@ type Keeper struct {
 }
 
 // New returns a Keeper.
-func New(m Machine) *Keeper { return &Keeper{machine: m} }
+func New(m Machine) *Keeper { return &Keeper{ledger: &ledger{machine: m}} }
+
+// Forwarded returns the Keeper for calls that other nodes forward. It counts only saves, in the meters
+// of k, so that the leader counts every save of an agent.
+func (k *Keeper) Forwarded() *Keeper { return &Keeper{ledger: k.ledger, onlySaves: true} }
 
 // of returns the meters for a call, none where there are no limits.
 func (k *Keeper) of(ctx context.Context, method string, req any) ([]*meter, error) {
-	if k == nil {
+	if k == nil || k.onlySaves && len(savesOf(req)) == 0 {
 		return nil, nil
 	}
 	stamp := k.machine.Info().Limits
@@ -101,6 +112,8 @@ func namespaceOf(req any) string {
 		if len(r.GetSaves()) > 0 {
 			namespace = r.GetSaves()[0].GetAgent().GetNamespace()
 		}
+	case *hawserv1.SavePartsRequest:
+		namespace = r.GetSave().GetAgent().GetNamespace()
 	default:
 		return ""
 	}
@@ -119,7 +132,11 @@ func size(message any) int {
 }
 
 // Taken is a call that the limits of its caller have counted.
-type Taken struct{ meters []*meter }
+type Taken struct {
+	// meters have counted the call, and savers have counted the saves in req.
+	meters, savers []*meter
+	req            any
+}
 
 // Take counts a call, or refuses it. A nil Keeper has no limits.
 func (k *Keeper) Take(ctx context.Context, method string, req any) (Taken, error) {
@@ -127,7 +144,17 @@ func (k *Keeper) Take(ctx context.Context, method string, req any) (Taken, error
 	if len(meters) == 0 {
 		return Taken{}, err
 	}
-	return Taken{meters}, take(meters, size(req))
+	if err := takeSaves(meters, req); err != nil { // first, so that an agent in a loop uses no requests of its crew
+		return Taken{}, err
+	}
+	if k.onlySaves {
+		return Taken{savers: meters, req: req}, nil
+	}
+	if err := take(meters, size(req)); err != nil {
+		giveBackSaves(meters, req)
+		return Taken{}, err
+	}
+	return Taken{meters: meters, savers: meters, req: req}, nil
 }
 
 // Answer counts the answer to the call.
@@ -138,12 +165,16 @@ func (t Taken) Answer(resp any) {
 }
 
 // Undo has the call not count, because the client repeats it in another way.
-func (t Taken) Undo() { giveBack(t.meters) }
+func (t Taken) Undo() {
+	giveBack(t.meters)
+	giveBackSaves(t.savers, t.req)
+}
 
 // Stream makes a streaming call within the limits. Its first message says what it is about. A
 // stream that carries calls is free, because each call in it is counted.
 func (k *Keeper) Stream(stream grpc.ServerStream, method string, handle func(grpc.ServerStream) error) error {
-	if k == nil || k.machine.Info().Limits == 0 || method == hawserv1.Calls_Exchange_FullMethodName {
+	if k == nil || k.onlySaves && method != hawserv1.State_SaveParts_FullMethodName ||
+		k.machine.Info().Limits == 0 || method == hawserv1.Calls_Exchange_FullMethodName {
 		return handle(stream)
 	}
 	s := &limitedStream{ServerStream: stream, keeper: k, method: method}
@@ -175,19 +206,16 @@ func (s *limitedStream) RecvMsg(m any) error {
 		return s.pay(m)
 	}
 	s.begun = true
-	meters, err := s.keeper.of(s.Context(), s.method, m)
+	taken, err := s.keeper.Take(s.Context(), s.method, m)
 	if err != nil {
 		return err
 	}
-	if err := take(meters, size(m)); err != nil {
-		return err
-	}
-	closed, err := open(meters)
+	closed, err := open(taken.meters)
 	if err != nil {
 		return err
 	}
 	s.close = closed
-	s.meters.Store(&meters)
+	s.meters.Store(&taken.meters)
 	return nil
 }
 

@@ -26,10 +26,14 @@ type meter struct {
 
 	mu      sync.Mutex
 	streams uint64 // open now
+	// rested says when an agent has all saves of a second again. Past times are removed when the map
+	// has more than sweepAt entries, so the saves of one second bound it.
+	rested  map[hawser.AgentID]time.Time
+	sweepAt int
 }
 
 func newMeter(l quota.Limited) *meter {
-	m := &meter{name: fmt.Sprintf("namespace %q", l.Namespace), limits: l.Limits}
+	m := &meter{name: fmt.Sprintf("namespace %q", l.Namespace), limits: l.Limits, rested: map[hawser.AgentID]time.Time{}, sweepAt: leastSwept}
 	if l.Identity != "" {
 		m.name = fmt.Sprintf("identity %q", l.Identity)
 	}

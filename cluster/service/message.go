@@ -266,3 +266,21 @@ func (s *Service) ListMessages(ctx context.Context, r *hawserv1.ListMessagesRequ
 	}
 	return resp, nil
 }
+
+// maxDropReason is the longest reason of a drop, in bytes. The audit trail keeps all of it.
+const maxDropReason = 256
+
+// DropMessage implements hawserv1.MessagesServer.
+func (s *Service) DropMessage(ctx context.Context, r *hawserv1.DropMessageRequest) (*hawserv1.DropMessageResponse, error) {
+	agent, err := wire.AgentFromProto(r.GetAgent())
+	if err != nil {
+		return nil, err
+	}
+	if len(r.GetReason()) > maxDropReason {
+		return nil, invalid("drop message", agent, "the reason has %d bytes, at most %d are allowed", len(r.GetReason()), maxDropReason)
+	}
+	c := &inbox.DropMessage{Agent: agent, Number: r.GetNumber(), Generation: r.GetGeneration(), Reason: r.GetReason(), Force: r.GetForce()}
+	return execute(ctx, s, r, "drop message", agent.String(), c, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.DropMessageResponse {
+		return &hawserv1.DropMessageResponse{Header: h}
+	})
+}

@@ -48,6 +48,7 @@ const (
 	pageEffects
 	pageNamespaces
 	pageWaiting
+	pageDeleted
 )
 
 const (

@@ -43,7 +43,7 @@ type Path struct {
 	Tracer *tracing.Tracer
 	// Forwarded marks the port of other nodes. Its calls are answered here or sent back, never
 	// forwarded again. The node that took a call from its client has counted it, so the fields
-	// below are zero.
+	// below are zero, except Limits; see [quota.Keeper.Forwarded].
 	Forwarded bool
 
 	Limits *quota.Keeper

@@ -60,22 +60,6 @@ func (s *Service) Agents(ctx context.Context, r *hawserv1.AgentsRequest) (*hawse
 	return &hawserv1.AgentsResponse{Header: b.header(info, info.Revision), Agents: items, NextPageToken: next}, nil
 }
 
-// Namespaces implements hawserv1.StateServer.
-func (s *Service) Namespaces(ctx context.Context, r *hawserv1.NamespacesRequest) (*hawserv1.NamespacesResponse, error) {
-	b, view, err := s.view(ctx, r.GetRead())
-	if err != nil {
-		return nil, err
-	}
-	defer closeView(view)
-	info := view.Info()
-	items, next, err := pageOf(page{kind: pageNamespaces, generation: info.Generation}, r.GetPageToken(), r.GetLimit(), view.Namespaces,
-		func(name string) *hawserv1.NamespaceInfo { return &hawserv1.NamespaceInfo{Name: name} }, func(name string) string { return name })
-	if err != nil {
-		return nil, err
-	}
-	return &hawserv1.NamespacesResponse{Header: b.header(info, info.Revision), Namespaces: items, NextPageToken: next}, nil
-}
-
 // Versions implements hawserv1.StateServer.
 func (s *Service) Versions(ctx context.Context, r *hawserv1.VersionsRequest) (*hawserv1.VersionsResponse, error) {
 	agent, b, view, err := s.agentView(ctx, r.GetAgent(), r.GetRead())

@@ -113,6 +113,7 @@ type Service struct {
 
 	backend atomic.Pointer[Backend]
 	forests health.Forests
+	sizes   sizes
 	stopped atomic.Bool
 	waiting func() string
 	// These hold a token each for a save in parts, for a big state of a save

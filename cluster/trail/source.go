@@ -32,7 +32,8 @@ var recorded = map[string]bool{
 	hawserv1.State_SaveParts_FullMethodName: true, hawserv1.State_SaveAll_FullMethodName: true,
 	hawserv1.Coordination_Handover_FullMethodName: true, hawserv1.Coordination_Unclaim_FullMethodName: true,
 	hawserv1.Transactions_Resolve_FullMethodName: true, hawserv1.Effects_ResolveEffect_FullMethodName: true,
-	hawserv1.Cuts_RollbackTo_FullMethodName: true, hawserv1.Cuts_DeleteCut_FullMethodName: true,
+	hawserv1.Messages_DropMessage_FullMethodName: true,
+	hawserv1.Cuts_RollbackTo_FullMethodName:      true, hawserv1.Cuts_DeleteCut_FullMethodName: true,
 	hawserv1.Archive_Export_FullMethodName: true, hawserv1.Archive_Import_FullMethodName: true, hawserv1.Archive_Continue_FullMethodName: true,
 }
 

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -21,7 +22,7 @@ const purgeLevel = 2
 
 func (p *program) agentDelete() *cli.Command {
 	return &cli.Command{
-		Name: "delete", Usage: "delete an agent and all its versions", ArgsUsage: "AGENT",
+		Name: "delete", Usage: "delete an agent and all its versions", ArgsUsage: "[AGENT]",
 		Description: `The command deletes the agent only if the head has not changed since the command
 started, or is the version in --expect-version. Version numbers are never reused: a new
 agent with the same name continues the numbering. "hawser agent undelete" brings the agent
@@ -32,15 +33,27 @@ With --purge the cluster also removes the agent from its own archives, and the c
 says when. --purge also works on an agent that is already deleted. For your own copies of
 archives, use "hawser snapshot purge".
 
+With --prefix, the command shows which agents it would delete, and asks. It leaves out
+an agent that has an owner or that was saved since, unless you add --force. It names the
+agents that it left out, and then exits with code 4. To resume after an interruption,
+repeat the command.
+
 Examples:
    hawser agent delete researcher-7
-   hawser agent delete researcher-8 --expect-version 1`,
-		Flags: []cli.Flag{
+   hawser agent delete researcher-8 --expect-version 1
+   hawser agent delete --prefix crew --dry-run`,
+		Flags: append([]cli.Flag{
 			&cli.Uint64Flag{Name: flagExpect, Usage: "delete only if the head is version `N`", DefaultText: "the head found at the start"},
 			&cli.BoolFlag{Name: flagPurge, Usage: "delete it for good: nobody can bring it back"},
 			&cli.StringFlag{Name: flagRequestID, Usage: "repeat the delete that printed this `ID`, unchanged"},
-		},
+		}, prefixFlags("also delete agents that have an owner or that were saved meanwhile")...),
 		Action: func(c *cli.Context) error {
+			if err := checkPrefixFlags(c, flagExpect, flagRequestID); err != nil {
+				return err
+			}
+			if c.IsSet(flagPrefix) {
+				return withCalls(c, "", func(conn *client.Client, call caller) error { return p.deleteMany(c, conn, call) })
+			}
 			return withClient(c, func(ctx context.Context, conn *client.Client) error {
 				agent := conn.Agent(c.Args().First())
 				if !c.Bool(flagPurge) {
@@ -53,11 +66,7 @@ Examples:
 				if errors.Is(unknown, hawser.ErrNotFound) {
 					say(p.stderr, "hawser: the cluster does not know %s: if the name is right, only archives may still have it\n", escape(agent.ID().String()))
 				}
-				status, err := conn.Cluster().Status(ctx)
-				if err != nil { // the agent is deleted all the same
-					status = client.Status{}
-				}
-				say(p.stderr, "hawser: %s\n", archivedText(status))
+				p.tellOfArchives(ctx, conn)
 				return nil
 			})
 		},
@@ -84,6 +93,83 @@ func (p *program) deleteAgent(ctx context.Context, c *cli.Context, agent *client
 	}
 	_, err = fmt.Fprintf(p.stdout, "deleted %s\n", escape(agent.ID().String()))
 	return err
+}
+
+// deleteMany deletes the agents below --prefix. A purge includes the deleted agents that could come back.
+func (p *program) deleteMany(c *cli.Context, conn *client.Client, call caller) error {
+	m := many{verb: "delete", done: "deleted", warning: `"hawser agent undelete" brings them back for 7 days, but not their waiting messages.`}
+	var options []client.DeleteOption
+	live := map[string]bool{}
+	for a, err := range conn.Agents(c.Context, c.String(flagPrefix)) {
+		if err != nil {
+			return explain(err, endpoints(c))
+		}
+		one := member{Agent: a.ID.Name, Versions: a.Versions, StoredSize: a.StoredSize, head: a.Version.Number}
+		if a.Owner != "" && !c.Bool(flagForce) {
+			one.LeftOut = ownedBy(a.Owner).Error()
+		}
+		m.members, live[a.ID.Name] = append(m.members, one), true
+	}
+	if c.Bool(flagPurge) {
+		m.verb, m.done, m.warning, options = "purge", "purged", "Nobody can bring them back.", append(options, client.Purge())
+		for d, err := range conn.DeletedAgents(c.Context, c.String(flagPrefix)) {
+			if err != nil {
+				return explain(err, endpoints(c))
+			}
+			if !live[d.ID.Name] {
+				m.members = append(m.members, deletedMember(d))
+			}
+		}
+	}
+	m.change = func(ctx context.Context, one member) error {
+		return deleteMember(ctx, conn.Agent(one.Agent), one.head, c.Bool(flagForce), options)
+	}
+	changed, err := p.changeMany(c, call, m)
+	if changed > 0 && c.Bool(flagPurge) {
+		_ = call(func(ctx context.Context) error { p.tellOfArchives(ctx, conn); return nil })
+	}
+	return err
+}
+
+// deleteMember deletes an agent that still has no owner and the head that was shown, 0 for none.
+func deleteMember(ctx context.Context, agent *client.Agent, head uint64, force bool, options []client.DeleteOption) error {
+	if !force { // the question may have waited for minutes
+		now, err := agent.Show(ctx)
+		switch {
+		case errors.Is(err, hawser.ErrNotFound):
+		case err != nil:
+			return err
+		case now.Owner != "":
+			return ownedBy(now.Owner)
+		case now.Version != nil && now.Version.Number != head:
+			return errSavedMeanwhile
+		case now.Version != nil:
+			options = append(slices.Clip(options), client.ExpectVersion(head))
+		}
+	}
+	switch err := agent.Delete(ctx, options...); {
+	case errors.Is(err, hawser.ErrConflict):
+		return errSavedMeanwhile
+	case errors.Is(err, hawser.ErrNotFound): // somebody else was quicker
+		return nil
+	default:
+		return err
+	}
+}
+
+const errSavedMeanwhile leftOutError = "it was saved meanwhile; --force includes it"
+
+func ownedBy(owner string) error {
+	return leftOutError(fmt.Sprintf("%q owns it; --%s includes it", owner, flagForce))
+}
+
+// tellOfArchives says what a purge means for archives.
+func (p *program) tellOfArchives(ctx context.Context, conn *client.Client) {
+	status, err := conn.Cluster().Status(ctx)
+	if err != nil { // the agent is deleted all the same
+		status = client.Status{}
+	}
+	say(p.stderr, "hawser: %s\n", archivedText(status))
 }
 
 // archivedText says how long archives still hold an agent that was purged.

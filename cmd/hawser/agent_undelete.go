@@ -17,7 +17,7 @@ import (
 
 func (p *program) agentUndelete() *cli.Command {
 	return &cli.Command{
-		Name: "undelete", Usage: "bring back an agent that was deleted", ArgsUsage: "AGENT",
+		Name: "undelete", Usage: "bring back an agent that was deleted", ArgsUsage: "[AGENT]",
 		Description: `Brings back an agent that was deleted in the last 7 days, with all its versions,
 pins and effects. Its waiting messages and its owner's claim do not come back.
 
@@ -25,9 +25,22 @@ If a program has made a new agent of that name, the deleted versions are inserte
 the new versions, and the head does not change. The command prints how to continue from
 the last version before the delete, under this name or another.
 
-Example:
-   hawser agent undelete researcher-7`,
+With --prefix, the command shows which agents it would bring back and when they were
+deleted, and asks. It leaves out a name that a new agent has, unless you add --force. It
+names the agents that it left out, and then exits with code 4. To resume after an
+interruption, repeat the command.
+
+Examples:
+   hawser agent undelete researcher-7
+   hawser agent undelete --prefix crew --dry-run`,
+		Flags: prefixFlags("also undelete agents whose names new agents have"),
 		Action: func(c *cli.Context) error {
+			if err := checkPrefixFlags(c); err != nil {
+				return err
+			}
+			if c.IsSet(flagPrefix) {
+				return withCalls(c, "", func(conn *client.Client, call caller) error { return p.undeleteMany(c, conn, call) })
+			}
 			return withClient(c, func(ctx context.Context, conn *client.Client) error {
 				agent := conn.Agent(c.Args().First())
 				v, err := agent.Undelete(ctx)
@@ -53,6 +66,27 @@ Example:
 			})
 		},
 	}
+}
+
+// undeleteMany brings back the deleted agents below --prefix.
+func (p *program) undeleteMany(c *cli.Context, conn *client.Client, call caller) error {
+	m := many{verb: "undelete", done: "undeleted", warning: "They come back without their waiting messages."}
+	for d, err := range conn.DeletedAgents(c.Context, c.String(flagPrefix)) {
+		if err != nil {
+			return explain(err, endpoints(c))
+		}
+		one := deletedMember(d)
+		if d.Recreated && !c.Bool(flagForce) {
+			one.LeftOut = "a new agent has the name; --" + flagForce + " inserts the deleted versions before its versions"
+		}
+		m.members = append(m.members, one)
+	}
+	m.change = func(ctx context.Context, one member) error {
+		_, err := conn.Agent(one.Agent).Undelete(ctx)
+		return err
+	}
+	_, err := p.changeMany(c, call, m)
+	return err
 }
 
 // deletesShown is as many deletes as one undelete can undo.

@@ -52,7 +52,7 @@ func arrange(app *cli.App, args []string, getenv func(string) string) ([]string,
 	if slices.Equal(a.path, []string{"lock"}) && slices.Equal(a.arguments, []string{"list"}) {
 		a.path, a.arguments, a.flags = []string{"agent", "claims"}, nil, append(a.flags, "--locks")
 	}
-	if len(a.arguments) > 0 && strings.HasPrefix(a.leaf.ArgsUsage, "AGENT") && !a.set[flagNamespace] {
+	if len(a.arguments) > 0 && strings.HasPrefix(strings.TrimPrefix(a.leaf.ArgsUsage, "["), "AGENT") && !a.set[flagNamespace] {
 		a.arguments[0] = ownAgent(a.arguments[0], getenv)
 	}
 	flags := append(a.environment(a.inContext(app, getenv)), a.flags...)

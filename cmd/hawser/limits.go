@@ -42,11 +42,13 @@ func (p *program) limitsSet() *cli.Command {
 		Name: "set", Usage: "limit what a namespace or an identity may use",
 		Description: `Changes only the limits that you name. The value 0 removes a limit. Data above a
 new limit stays, but the cluster refuses more. Each node counts requests, traffic and
-streams separately.
+streams separately. --saves holds for each agent in the whole cluster: clients retry a
+refused save, so an agent in a loop slows down, and other agents do not.
 
 Examples:
    hawser limits set --namespace research --versions 100000 --bytes 10GiB
    hawser limits set --namespace research --requests 500
+   hawser limits set --namespace research --saves 20
    hawser limits set --identity ci-runner --requests 50 --traffic 5MiB`,
 		Flags: []cli.Flag{
 			identityFlag(),
@@ -56,6 +58,7 @@ Examples:
 			&cli.Uint64Flag{Name: "requests", Usage: "allow `N` calls a second"},
 			&cli.StringFlag{Name: "traffic", Usage: "allow traffic of `SIZE` a second, such as 5MiB"},
 			&cli.Uint64Flag{Name: "streams", Usage: "allow `N` open streams, such as watches"},
+			&cli.Uint64Flag{Name: "saves", Usage: "allow each agent `N` saves a second"},
 		},
 		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) error {
 			if err := checkIdentity(c); err != nil {
@@ -117,6 +120,7 @@ func limitChange(c *cli.Context) (func(*hawser.Limits), error) {
 		"bytes": func(l *hawser.Limits) *uint64 { return &l.Bytes }, "agents": func(l *hawser.Limits) *uint64 { return &l.Agents },
 		"versions": func(l *hawser.Limits) *uint64 { return &l.Versions }, "requests": func(l *hawser.Limits) *uint64 { return &l.Requests },
 		"traffic": func(l *hawser.Limits) *uint64 { return &l.Traffic }, "streams": func(l *hawser.Limits) *uint64 { return &l.Streams },
+		"saves": func(l *hawser.Limits) *uint64 { return &l.Saves },
 	} {
 		if !c.IsSet(name) {
 			continue
@@ -156,7 +160,7 @@ func parseSize(flag, text string) (uint64, error) {
 }
 
 func (p *program) printLimits(c *cli.Context, limited []client.Limited) error {
-	t := newTable("NAMESPACE", "IDENTITY", "BYTES", "AGENTS", "VERSIONS", "REQUESTS/S", "BYTES/S", "STREAMS")
+	t := newTable("NAMESPACE", "IDENTITY", "BYTES", "AGENTS", "VERSIONS", "REQUESTS/S", "BYTES/S", "STREAMS", "SAVES/S PER AGENT")
 	for _, l := range limited {
 		of := func(used, most uint64) string {
 			switch {
@@ -168,7 +172,7 @@ func (p *program) printLimits(c *cli.Context, limited []client.Limited) error {
 			return fmt.Sprintf("%d of %d", used, most)
 		}
 		t.add(l.Namespace, l.Identity, of(l.Used.Bytes, l.Limits.Bytes), of(l.Used.Agents, l.Limits.Agents), of(l.Used.Versions, l.Limits.Versions),
-			optional(l.Limits.Requests), optional(l.Limits.Traffic), optional(l.Limits.Streams))
+			optional(l.Limits.Requests), optional(l.Limits.Traffic), optional(l.Limits.Streams), optional(l.Limits.Saves))
 	}
 	return p.resultTable(c, view.All(limited, viewLimited), t)
 }

@@ -22,7 +22,7 @@ import (
 
 func (p *program) message() *cli.Command {
 	return group("message", "send messages to agents, ask them, wait for messages and list them",
-		p.messageSend(), p.messageAsk(), p.messageAnswer(), p.messageWait(), p.messageList(), p.messageEndSessions())
+		p.messageSend(), p.messageAsk(), p.messageAnswer(), p.messageWait(), p.messageList(), p.messageDrop(), p.messageEndSessions())
 }
 
 func (p *program) messageSend() *cli.Command {
@@ -149,9 +149,9 @@ Examples:
    echo 'A Hawser at Sea' | hawser message answer editor 12`,
 		Flags: []cli.Flag{&cli.StringFlag{Name: flagFile, Aliases: []string{"f"}, Usage: "read the answer from `FILE`; - is stdin"}},
 		Action: func(c *cli.Context) error {
-			number, err := strconv.ParseUint(c.Args().Get(1), 10, 64)
-			if err != nil || number == 0 {
-				return usageErrorf("MESSAGE %q: is not the number of a message", c.Args().Get(1))
+			number, err := messageNumber(c.Args().Get(1))
+			if err != nil {
+				return err
 			}
 			in, err := p.openInput(c.String(flagFile), "answer", hawser.MaxMessage)
 			if err != nil {
@@ -173,6 +173,14 @@ Examples:
 			})
 		},
 	}
+}
+
+func messageNumber(text string) (uint64, error) {
+	number, err := strconv.ParseUint(text, 10, 64)
+	if err != nil || number == 0 {
+		return 0, usageErrorf("MESSAGE %q: is not the number of a message", text)
+	}
+	return number, nil
 }
 
 const flagAfter = "after"

@@ -10,21 +10,45 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 func (p *program) namespaceList() *cli.Command {
 	return &cli.Command{
-		Name: "list", Usage: "list the namespaces that have agents",
-		Description: "Examples:\n   hawser namespace list\n   hawser namespace list -o json",
-		Flags:       []cli.Flag{limitFlag()},
-		Action: listed(p, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[string, error] {
-			return conn.Namespaces(ctx, beyond(limit))
-		}, func(name string) namespaceView { return namespaceView{name} }, columns[string]{
-			[]string{"NAMESPACE"}, func(name string) []string { return []string{name} },
-		}),
+		Name: "list", Usage: "list the namespaces and what they store",
+		Description: `STORED sums up the versions of live agents. DELETED is what deleted agents store
+for as long as they can be undeleted. With more than 10,000 agents in the cluster, the
+sizes are up to a minute old. You see the size of a namespace only if you may read all of it.
+
+Examples:
+   hawser namespace list
+   hawser namespace list -o json`,
+		Flags: []cli.Flag{limitFlag()},
+		Action: listed(p, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[client.NamespaceSize, error] {
+			return conn.NamespaceSizes(ctx, beyond(limit))
+		}, viewNamespace, namespaceColumns),
 	}
 }
 
+var namespaceColumns = columns[client.NamespaceSize]{
+	[]string{"NAMESPACE", "AGENTS", "VERSIONS", "STORED", "DELETED"},
+	func(s client.NamespaceSize) []string {
+		if s.CountedAt.IsZero() {
+			return []string{s.Namespace, "", "", "", ""}
+		}
+		return []string{s.Namespace, number(s.Agents), number(s.Versions), byteCount(s.StoredSize), byteCount(s.DeletedSize)}
+	},
+}
+
+// namespaceView is a namespace as JSON. A size that is unknown is left out.
 type namespaceView struct {
 	Namespace string `json:"namespace"`
+	*view.NamespaceSize
+}
+
+func viewNamespace(s client.NamespaceSize) namespaceView {
+	if s.CountedAt.IsZero() {
+		return namespaceView{Namespace: s.Namespace}
+	}
+	return namespaceView{s.Namespace, (*view.NamespaceSize)(&s)}
 }

@@ -42,6 +42,9 @@ cuts do not change. An agent whose head already has the same bytes is skipped. A
 concurrent save causes a conflict (exit code 4). If a process owns one of the agents,
 nothing is restored: stop the process, or add --force.
 
+With --prefix, --as replaces the prefix in each name. If that would change agents that
+exist, the command names them and asks. To resume after an interruption, repeat the command.
+
 With --at, each agent gets the version that it had at that time. Choose the agents with
 --agent or --prefix; the default is all agents of --namespace. Agents that had no version
 then are skipped. The archive must be newer than that time.
@@ -52,12 +55,14 @@ Examples:
    hawser snapshot restore backup.hawser --agent researcher-7 \
       --as researcher-7-old
    hawser snapshot restore backup.hawser --prefix crew --dry-run
+   hawser snapshot restore backup.hawser --prefix crew --as crew-old
    hawser snapshot restore backup.hawser --prefix crew --at 14:05`,
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: flagAgent, Usage: "only this `AGENT` of --namespace"},
 			&cli.Uint64Flag{Name: flagVersion, Usage: "with --agent: the version with number `N`", DefaultText: "the newest"},
 			atFlag("restore what agents had at this"),
-			&cli.StringFlag{Name: flagAs, Usage: "with --agent: restore it under another `NAME`"},
+			&cli.StringFlag{Name: flagAs, Usage: "restore the agent, or the prefix, under another `NAME`"},
+			&cli.BoolFlag{Name: flagYes, Usage: "with --prefix and --as: do not ask"},
 			&cli.StringFlag{Name: flagPrefix, Usage: "only agents of --namespace whose names start with the segments of `PREFIX`"},
 			&cli.StringFlag{Name: flagContinues, Usage: "let the clients of `CLUSTER` switch to this cluster: its id, or \"archive\" for the cluster that the archive was made of"},
 			&cli.BoolFlag{Name: flagWithoutAccess, Usage: "restore everything except tokens and rules of access"},
@@ -75,8 +80,12 @@ func (p *program) runRestore(c *cli.Context) error {
 		return usageErrorf("--%s and --%s exclude each other", flagAt, flagVersion)
 	case c.String(flagAgent) != "" && c.String(flagPrefix) != "":
 		return usageErrorf("--%s and --%s exclude each other", flagAgent, flagPrefix)
-	case c.String(flagAgent) == "" && (c.IsSet(flagVersion) || c.IsSet(flagAs)):
-		return usageErrorf("--%s and --%s need --%s", flagVersion, flagAs, flagAgent)
+	case c.String(flagAgent) == "" && c.IsSet(flagVersion):
+		return usageErrorf("--%s needs --%s", flagVersion, flagAgent)
+	case c.String(flagAgent) == "" && c.String(flagPrefix) == "" && c.IsSet(flagAs):
+		return usageErrorf("--%s needs --%s or --%s", flagAs, flagAgent, flagPrefix)
+	case c.String(flagPrefix) != "" && c.IsSet(flagAs) && c.String(flagAs) == "":
+		return usageErrorf("--%s is empty, which would restore the agents under their own names", flagAs)
 	case !some && c.Bool(flagForce):
 		return usageErrorf("--%s needs --%s, --%s or --%s", flagForce, flagAgent, flagPrefix, flagAt)
 	case some && c.IsSet(flagContinues):

@@ -93,6 +93,9 @@ func (p *program) restoreSome(c *cli.Context, a *snapshot.Archive, conn *client.
 	if err := checkRestorable(c, conn, changed); err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
+	if err := p.askRenamed(c, changed); err != nil {
+		return err
+	}
 	done := []restored{}
 	for i, e := range entries {
 		if numbers[i] == 0 {
@@ -144,7 +147,7 @@ func (p *program) chosen(c *cli.Context, a *snapshot.Archive) ([]snapshot.Entry,
 			entries = append(entries, e)
 		}
 	}
-	if n := len(deleted); n > 0 && c.IsSet(flagAt) {
+	if n := len(deleted); n > 0 && (c.IsSet(flagAt) || c.IsSet(flagAs)) {
 		names := strings.Join(deleted[:min(n, deletedNamed)], ", ")
 		if n > deletedNamed {
 			names += fmt.Sprintf(" and %d more", n-deletedNamed)
@@ -226,12 +229,9 @@ func (t target) has(v *snapshot.Version) bool { return t.head != 0 && t.sha256 =
 func findTargets(c *cli.Context, entries []snapshot.Entry, conn *client.Client) ([]target, error) {
 	targets := make([]target, len(entries))
 	for i, e := range entries {
-		id := e.ID
-		if as := c.String(flagAs); as != "" {
-			var err error
-			if id, err = hawser.NewAgentID(id.Namespace, as); err != nil {
-				return nil, err
-			}
+		id, err := renamed(c, e.ID)
+		if err != nil {
+			return nil, err
 		}
 		ctx, cancel := context.WithTimeout(c.Context, c.Duration(flagTimeout))
 		info, err := conn.Agent(id.Name).Show(ctx)
@@ -245,6 +245,37 @@ func findTargets(c *cli.Context, entries []snapshot.Entry, conn *client.Client) 
 		}
 	}
 	return targets, nil
+}
+
+// renamed returns the name that --as gives to an agent of the archive.
+func renamed(c *cli.Context, id hawser.AgentID) (hawser.AgentID, error) {
+	as := c.String(flagAs)
+	if as == "" {
+		return id, nil
+	}
+	if c.String(flagAgent) == "" {
+		prefix, err := hawser.NewPrefix(c.String(flagPrefix))
+		if err != nil {
+			return id, err
+		}
+		as = strings.TrimSuffix(as, "/") + strings.TrimPrefix(id.Name, strings.TrimSuffix(prefix, "/"))
+	}
+	return hawser.NewAgentID(id.Namespace, as)
+}
+
+// askRenamed has a person agree if a prefix under another name would change agents that exist.
+func (p *program) askRenamed(c *cli.Context, changed []target) error {
+	if c.String(flagPrefix) == "" || !c.IsSet(flagAs) || c.Bool(flagYes) || c.Bool(flagDryRun) {
+		return nil
+	}
+	existing := slices.DeleteFunc(slices.Clone(changed), func(t target) bool { return t.head == 0 })
+	if len(existing) == 0 {
+		return nil
+	}
+	for _, t := range existing[:min(len(existing), membersShown)] {
+		say(p.stderr, "   %s\n", escape(t.id.Name))
+	}
+	return p.agree(fmt.Sprintf("This will give a new head to %s that the cluster has already (--%s lists all).", plural(len(existing), "agent"), flagDryRun))
 }
 
 // restoreOne saves one version on top of what the target had.

@@ -299,3 +299,46 @@ func (v *View) Graves(before time.Time, limit int) ([]hawser.AgentID, error) {
 	}
 	return ids, nil
 }
+
+// DeletedAgents lists the agents that [Undelete] can bring back. The arguments are those of [View.Agents].
+func (v *View) DeletedAgents(namespace, prefix, after string, limit int) (agents []hawser.DeletedAgent, err error) {
+	s, err := table.Select(namespace, prefix)
+	if err != nil || namespace == "" || after != "" && !table.ValidPart(after) {
+		return nil, table.Invalid("deleted agents", "a name is not valid")
+	}
+	limit = table.Page(limit)
+	key := func(name string) []byte { return graveKey(hawser.AgentID{Namespace: namespace, Name: name}) }
+	var scratch []byte
+	err = s.Each(after, key, func(lower, upper []byte) error {
+		if len(agents) >= limit {
+			return nil
+		}
+		return v.scan(lower, upper, func(key, value []byte) (bool, error) {
+			deleted, err := parseDeleted(key, value)
+			if err != nil {
+				return false, err
+			}
+			now, _, err := table.ReadAgent(v.Snap, &scratch, deleted.ID)
+			deleted.Recreated = now.Live != 0
+			agents = append(agents, deleted)
+			return len(agents) < limit, err
+		})
+	})
+	return agents, err
+}
+
+// parseDeleted sums up a stored grave.
+func parseDeleted(key, value []byte) (hawser.DeletedAgent, error) {
+	var g grave
+	id, ok := table.SplitAgentKey(key)
+	if !ok || table.Decode(value, &g) != nil {
+		return hawser.DeletedAgent{}, table.DamagedKey("grave", id, 0)
+	}
+	deleted := hawser.DeletedAgent{ID: id}
+	for i := range g.lives {
+		deleted.Versions += g.lives[i].Versions
+		deleted.StoredSize += int64(g.lives[i].Stored)
+		deleted.DeletedAt = table.Unix(g.lives[i].Deleted)
+	}
+	return deleted, nil
+}

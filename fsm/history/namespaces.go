@@ -5,6 +5,7 @@ package history
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
@@ -14,6 +15,23 @@ import (
 // for the first, and at most limit of them (0 for hawser.DefaultPage, never more than
 // hawser.MaxPage).
 func (v *View) Namespaces(after string, limit int) ([]string, error) {
+	return v.namespaces(table.PrefixAgent, after, limit)
+}
+
+// StoringNamespaces is [View.Namespaces], but also lists a namespace that has only deleted agents that can
+// come back.
+func (v *View) StoringNamespaces(after string, limit int) ([]string, error) {
+	live, err := v.Namespaces(after, limit)
+	if err != nil {
+		return nil, err
+	}
+	deleted, err := v.namespaces(table.PrefixGrave, after, limit)
+	all := slices.Compact(slices.Sorted(slices.Values(append(live, deleted...))))
+	return all[:min(len(all), table.Page(limit))], err
+}
+
+// namespaces lists the namespaces that have a key in a family.
+func (v *View) namespaces(family byte, after string, limit int) ([]string, error) {
 	if after != "" && !table.ValidPart(after) {
 		return nil, table.Invalid("namespaces", "a name is not valid")
 	}
@@ -23,7 +41,7 @@ func (v *View) Namespaces(after string, limit int) ([]string, error) {
 	limit = table.Page(limit)
 	var namespaces []string
 	for len(namespaces) < limit {
-		next, err := v.namespaceAfter(after)
+		next, err := v.namespaceAfter(family, after)
 		if err != nil || next == "" {
 			return namespaces, err
 		}
@@ -33,12 +51,12 @@ func (v *View) Namespaces(after string, limit int) ([]string, error) {
 }
 
 // namespaceAfter returns the first namespace after another one, "" for none.
-func (v *View) namespaceAfter(after string) (string, error) {
-	lower := []byte{table.PrefixAgent}
+func (v *View) namespaceAfter(family byte, after string) (string, error) {
+	lower := []byte{family}
 	if after != "" {
-		lower = table.KeyAfter(table.AgentKey(nil, table.PrefixAgent, hawser.AgentID{Namespace: after}))
+		lower = table.KeyAfter(table.AgentKey(nil, family, hawser.AgentID{Namespace: after}))
 	}
-	it, err := v.Snap.Iter(lower, []byte{table.PrefixAgent + 1})
+	it, err := v.Snap.Iter(lower, []byte{family + 1})
 	if err != nil {
 		return "", err
 	}
@@ -50,4 +68,37 @@ func (v *View) namespaceAfter(after string) (string, error) {
 		err = table.DamagedKey("agent", id, 0)
 	}
 	return id.Namespace, errors.Join(err, it.Close())
+}
+
+// Size is what a namespace stores.
+type Size struct {
+	// Agents, Versions and Stored sum up the live agents.
+	Agents, Versions, Stored uint64
+	// Graves counts the deleted agents that can come back, and Deleted their stored bytes.
+	Graves, Deleted uint64
+}
+
+// Size sums up a namespace. It reads one record for each agent.
+func (v *View) Size(namespace string) (size Size, err error) {
+	first := table.AgentKey(nil, table.PrefixAgent, hawser.AgentID{Namespace: namespace})
+	var rec table.AgentRecord
+	err = v.scan(first, table.KeyAfter(first), func(key, value []byte) (bool, error) {
+		f := table.Decoder(value)
+		if rec.Fields(&f); f.End() != nil {
+			id, _ := table.SplitAgentKey(key)
+			return false, table.DamagedKey("agent", id, 0)
+		}
+		size.Agents, size.Versions, size.Stored = size.Agents+1, size.Versions+rec.Versions, size.Stored+rec.Stored
+		return true, nil
+	})
+	if err != nil {
+		return Size{}, err
+	}
+	first = graveKey(hawser.AgentID{Namespace: namespace})
+	err = v.scan(first, table.KeyAfter(first), func(key, value []byte) (bool, error) {
+		deleted, err := parseDeleted(key, value)
+		size.Graves, size.Deleted = size.Graves+1, size.Deleted+uint64(deleted.StoredSize)
+		return true, err
+	})
+	return size, err
 }

@@ -24,7 +24,7 @@ type Limited struct {
 	hawser.Limits
 }
 
-// Fields implements [table.Record].
+// Fields implements [table.Record]. It leaves out Saves, which a record has at its end.
 func (l *Limited) Fields(f *table.Fields) {
 	f.String(&l.Identity, &l.Namespace)
 	f.Uint(&l.Bytes, &l.Agents, &l.Versions, &l.Requests, &l.Traffic, &l.Streams)
@@ -43,6 +43,16 @@ func (l *list) Fields(f *table.Fields) {
 	for i := range table.Items(f, 8, &l.limited) {
 		l.limited[i].Fields(f)
 	}
+	if f.More(l.hasSaves()) { // of table.Level3
+		for i := range l.limited {
+			f.Uint(&l.limited[i].Saves)
+		}
+		f.Check(l.hasSaves())
+	}
+}
+
+func (l *list) hasSaves() bool {
+	return slices.ContainsFunc(l.limited, func(l Limited) bool { return l.Saves != 0 })
 }
 
 func listKey() []byte { return []byte("mlimits") }
@@ -60,6 +70,22 @@ func parseList(value []byte) ([]Limited, error) {
 
 // SetLimits sets the limits of an identity or a namespace, or removes them if all are 0.
 type SetLimits struct{ Limited }
+
+// Fields implements [table.Record].
+func (s *SetLimits) Fields(f *table.Fields) {
+	if s.Limited.Fields(f); f.More(s.Saves != 0) {
+		f.Uint(&s.Saves)
+		f.Check(s.Saves != 0)
+	}
+}
+
+// FieldLevel returns the feature level of the newest field that is set.
+func (s *SetLimits) FieldLevel() uint32 {
+	if s.Saves == 0 {
+		return 0
+	}
+	return table.Level3
+}
 
 // Note implements [trail.Noted].
 func (s *SetLimits) Note() *trail.Note {
@@ -82,6 +108,7 @@ func (s *SetLimits) text() string {
 		{s.Requests, "requests a second"},
 		{s.Traffic, "bytes a second"},
 		{s.Streams, "streams"},
+		{s.Saves, "saves a second for each agent"},
 	} {
 		if limit.n > 0 {
 			text = append(text, fmt.Sprintf("%d %s", limit.n, limit.what))

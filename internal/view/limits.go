@@ -13,6 +13,7 @@ type LimitValues struct {
 	Requests uint64 `json:"requests" doc:"calls that a node takes in a second"`
 	Traffic  uint64 `json:"traffic" doc:"bytes that a node moves in a second"`
 	Streams  uint64 `json:"streams" doc:"streams that a node keeps open"`
+	Saves    uint64 `json:"saves" doc:"saves a second of each agent"`
 }
 
 // Limited is a namespace or an identity with its limits.

@@ -8,10 +8,14 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
+// OpLimitSaves is the Op of the hawser.ErrOverloaded that refuses a save because of its agent's own limit.
+// Such a refusal says nothing about the load of the node.
+const OpLimitSaves = "limit saves of"
+
 // LimitsToProto returns l as a message.
 func LimitsToProto(l hawser.Limits) *hawserv1.LimitValues {
 	return &hawserv1.LimitValues{
-		Bytes: l.Bytes, Agents: l.Agents, Versions: l.Versions, Requests: l.Requests, Traffic: l.Traffic, Streams: l.Streams,
+		Bytes: l.Bytes, Agents: l.Agents, Versions: l.Versions, Requests: l.Requests, Traffic: l.Traffic, Streams: l.Streams, Saves: l.Saves,
 	}
 }
 
@@ -19,6 +23,6 @@ func LimitsToProto(l hawser.Limits) *hawserv1.LimitValues {
 func LimitsFromProto(m *hawserv1.LimitValues) hawser.Limits {
 	return hawser.Limits{
 		Bytes: m.GetBytes(), Agents: m.GetAgents(), Versions: m.GetVersions(),
-		Requests: m.GetRequests(), Traffic: m.GetTraffic(), Streams: m.GetStreams(),
+		Requests: m.GetRequests(), Traffic: m.GetTraffic(), Streams: m.GetStreams(), Saves: m.GetSaves(),
 	}
 }

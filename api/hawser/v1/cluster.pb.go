@@ -2116,9 +2116,11 @@ type LimitValues struct {
 	Agents   uint64 `protobuf:"varint,2,opt,name=agents,proto3" json:"agents,omitempty"`
 	Versions uint64 `protobuf:"varint,3,opt,name=versions,proto3" json:"versions,omitempty"`
 	// What one node takes in a second, and how many streams it keeps open.
-	Requests      uint64 `protobuf:"varint,4,opt,name=requests,proto3" json:"requests,omitempty"`
-	Traffic       uint64 `protobuf:"varint,5,opt,name=traffic,proto3" json:"traffic,omitempty"`
-	Streams       uint64 `protobuf:"varint,6,opt,name=streams,proto3" json:"streams,omitempty"`
+	Requests uint64 `protobuf:"varint,4,opt,name=requests,proto3" json:"requests,omitempty"`
+	Traffic  uint64 `protobuf:"varint,5,opt,name=traffic,proto3" json:"traffic,omitempty"`
+	Streams  uint64 `protobuf:"varint,6,opt,name=streams,proto3" json:"streams,omitempty"`
+	// Saves a second of each agent, in the whole cluster. It needs feature level 3.
+	Saves         uint64 `protobuf:"varint,7,opt,name=saves,proto3" json:"saves,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2191,6 +2193,13 @@ func (x *LimitValues) GetTraffic() uint64 {
 func (x *LimitValues) GetStreams() uint64 {
 	if x != nil {
 		return x.Streams
+	}
+	return 0
+}
+
+func (x *LimitValues) GetSaves() uint64 {
+	if x != nil {
+		return x.Saves
 	}
 	return 0
 }
@@ -2644,14 +2653,15 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\x05since\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x16\n" +
 	"\x06reason\x18\r \x01(\tR\x06reason\x12\x14\n" +
 	"\x05count\x18\x0e \x01(\x04R\x05count\x120\n" +
-	"\x05until\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"\xa7\x01\n" +
+	"\x05until\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"\xbd\x01\n" +
 	"\vLimitValues\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\x12\x16\n" +
 	"\x06agents\x18\x02 \x01(\x04R\x06agents\x12\x1a\n" +
 	"\bversions\x18\x03 \x01(\x04R\bversions\x12\x1a\n" +
 	"\brequests\x18\x04 \x01(\x04R\brequests\x12\x18\n" +
 	"\atraffic\x18\x05 \x01(\x04R\atraffic\x12\x18\n" +
-	"\astreams\x18\x06 \x01(\x04R\astreams\"\xbb\x01\n" +
+	"\astreams\x18\x06 \x01(\x04R\astreams\x12\x14\n" +
+	"\x05saves\x18\a \x01(\x04R\x05saves\"\xbb\x01\n" +
 	"\aLimited\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12.\n" +

@@ -809,6 +809,128 @@ func (x *ListMessagesResponse) GetBytes() uint64 {
 	return 0
 }
 
+type DropMessageRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Agent  *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	Number uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	// For the audit trail.
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Drops the message even while the agent has an owner.
+	Force         bool   `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
+	Generation    uint64 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DropMessageRequest) Reset() {
+	*x = DropMessageRequest{}
+	mi := &file_hawser_v1_message_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DropMessageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DropMessageRequest) ProtoMessage() {}
+
+func (x *DropMessageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_message_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DropMessageRequest.ProtoReflect.Descriptor instead.
+func (*DropMessageRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *DropMessageRequest) GetAgent() *Agent {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+func (x *DropMessageRequest) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *DropMessageRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *DropMessageRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *DropMessageRequest) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+type DropMessageResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DropMessageResponse) Reset() {
+	*x = DropMessageResponse{}
+	mi := &file_hawser_v1_message_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DropMessageResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DropMessageResponse) ProtoMessage() {}
+
+func (x *DropMessageResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_message_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DropMessageResponse.ProtoReflect.Descriptor instead.
+func (*DropMessageResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_message_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *DropMessageResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
 var File_hawser_v1_message_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_message_proto_rawDesc = "" +
@@ -877,14 +999,25 @@ const file_hawser_v1_message_proto_rawDesc = "" +
 	"\bmessages\x18\x02 \x03(\v2\x12.hawser.v1.MessageR\bmessages\x12&\n" +
 	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x14\n" +
-	"\x05bytes\x18\x05 \x01(\x04R\x05bytes2\xbf\x03\n" +
+	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\"\xa2\x01\n" +
+	"\x12DropMessageRequest\x12&\n" +
+	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x05 \x01(\x04R\n" +
+	"generation\"@\n" +
+	"\x13DropMessageResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header2\x8d\x04\n" +
 	"\bMessages\x12L\n" +
 	"\vOpenSession\x12\x1d.hawser.v1.OpenSessionRequest\x1a\x1e.hawser.v1.OpenSessionResponse\x12O\n" +
 	"\fCloseSession\x12\x1e.hawser.v1.CloseSessionRequest\x1a\x1f.hawser.v1.CloseSessionResponse\x12L\n" +
 	"\vEndSessions\x12\x1d.hawser.v1.EndSessionsRequest\x1a\x1e.hawser.v1.EndSessionsResponse\x127\n" +
 	"\x04Send\x12\x16.hawser.v1.SendRequest\x1a\x17.hawser.v1.SendResponse\x12<\n" +
 	"\x05Inbox\x12\x17.hawser.v1.InboxRequest\x1a\x18.hawser.v1.InboxResponse0\x01\x12O\n" +
-	"\fListMessages\x12\x1e.hawser.v1.ListMessagesRequest\x1a\x1f.hawser.v1.ListMessagesResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
+	"\fListMessages\x12\x1e.hawser.v1.ListMessagesRequest\x1a\x1f.hawser.v1.ListMessagesResponse\x12L\n" +
+	"\vDropMessage\x12\x1d.hawser.v1.DropMessageRequest\x1a\x1e.hawser.v1.DropMessageResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
 
 var (
 	file_hawser_v1_message_proto_rawDescOnce sync.Once
@@ -898,7 +1031,7 @@ func file_hawser_v1_message_proto_rawDescGZIP() []byte {
 	return file_hawser_v1_message_proto_rawDescData
 }
 
-var file_hawser_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_hawser_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_hawser_v1_message_proto_goTypes = []any{
 	(*OpenSessionRequest)(nil),    // 0: hawser.v1.OpenSessionRequest
 	(*OpenSessionResponse)(nil),   // 1: hawser.v1.OpenSessionResponse
@@ -912,47 +1045,53 @@ var file_hawser_v1_message_proto_goTypes = []any{
 	(*InboxResponse)(nil),         // 9: hawser.v1.InboxResponse
 	(*ListMessagesRequest)(nil),   // 10: hawser.v1.ListMessagesRequest
 	(*ListMessagesResponse)(nil),  // 11: hawser.v1.ListMessagesResponse
-	nil,                           // 12: hawser.v1.SendRequest.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 13: google.protobuf.Timestamp
-	(*Header)(nil),                // 14: hawser.v1.Header
-	(*Agent)(nil),                 // 15: hawser.v1.Agent
-	(*ReadOptions)(nil),           // 16: hawser.v1.ReadOptions
-	(*Message)(nil),               // 17: hawser.v1.Message
+	(*DropMessageRequest)(nil),    // 12: hawser.v1.DropMessageRequest
+	(*DropMessageResponse)(nil),   // 13: hawser.v1.DropMessageResponse
+	nil,                           // 14: hawser.v1.SendRequest.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
+	(*Header)(nil),                // 16: hawser.v1.Header
+	(*Agent)(nil),                 // 17: hawser.v1.Agent
+	(*ReadOptions)(nil),           // 18: hawser.v1.ReadOptions
+	(*Message)(nil),               // 19: hawser.v1.Message
 }
 var file_hawser_v1_message_proto_depIdxs = []int32{
-	13, // 0: hawser.v1.OpenSessionRequest.deadline:type_name -> google.protobuf.Timestamp
-	14, // 1: hawser.v1.OpenSessionResponse.header:type_name -> hawser.v1.Header
-	14, // 2: hawser.v1.CloseSessionResponse.header:type_name -> hawser.v1.Header
-	14, // 3: hawser.v1.EndSessionsResponse.header:type_name -> hawser.v1.Header
-	15, // 4: hawser.v1.SendRequest.agent:type_name -> hawser.v1.Agent
-	12, // 5: hawser.v1.SendRequest.labels:type_name -> hawser.v1.SendRequest.LabelsEntry
-	14, // 6: hawser.v1.SendResponse.header:type_name -> hawser.v1.Header
-	13, // 7: hawser.v1.SendResponse.sent_at:type_name -> google.protobuf.Timestamp
-	15, // 8: hawser.v1.InboxRequest.agent:type_name -> hawser.v1.Agent
-	16, // 9: hawser.v1.InboxRequest.read:type_name -> hawser.v1.ReadOptions
-	14, // 10: hawser.v1.InboxResponse.header:type_name -> hawser.v1.Header
-	17, // 11: hawser.v1.InboxResponse.messages:type_name -> hawser.v1.Message
-	15, // 12: hawser.v1.ListMessagesRequest.agent:type_name -> hawser.v1.Agent
-	16, // 13: hawser.v1.ListMessagesRequest.read:type_name -> hawser.v1.ReadOptions
-	14, // 14: hawser.v1.ListMessagesResponse.header:type_name -> hawser.v1.Header
-	17, // 15: hawser.v1.ListMessagesResponse.messages:type_name -> hawser.v1.Message
-	0,  // 16: hawser.v1.Messages.OpenSession:input_type -> hawser.v1.OpenSessionRequest
-	2,  // 17: hawser.v1.Messages.CloseSession:input_type -> hawser.v1.CloseSessionRequest
-	4,  // 18: hawser.v1.Messages.EndSessions:input_type -> hawser.v1.EndSessionsRequest
-	6,  // 19: hawser.v1.Messages.Send:input_type -> hawser.v1.SendRequest
-	8,  // 20: hawser.v1.Messages.Inbox:input_type -> hawser.v1.InboxRequest
-	10, // 21: hawser.v1.Messages.ListMessages:input_type -> hawser.v1.ListMessagesRequest
-	1,  // 22: hawser.v1.Messages.OpenSession:output_type -> hawser.v1.OpenSessionResponse
-	3,  // 23: hawser.v1.Messages.CloseSession:output_type -> hawser.v1.CloseSessionResponse
-	5,  // 24: hawser.v1.Messages.EndSessions:output_type -> hawser.v1.EndSessionsResponse
-	7,  // 25: hawser.v1.Messages.Send:output_type -> hawser.v1.SendResponse
-	9,  // 26: hawser.v1.Messages.Inbox:output_type -> hawser.v1.InboxResponse
-	11, // 27: hawser.v1.Messages.ListMessages:output_type -> hawser.v1.ListMessagesResponse
-	22, // [22:28] is the sub-list for method output_type
-	16, // [16:22] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	15, // 0: hawser.v1.OpenSessionRequest.deadline:type_name -> google.protobuf.Timestamp
+	16, // 1: hawser.v1.OpenSessionResponse.header:type_name -> hawser.v1.Header
+	16, // 2: hawser.v1.CloseSessionResponse.header:type_name -> hawser.v1.Header
+	16, // 3: hawser.v1.EndSessionsResponse.header:type_name -> hawser.v1.Header
+	17, // 4: hawser.v1.SendRequest.agent:type_name -> hawser.v1.Agent
+	14, // 5: hawser.v1.SendRequest.labels:type_name -> hawser.v1.SendRequest.LabelsEntry
+	16, // 6: hawser.v1.SendResponse.header:type_name -> hawser.v1.Header
+	15, // 7: hawser.v1.SendResponse.sent_at:type_name -> google.protobuf.Timestamp
+	17, // 8: hawser.v1.InboxRequest.agent:type_name -> hawser.v1.Agent
+	18, // 9: hawser.v1.InboxRequest.read:type_name -> hawser.v1.ReadOptions
+	16, // 10: hawser.v1.InboxResponse.header:type_name -> hawser.v1.Header
+	19, // 11: hawser.v1.InboxResponse.messages:type_name -> hawser.v1.Message
+	17, // 12: hawser.v1.ListMessagesRequest.agent:type_name -> hawser.v1.Agent
+	18, // 13: hawser.v1.ListMessagesRequest.read:type_name -> hawser.v1.ReadOptions
+	16, // 14: hawser.v1.ListMessagesResponse.header:type_name -> hawser.v1.Header
+	19, // 15: hawser.v1.ListMessagesResponse.messages:type_name -> hawser.v1.Message
+	17, // 16: hawser.v1.DropMessageRequest.agent:type_name -> hawser.v1.Agent
+	16, // 17: hawser.v1.DropMessageResponse.header:type_name -> hawser.v1.Header
+	0,  // 18: hawser.v1.Messages.OpenSession:input_type -> hawser.v1.OpenSessionRequest
+	2,  // 19: hawser.v1.Messages.CloseSession:input_type -> hawser.v1.CloseSessionRequest
+	4,  // 20: hawser.v1.Messages.EndSessions:input_type -> hawser.v1.EndSessionsRequest
+	6,  // 21: hawser.v1.Messages.Send:input_type -> hawser.v1.SendRequest
+	8,  // 22: hawser.v1.Messages.Inbox:input_type -> hawser.v1.InboxRequest
+	10, // 23: hawser.v1.Messages.ListMessages:input_type -> hawser.v1.ListMessagesRequest
+	12, // 24: hawser.v1.Messages.DropMessage:input_type -> hawser.v1.DropMessageRequest
+	1,  // 25: hawser.v1.Messages.OpenSession:output_type -> hawser.v1.OpenSessionResponse
+	3,  // 26: hawser.v1.Messages.CloseSession:output_type -> hawser.v1.CloseSessionResponse
+	5,  // 27: hawser.v1.Messages.EndSessions:output_type -> hawser.v1.EndSessionsResponse
+	7,  // 28: hawser.v1.Messages.Send:output_type -> hawser.v1.SendResponse
+	9,  // 29: hawser.v1.Messages.Inbox:output_type -> hawser.v1.InboxResponse
+	11, // 30: hawser.v1.Messages.ListMessages:output_type -> hawser.v1.ListMessagesResponse
+	13, // 31: hawser.v1.Messages.DropMessage:output_type -> hawser.v1.DropMessageResponse
+	25, // [25:32] is the sub-list for method output_type
+	18, // [18:25] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_message_proto_init() }
@@ -968,7 +1107,7 @@ func file_hawser_v1_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_message_proto_rawDesc), len(file_hawser_v1_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

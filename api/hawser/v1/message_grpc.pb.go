@@ -28,6 +28,7 @@ const (
 	Messages_Send_FullMethodName         = "/hawser.v1.Messages/Send"
 	Messages_Inbox_FullMethodName        = "/hawser.v1.Messages/Inbox"
 	Messages_ListMessages_FullMethodName = "/hawser.v1.Messages/ListMessages"
+	Messages_DropMessage_FullMethodName  = "/hawser.v1.Messages/DropMessage"
 )
 
 // MessagesClient is the client API for Messages service.
@@ -55,6 +56,9 @@ type MessagesClient interface {
 	// ListMessages lists the messages of an agent that are not consumed, oldest
 	// first.
 	ListMessages(ctx context.Context, in *ListMessagesRequest, opts ...grpc.CallOption) (*ListMessagesResponse, error)
+	// DropMessage removes a message from an inbox without a save. It needs feature
+	// level 3.
+	DropMessage(ctx context.Context, in *DropMessageRequest, opts ...grpc.CallOption) (*DropMessageResponse, error)
 }
 
 type messagesClient struct {
@@ -134,6 +138,16 @@ func (c *messagesClient) ListMessages(ctx context.Context, in *ListMessagesReque
 	return out, nil
 }
 
+func (c *messagesClient) DropMessage(ctx context.Context, in *DropMessageRequest, opts ...grpc.CallOption) (*DropMessageResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DropMessageResponse)
+	err := c.cc.Invoke(ctx, Messages_DropMessage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MessagesServer is the server API for Messages service.
 // All implementations must embed UnimplementedMessagesServer
 // for forward compatibility.
@@ -159,6 +173,9 @@ type MessagesServer interface {
 	// ListMessages lists the messages of an agent that are not consumed, oldest
 	// first.
 	ListMessages(context.Context, *ListMessagesRequest) (*ListMessagesResponse, error)
+	// DropMessage removes a message from an inbox without a save. It needs feature
+	// level 3.
+	DropMessage(context.Context, *DropMessageRequest) (*DropMessageResponse, error)
 	mustEmbedUnimplementedMessagesServer()
 }
 
@@ -186,6 +203,9 @@ func (UnimplementedMessagesServer) Inbox(*InboxRequest, grpc.ServerStreamingServ
 }
 func (UnimplementedMessagesServer) ListMessages(context.Context, *ListMessagesRequest) (*ListMessagesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListMessages not implemented")
+}
+func (UnimplementedMessagesServer) DropMessage(context.Context, *DropMessageRequest) (*DropMessageResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DropMessage not implemented")
 }
 func (UnimplementedMessagesServer) mustEmbedUnimplementedMessagesServer() {}
 func (UnimplementedMessagesServer) testEmbeddedByValue()                  {}
@@ -309,6 +329,24 @@ func _Messages_ListMessages_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Messages_DropMessage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DropMessageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MessagesServer).DropMessage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Messages_DropMessage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MessagesServer).DropMessage(ctx, req.(*DropMessageRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Messages_ServiceDesc is the grpc.ServiceDesc for Messages service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -335,6 +373,10 @@ var Messages_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListMessages",
 			Handler:    _Messages_ListMessages_Handler,
+		},
+		{
+			MethodName: "DropMessage",
+			Handler:    _Messages_DropMessage_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -13,6 +13,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -197,7 +198,7 @@ func (x OutcomeResponse_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use OutcomeResponse_Outcome.Descriptor instead.
 func (OutcomeResponse_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{27, 0}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{31, 0}
 }
 
 type SaveRequest struct {
@@ -1253,19 +1254,238 @@ func (x *AgentsResponse) GetNextPageToken() string {
 	return ""
 }
 
+type DeletedAgentsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in AgentsRequest.
+	Namespace     string       `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Prefix        string       `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Limit         uint32       `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	PageToken     string       `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Read          *ReadOptions `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletedAgentsRequest) Reset() {
+	*x = DeletedAgentsRequest{}
+	mi := &file_hawser_v1_state_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletedAgentsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletedAgentsRequest) ProtoMessage() {}
+
+func (x *DeletedAgentsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_state_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletedAgentsRequest.ProtoReflect.Descriptor instead.
+func (*DeletedAgentsRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *DeletedAgentsRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *DeletedAgentsRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *DeletedAgentsRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *DeletedAgentsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *DeletedAgentsRequest) GetRead() *ReadOptions {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+// DeletedAgent sums up the deleted agents of one name.
+type DeletedAgent struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Agent      *Agent                 `protobuf:"bytes,1,opt,name=agent,proto3" json:"agent,omitempty"`
+	Versions   uint64                 `protobuf:"varint,2,opt,name=versions,proto3" json:"versions,omitempty"`
+	StoredSize uint64                 `protobuf:"varint,3,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
+	// The time of the newest delete.
+	DeletedAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=deleted_at,json=deletedAt,proto3" json:"deleted_at,omitempty"`
+	// A new agent has the name.
+	Recreated     bool `protobuf:"varint,5,opt,name=recreated,proto3" json:"recreated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletedAgent) Reset() {
+	*x = DeletedAgent{}
+	mi := &file_hawser_v1_state_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletedAgent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletedAgent) ProtoMessage() {}
+
+func (x *DeletedAgent) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_state_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletedAgent.ProtoReflect.Descriptor instead.
+func (*DeletedAgent) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *DeletedAgent) GetAgent() *Agent {
+	if x != nil {
+		return x.Agent
+	}
+	return nil
+}
+
+func (x *DeletedAgent) GetVersions() uint64 {
+	if x != nil {
+		return x.Versions
+	}
+	return 0
+}
+
+func (x *DeletedAgent) GetStoredSize() uint64 {
+	if x != nil {
+		return x.StoredSize
+	}
+	return 0
+}
+
+func (x *DeletedAgent) GetDeletedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DeletedAt
+	}
+	return nil
+}
+
+func (x *DeletedAgent) GetRecreated() bool {
+	if x != nil {
+		return x.Recreated
+	}
+	return false
+}
+
+type DeletedAgentsResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Agents []*DeletedAgent        `protobuf:"bytes,2,rep,name=agents,proto3" json:"agents,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,3,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletedAgentsResponse) Reset() {
+	*x = DeletedAgentsResponse{}
+	mi := &file_hawser_v1_state_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletedAgentsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletedAgentsResponse) ProtoMessage() {}
+
+func (x *DeletedAgentsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_state_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletedAgentsResponse.ProtoReflect.Descriptor instead.
+func (*DeletedAgentsResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *DeletedAgentsResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *DeletedAgentsResponse) GetAgents() []*DeletedAgent {
+	if x != nil {
+		return x.Agents
+	}
+	return nil
+}
+
+func (x *DeletedAgentsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
 type NamespacesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most this many; 0 for 100, never more than 1,000.
-	Limit         uint32       `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	PageToken     string       `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	Read          *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
+	Limit     uint32       `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	PageToken string       `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Read      *ReadOptions `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
+	// Asks for the size of each namespace.
+	Sizes         bool `protobuf:"varint,4,opt,name=sizes,proto3" json:"sizes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NamespacesRequest) Reset() {
 	*x = NamespacesRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[13]
+	mi := &file_hawser_v1_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1497,7 @@ func (x *NamespacesRequest) String() string {
 func (*NamespacesRequest) ProtoMessage() {}
 
 func (x *NamespacesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[13]
+	mi := &file_hawser_v1_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1510,7 @@ func (x *NamespacesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespacesRequest.ProtoReflect.Descriptor instead.
 func (*NamespacesRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{13}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NamespacesRequest) GetLimit() uint32 {
@@ -1314,16 +1534,25 @@ func (x *NamespacesRequest) GetRead() *ReadOptions {
 	return nil
 }
 
+func (x *NamespacesRequest) GetSizes() bool {
+	if x != nil {
+		return x.Sizes
+	}
+	return false
+}
+
 type NamespaceInfo struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Absent unless the request asks for it and the caller may read the whole namespace.
+	Size          *NamespaceSize `protobuf:"bytes,2,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NamespaceInfo) Reset() {
 	*x = NamespaceInfo{}
-	mi := &file_hawser_v1_state_proto_msgTypes[14]
+	mi := &file_hawser_v1_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1335,7 +1564,7 @@ func (x *NamespaceInfo) String() string {
 func (*NamespaceInfo) ProtoMessage() {}
 
 func (x *NamespaceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[14]
+	mi := &file_hawser_v1_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1348,7 +1577,7 @@ func (x *NamespaceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespaceInfo.ProtoReflect.Descriptor instead.
 func (*NamespaceInfo) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{14}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NamespaceInfo) GetName() string {
@@ -1356,6 +1585,92 @@ func (x *NamespaceInfo) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *NamespaceInfo) GetSize() *NamespaceSize {
+	if x != nil {
+		return x.Size
+	}
+	return nil
+}
+
+type NamespaceSize struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Agents   uint64                 `protobuf:"varint,1,opt,name=agents,proto3" json:"agents,omitempty"`
+	Versions uint64                 `protobuf:"varint,2,opt,name=versions,proto3" json:"versions,omitempty"`
+	// Bytes stored for the versions of live agents.
+	StoredSize uint64 `protobuf:"varint,3,opt,name=stored_size,json=storedSize,proto3" json:"stored_size,omitempty"`
+	// Bytes stored for the versions of deleted agents that can come back.
+	DeletedSize uint64 `protobuf:"varint,4,opt,name=deleted_size,json=deletedSize,proto3" json:"deleted_size,omitempty"`
+	// In a cluster with more than 10,000 agents a node reuses a count for a minute.
+	CountedAt     *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=counted_at,json=countedAt,proto3" json:"counted_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamespaceSize) Reset() {
+	*x = NamespaceSize{}
+	mi := &file_hawser_v1_state_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamespaceSize) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamespaceSize) ProtoMessage() {}
+
+func (x *NamespaceSize) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_state_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamespaceSize.ProtoReflect.Descriptor instead.
+func (*NamespaceSize) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *NamespaceSize) GetAgents() uint64 {
+	if x != nil {
+		return x.Agents
+	}
+	return 0
+}
+
+func (x *NamespaceSize) GetVersions() uint64 {
+	if x != nil {
+		return x.Versions
+	}
+	return 0
+}
+
+func (x *NamespaceSize) GetStoredSize() uint64 {
+	if x != nil {
+		return x.StoredSize
+	}
+	return 0
+}
+
+func (x *NamespaceSize) GetDeletedSize() uint64 {
+	if x != nil {
+		return x.DeletedSize
+	}
+	return 0
+}
+
+func (x *NamespaceSize) GetCountedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CountedAt
+	}
+	return nil
 }
 
 type NamespacesResponse struct {
@@ -1370,7 +1685,7 @@ type NamespacesResponse struct {
 
 func (x *NamespacesResponse) Reset() {
 	*x = NamespacesResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[15]
+	mi := &file_hawser_v1_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1697,7 @@ func (x *NamespacesResponse) String() string {
 func (*NamespacesResponse) ProtoMessage() {}
 
 func (x *NamespacesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[15]
+	mi := &file_hawser_v1_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1710,7 @@ func (x *NamespacesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamespacesResponse.ProtoReflect.Descriptor instead.
 func (*NamespacesResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{15}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *NamespacesResponse) GetHeader() *Header {
@@ -1436,7 +1751,7 @@ type VersionsRequest struct {
 
 func (x *VersionsRequest) Reset() {
 	*x = VersionsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[16]
+	mi := &file_hawser_v1_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1448,7 +1763,7 @@ func (x *VersionsRequest) String() string {
 func (*VersionsRequest) ProtoMessage() {}
 
 func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[16]
+	mi := &file_hawser_v1_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1461,7 +1776,7 @@ func (x *VersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsRequest.ProtoReflect.Descriptor instead.
 func (*VersionsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{16}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *VersionsRequest) GetAgent() *Agent {
@@ -1517,7 +1832,7 @@ type VersionsResponse struct {
 
 func (x *VersionsResponse) Reset() {
 	*x = VersionsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[17]
+	mi := &file_hawser_v1_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1844,7 @@ func (x *VersionsResponse) String() string {
 func (*VersionsResponse) ProtoMessage() {}
 
 func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[17]
+	mi := &file_hawser_v1_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1857,7 @@ func (x *VersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionsResponse.ProtoReflect.Descriptor instead.
 func (*VersionsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{17}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VersionsResponse) GetHeader() *Header {
@@ -1577,7 +1892,7 @@ type HeadsRequest struct {
 
 func (x *HeadsRequest) Reset() {
 	*x = HeadsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[18]
+	mi := &file_hawser_v1_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1589,7 +1904,7 @@ func (x *HeadsRequest) String() string {
 func (*HeadsRequest) ProtoMessage() {}
 
 func (x *HeadsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[18]
+	mi := &file_hawser_v1_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1602,7 +1917,7 @@ func (x *HeadsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadsRequest.ProtoReflect.Descriptor instead.
 func (*HeadsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{18}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *HeadsRequest) GetAgents() []*Agent {
@@ -1631,7 +1946,7 @@ type HeadsResponse struct {
 
 func (x *HeadsResponse) Reset() {
 	*x = HeadsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[19]
+	mi := &file_hawser_v1_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1958,7 @@ func (x *HeadsResponse) String() string {
 func (*HeadsResponse) ProtoMessage() {}
 
 func (x *HeadsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[19]
+	mi := &file_hawser_v1_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +1971,7 @@ func (x *HeadsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadsResponse.ProtoReflect.Descriptor instead.
 func (*HeadsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{19}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *HeadsResponse) GetHeader() *Header {
@@ -1685,7 +2000,7 @@ type ShowRequest struct {
 
 func (x *ShowRequest) Reset() {
 	*x = ShowRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[20]
+	mi := &file_hawser_v1_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1697,7 +2012,7 @@ func (x *ShowRequest) String() string {
 func (*ShowRequest) ProtoMessage() {}
 
 func (x *ShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[20]
+	mi := &file_hawser_v1_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1710,7 +2025,7 @@ func (x *ShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRequest.ProtoReflect.Descriptor instead.
 func (*ShowRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{20}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ShowRequest) GetAgent() *Agent {
@@ -1745,7 +2060,7 @@ type ShowResponse struct {
 
 func (x *ShowResponse) Reset() {
 	*x = ShowResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[21]
+	mi := &file_hawser_v1_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1757,7 +2072,7 @@ func (x *ShowResponse) String() string {
 func (*ShowResponse) ProtoMessage() {}
 
 func (x *ShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[21]
+	mi := &file_hawser_v1_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1770,7 +2085,7 @@ func (x *ShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResponse.ProtoReflect.Descriptor instead.
 func (*ShowResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{21}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ShowResponse) GetHeader() *Header {
@@ -1811,7 +2126,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[22]
+	mi := &file_hawser_v1_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +2138,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[22]
+	mi := &file_hawser_v1_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +2151,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{22}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteRequest) GetAgent() *Agent {
@@ -1876,7 +2191,7 @@ type UndeleteRequest struct {
 
 func (x *UndeleteRequest) Reset() {
 	*x = UndeleteRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[23]
+	mi := &file_hawser_v1_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +2203,7 @@ func (x *UndeleteRequest) String() string {
 func (*UndeleteRequest) ProtoMessage() {}
 
 func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[23]
+	mi := &file_hawser_v1_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2216,7 @@ func (x *UndeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteRequest.ProtoReflect.Descriptor instead.
 func (*UndeleteRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{23}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UndeleteRequest) GetAgent() *Agent {
@@ -1922,7 +2237,7 @@ type UndeleteResponse struct {
 
 func (x *UndeleteResponse) Reset() {
 	*x = UndeleteResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[24]
+	mi := &file_hawser_v1_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2249,7 @@ func (x *UndeleteResponse) String() string {
 func (*UndeleteResponse) ProtoMessage() {}
 
 func (x *UndeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[24]
+	mi := &file_hawser_v1_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2262,7 @@ func (x *UndeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteResponse.ProtoReflect.Descriptor instead.
 func (*UndeleteResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{24}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UndeleteResponse) GetHeader() *Header {
@@ -1976,7 +2291,7 @@ type DeleteResponse struct {
 
 func (x *DeleteResponse) Reset() {
 	*x = DeleteResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[25]
+	mi := &file_hawser_v1_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1988,7 +2303,7 @@ func (x *DeleteResponse) String() string {
 func (*DeleteResponse) ProtoMessage() {}
 
 func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[25]
+	mi := &file_hawser_v1_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2001,7 +2316,7 @@ func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{25}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteResponse) GetHeader() *Header {
@@ -2037,7 +2352,7 @@ type OutcomeRequest struct {
 
 func (x *OutcomeRequest) Reset() {
 	*x = OutcomeRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[26]
+	mi := &file_hawser_v1_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2049,7 +2364,7 @@ func (x *OutcomeRequest) String() string {
 func (*OutcomeRequest) ProtoMessage() {}
 
 func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[26]
+	mi := &file_hawser_v1_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2062,7 +2377,7 @@ func (x *OutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeRequest.ProtoReflect.Descriptor instead.
 func (*OutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{26}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *OutcomeRequest) GetAgent() *Agent {
@@ -2105,7 +2420,7 @@ type OutcomeResponse struct {
 
 func (x *OutcomeResponse) Reset() {
 	*x = OutcomeResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[27]
+	mi := &file_hawser_v1_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2117,7 +2432,7 @@ func (x *OutcomeResponse) String() string {
 func (*OutcomeResponse) ProtoMessage() {}
 
 func (x *OutcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[27]
+	mi := &file_hawser_v1_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2130,7 +2445,7 @@ func (x *OutcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OutcomeResponse.ProtoReflect.Descriptor instead.
 func (*OutcomeResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{27}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *OutcomeResponse) GetHeader() *Header {
@@ -2179,7 +2494,7 @@ type RollbackRequest struct {
 
 func (x *RollbackRequest) Reset() {
 	*x = RollbackRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[28]
+	mi := &file_hawser_v1_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2191,7 +2506,7 @@ func (x *RollbackRequest) String() string {
 func (*RollbackRequest) ProtoMessage() {}
 
 func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[28]
+	mi := &file_hawser_v1_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2204,7 +2519,7 @@ func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{28}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RollbackRequest) GetAgent() *Agent {
@@ -2267,7 +2582,7 @@ type RollbackResponse struct {
 
 func (x *RollbackResponse) Reset() {
 	*x = RollbackResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[29]
+	mi := &file_hawser_v1_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2279,7 +2594,7 @@ func (x *RollbackResponse) String() string {
 func (*RollbackResponse) ProtoMessage() {}
 
 func (x *RollbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[29]
+	mi := &file_hawser_v1_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2292,7 +2607,7 @@ func (x *RollbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackResponse.ProtoReflect.Descriptor instead.
 func (*RollbackResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{29}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RollbackResponse) GetHeader() *Header {
@@ -2334,7 +2649,7 @@ type ForkRequest struct {
 
 func (x *ForkRequest) Reset() {
 	*x = ForkRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[30]
+	mi := &file_hawser_v1_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2346,7 +2661,7 @@ func (x *ForkRequest) String() string {
 func (*ForkRequest) ProtoMessage() {}
 
 func (x *ForkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[30]
+	mi := &file_hawser_v1_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2359,7 +2674,7 @@ func (x *ForkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkRequest.ProtoReflect.Descriptor instead.
 func (*ForkRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{30}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ForkRequest) GetAgent() *Agent {
@@ -2415,7 +2730,7 @@ type ForkResponse struct {
 
 func (x *ForkResponse) Reset() {
 	*x = ForkResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[31]
+	mi := &file_hawser_v1_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2427,7 +2742,7 @@ func (x *ForkResponse) String() string {
 func (*ForkResponse) ProtoMessage() {}
 
 func (x *ForkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[31]
+	mi := &file_hawser_v1_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2440,7 +2755,7 @@ func (x *ForkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForkResponse.ProtoReflect.Descriptor instead.
 func (*ForkResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{31}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ForkResponse) GetHeader() *Header {
@@ -2476,7 +2791,7 @@ type PinRequest struct {
 
 func (x *PinRequest) Reset() {
 	*x = PinRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[32]
+	mi := &file_hawser_v1_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2803,7 @@ func (x *PinRequest) String() string {
 func (*PinRequest) ProtoMessage() {}
 
 func (x *PinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[32]
+	mi := &file_hawser_v1_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2816,7 @@ func (x *PinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinRequest.ProtoReflect.Descriptor instead.
 func (*PinRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{32}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PinRequest) GetAgent() *Agent {
@@ -2535,7 +2850,7 @@ type PinResponse struct {
 
 func (x *PinResponse) Reset() {
 	*x = PinResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[33]
+	mi := &file_hawser_v1_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2547,7 +2862,7 @@ func (x *PinResponse) String() string {
 func (*PinResponse) ProtoMessage() {}
 
 func (x *PinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[33]
+	mi := &file_hawser_v1_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2560,7 +2875,7 @@ func (x *PinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PinResponse.ProtoReflect.Descriptor instead.
 func (*PinResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{33}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PinResponse) GetHeader() *Header {
@@ -2588,7 +2903,7 @@ type RemoveVersionsRequest struct {
 
 func (x *RemoveVersionsRequest) Reset() {
 	*x = RemoveVersionsRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[34]
+	mi := &file_hawser_v1_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2600,7 +2915,7 @@ func (x *RemoveVersionsRequest) String() string {
 func (*RemoveVersionsRequest) ProtoMessage() {}
 
 func (x *RemoveVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[34]
+	mi := &file_hawser_v1_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2613,7 +2928,7 @@ func (x *RemoveVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVersionsRequest.ProtoReflect.Descriptor instead.
 func (*RemoveVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{34}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RemoveVersionsRequest) GetAgent() *Agent {
@@ -2639,7 +2954,7 @@ type RemoveVersionsResponse struct {
 
 func (x *RemoveVersionsResponse) Reset() {
 	*x = RemoveVersionsResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[35]
+	mi := &file_hawser_v1_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2966,7 @@ func (x *RemoveVersionsResponse) String() string {
 func (*RemoveVersionsResponse) ProtoMessage() {}
 
 func (x *RemoveVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[35]
+	mi := &file_hawser_v1_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2979,7 @@ func (x *RemoveVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveVersionsResponse.ProtoReflect.Descriptor instead.
 func (*RemoveVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{35}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RemoveVersionsResponse) GetHeader() *Header {
@@ -2687,7 +3002,7 @@ type ImpactRequest struct {
 
 func (x *ImpactRequest) Reset() {
 	*x = ImpactRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[36]
+	mi := &file_hawser_v1_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2699,7 +3014,7 @@ func (x *ImpactRequest) String() string {
 func (*ImpactRequest) ProtoMessage() {}
 
 func (x *ImpactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[36]
+	mi := &file_hawser_v1_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2712,7 +3027,7 @@ func (x *ImpactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImpactRequest.ProtoReflect.Descriptor instead.
 func (*ImpactRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{36}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ImpactRequest) GetAgent() *Agent {
@@ -2756,7 +3071,7 @@ type ImpactResponse struct {
 
 func (x *ImpactResponse) Reset() {
 	*x = ImpactResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[37]
+	mi := &file_hawser_v1_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2768,7 +3083,7 @@ func (x *ImpactResponse) String() string {
 func (*ImpactResponse) ProtoMessage() {}
 
 func (x *ImpactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[37]
+	mi := &file_hawser_v1_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2781,7 +3096,7 @@ func (x *ImpactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImpactResponse.ProtoReflect.Descriptor instead.
 func (*ImpactResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{37}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ImpactResponse) GetHeader() *Header {
@@ -2819,7 +3134,7 @@ type Affected struct {
 
 func (x *Affected) Reset() {
 	*x = Affected{}
-	mi := &file_hawser_v1_state_proto_msgTypes[38]
+	mi := &file_hawser_v1_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2831,7 +3146,7 @@ func (x *Affected) String() string {
 func (*Affected) ProtoMessage() {}
 
 func (x *Affected) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[38]
+	mi := &file_hawser_v1_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2844,7 +3159,7 @@ func (x *Affected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Affected.ProtoReflect.Descriptor instead.
 func (*Affected) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{38}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Affected) GetAgent() *Agent {
@@ -2880,7 +3195,7 @@ type VerifyRequest struct {
 
 func (x *VerifyRequest) Reset() {
 	*x = VerifyRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[39]
+	mi := &file_hawser_v1_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2892,7 +3207,7 @@ func (x *VerifyRequest) String() string {
 func (*VerifyRequest) ProtoMessage() {}
 
 func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[39]
+	mi := &file_hawser_v1_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2905,7 +3220,7 @@ func (x *VerifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyRequest.ProtoReflect.Descriptor instead.
 func (*VerifyRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{39}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *VerifyRequest) GetNamespace() string {
@@ -2946,7 +3261,7 @@ type VerifyResponse struct {
 
 func (x *VerifyResponse) Reset() {
 	*x = VerifyResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[40]
+	mi := &file_hawser_v1_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3273,7 @@ func (x *VerifyResponse) String() string {
 func (*VerifyResponse) ProtoMessage() {}
 
 func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[40]
+	mi := &file_hawser_v1_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3286,7 @@ func (x *VerifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyResponse.ProtoReflect.Descriptor instead.
 func (*VerifyResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{40}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *VerifyResponse) GetHeader() *Header {
@@ -3019,7 +3334,7 @@ type BadVersion struct {
 
 func (x *BadVersion) Reset() {
 	*x = BadVersion{}
-	mi := &file_hawser_v1_state_proto_msgTypes[41]
+	mi := &file_hawser_v1_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3031,7 +3346,7 @@ func (x *BadVersion) String() string {
 func (*BadVersion) ProtoMessage() {}
 
 func (x *BadVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[41]
+	mi := &file_hawser_v1_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3044,7 +3359,7 @@ func (x *BadVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BadVersion.ProtoReflect.Descriptor instead.
 func (*BadVersion) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{41}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *BadVersion) GetNumber() uint64 {
@@ -3077,7 +3392,7 @@ type RetentionRules struct {
 
 func (x *RetentionRules) Reset() {
 	*x = RetentionRules{}
-	mi := &file_hawser_v1_state_proto_msgTypes[42]
+	mi := &file_hawser_v1_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3089,7 +3404,7 @@ func (x *RetentionRules) String() string {
 func (*RetentionRules) ProtoMessage() {}
 
 func (x *RetentionRules) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[42]
+	mi := &file_hawser_v1_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3102,7 +3417,7 @@ func (x *RetentionRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRules.ProtoReflect.Descriptor instead.
 func (*RetentionRules) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{42}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RetentionRules) GetKeepLast() uint64 {
@@ -3160,7 +3475,7 @@ type RetentionPolicy struct {
 
 func (x *RetentionPolicy) Reset() {
 	*x = RetentionPolicy{}
-	mi := &file_hawser_v1_state_proto_msgTypes[43]
+	mi := &file_hawser_v1_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3172,7 +3487,7 @@ func (x *RetentionPolicy) String() string {
 func (*RetentionPolicy) ProtoMessage() {}
 
 func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[43]
+	mi := &file_hawser_v1_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3185,7 +3500,7 @@ func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionPolicy.ProtoReflect.Descriptor instead.
 func (*RetentionPolicy) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{43}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RetentionPolicy) GetNamespace() string {
@@ -3223,7 +3538,7 @@ type SetRetentionRequest struct {
 
 func (x *SetRetentionRequest) Reset() {
 	*x = SetRetentionRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[44]
+	mi := &file_hawser_v1_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3235,7 +3550,7 @@ func (x *SetRetentionRequest) String() string {
 func (*SetRetentionRequest) ProtoMessage() {}
 
 func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[44]
+	mi := &file_hawser_v1_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3248,7 +3563,7 @@ func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{44}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SetRetentionRequest) GetNamespace() string {
@@ -3293,7 +3608,7 @@ type SetRetentionResponse struct {
 
 func (x *SetRetentionResponse) Reset() {
 	*x = SetRetentionResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[45]
+	mi := &file_hawser_v1_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3305,7 +3620,7 @@ func (x *SetRetentionResponse) String() string {
 func (*SetRetentionResponse) ProtoMessage() {}
 
 func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[45]
+	mi := &file_hawser_v1_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3318,7 +3633,7 @@ func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{45}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetRetentionResponse) GetHeader() *Header {
@@ -3361,7 +3676,7 @@ type RetentionRequest struct {
 
 func (x *RetentionRequest) Reset() {
 	*x = RetentionRequest{}
-	mi := &file_hawser_v1_state_proto_msgTypes[46]
+	mi := &file_hawser_v1_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3373,7 +3688,7 @@ func (x *RetentionRequest) String() string {
 func (*RetentionRequest) ProtoMessage() {}
 
 func (x *RetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[46]
+	mi := &file_hawser_v1_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3386,7 +3701,7 @@ func (x *RetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRequest.ProtoReflect.Descriptor instead.
 func (*RetentionRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{46}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RetentionRequest) GetNamespace() string {
@@ -3425,7 +3740,7 @@ type RetentionResponse struct {
 
 func (x *RetentionResponse) Reset() {
 	*x = RetentionResponse{}
-	mi := &file_hawser_v1_state_proto_msgTypes[47]
+	mi := &file_hawser_v1_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3437,7 +3752,7 @@ func (x *RetentionResponse) String() string {
 func (*RetentionResponse) ProtoMessage() {}
 
 func (x *RetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_state_proto_msgTypes[47]
+	mi := &file_hawser_v1_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3450,7 +3765,7 @@ func (x *RetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionResponse.ProtoReflect.Descriptor instead.
 func (*RetentionResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_state_proto_rawDescGZIP(), []int{47}
+	return file_hawser_v1_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RetentionResponse) GetHeader() *Header {
@@ -3485,7 +3800,7 @@ var File_hawser_v1_state_proto protoreflect.FileDescriptor
 
 const file_hawser_v1_state_proto_rawDesc = "" +
 	"\n" +
-	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x15hawser/v1/types.proto\"\xed\x05\n" +
+	"\x15hawser/v1/state.proto\x12\thawser.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x15hawser/v1/types.proto\"\xed\x05\n" +
 	"\vSaveRequest\x12&\n" +
 	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12.\n" +
 	"\arequest\x18\x02 \x01(\v2\x14.hawser.v1.RequestIDR\arequest\x12,\n" +
@@ -3574,14 +3889,43 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x0eAgentsResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12,\n" +
 	"\x06agents\x18\x02 \x03(\v2\x14.hawser.v1.AgentInfoR\x06agents\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"t\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xad\x01\n" +
+	"\x14DeletedAgentsRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\x12*\n" +
+	"\x04read\x18\x05 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"\xcc\x01\n" +
+	"\fDeletedAgent\x12&\n" +
+	"\x05agent\x18\x01 \x01(\v2\x10.hawser.v1.AgentR\x05agent\x12\x1a\n" +
+	"\bversions\x18\x02 \x01(\x04R\bversions\x12\x1f\n" +
+	"\vstored_size\x18\x03 \x01(\x04R\n" +
+	"storedSize\x129\n" +
+	"\n" +
+	"deleted_at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tdeletedAt\x12\x1c\n" +
+	"\trecreated\x18\x05 \x01(\bR\trecreated\"\x9b\x01\n" +
+	"\x15DeletedAgentsResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12/\n" +
+	"\x06agents\x18\x02 \x03(\v2\x17.hawser.v1.DeletedAgentR\x06agents\x12&\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x8a\x01\n" +
 	"\x11NamespacesRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\x12*\n" +
-	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\"#\n" +
+	"\x04read\x18\x03 \x01(\v2\x16.hawser.v1.ReadOptionsR\x04read\x12\x14\n" +
+	"\x05sizes\x18\x04 \x01(\bR\x05sizes\"Q\n" +
 	"\rNamespaceInfo\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xa1\x01\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
+	"\x04size\x18\x02 \x01(\v2\x18.hawser.v1.NamespaceSizeR\x04size\"\xc2\x01\n" +
+	"\rNamespaceSize\x12\x16\n" +
+	"\x06agents\x18\x01 \x01(\x04R\x06agents\x12\x1a\n" +
+	"\bversions\x18\x02 \x01(\x04R\bversions\x12\x1f\n" +
+	"\vstored_size\x18\x03 \x01(\x04R\n" +
+	"storedSize\x12!\n" +
+	"\fdeleted_size\x18\x04 \x01(\x04R\vdeletedSize\x129\n" +
+	"\n" +
+	"counted_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tcountedAt\"\xa1\x01\n" +
 	"\x12NamespacesResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x128\n" +
 	"\n" +
@@ -3756,8 +4100,7 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x15REQUEST_KIND_ROLLBACK\x10\x03\x12\x15\n" +
 	"\x11REQUEST_KIND_FORK\x10\x04\x12\x1c\n" +
 	"\x18REQUEST_KIND_TRANSACTION\x10\x05\x12\x1d\n" +
-	"\x19REQUEST_KIND_CUT_ROLLBACK\x10\x06\"\x04\b\a\x10\x142\xb9\n" +
-	"\n" +
+	"\x19REQUEST_KIND_CUT_ROLLBACK\x10\x06\"\x04\b\a\x10\x142\x8d\v\n" +
 	"\x05State\x127\n" +
 	"\x04Save\x12\x16.hawser.v1.SaveRequest\x1a\x17.hawser.v1.SaveResponse\x12C\n" +
 	"\tSaveParts\x12\x1b.hawser.v1.SavePartsRequest\x1a\x17.hawser.v1.SaveResponse(\x01\x12@\n" +
@@ -3770,7 +4113,8 @@ const file_hawser_v1_state_proto_rawDesc = "" +
 	"\x05Heads\x12\x17.hawser.v1.HeadsRequest\x1a\x18.hawser.v1.HeadsResponse\x127\n" +
 	"\x04Show\x12\x16.hawser.v1.ShowRequest\x1a\x17.hawser.v1.ShowResponse\x12=\n" +
 	"\x06Delete\x12\x18.hawser.v1.DeleteRequest\x1a\x19.hawser.v1.DeleteResponse\x12C\n" +
-	"\bUndelete\x12\x1a.hawser.v1.UndeleteRequest\x1a\x1b.hawser.v1.UndeleteResponse\x12@\n" +
+	"\bUndelete\x12\x1a.hawser.v1.UndeleteRequest\x1a\x1b.hawser.v1.UndeleteResponse\x12R\n" +
+	"\rDeletedAgents\x12\x1f.hawser.v1.DeletedAgentsRequest\x1a .hawser.v1.DeletedAgentsResponse\x12@\n" +
 	"\aOutcome\x12\x19.hawser.v1.OutcomeRequest\x1a\x1a.hawser.v1.OutcomeResponse\x12C\n" +
 	"\bRollback\x12\x1a.hawser.v1.RollbackRequest\x1a\x1b.hawser.v1.RollbackResponse\x127\n" +
 	"\x04Fork\x12\x16.hawser.v1.ForkRequest\x1a\x17.hawser.v1.ForkResponse\x124\n" +
@@ -3794,7 +4138,7 @@ func file_hawser_v1_state_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_state_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_hawser_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_hawser_v1_state_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_hawser_v1_state_proto_goTypes = []any{
 	(Consistency)(0),               // 0: hawser.v1.Consistency
 	(RequestKind)(0),               // 1: hawser.v1.RequestKind
@@ -3812,198 +4156,212 @@ var file_hawser_v1_state_proto_goTypes = []any{
 	(*RestoreResponse)(nil),        // 13: hawser.v1.RestoreResponse
 	(*AgentsRequest)(nil),          // 14: hawser.v1.AgentsRequest
 	(*AgentsResponse)(nil),         // 15: hawser.v1.AgentsResponse
-	(*NamespacesRequest)(nil),      // 16: hawser.v1.NamespacesRequest
-	(*NamespaceInfo)(nil),          // 17: hawser.v1.NamespaceInfo
-	(*NamespacesResponse)(nil),     // 18: hawser.v1.NamespacesResponse
-	(*VersionsRequest)(nil),        // 19: hawser.v1.VersionsRequest
-	(*VersionsResponse)(nil),       // 20: hawser.v1.VersionsResponse
-	(*HeadsRequest)(nil),           // 21: hawser.v1.HeadsRequest
-	(*HeadsResponse)(nil),          // 22: hawser.v1.HeadsResponse
-	(*ShowRequest)(nil),            // 23: hawser.v1.ShowRequest
-	(*ShowResponse)(nil),           // 24: hawser.v1.ShowResponse
-	(*DeleteRequest)(nil),          // 25: hawser.v1.DeleteRequest
-	(*UndeleteRequest)(nil),        // 26: hawser.v1.UndeleteRequest
-	(*UndeleteResponse)(nil),       // 27: hawser.v1.UndeleteResponse
-	(*DeleteResponse)(nil),         // 28: hawser.v1.DeleteResponse
-	(*OutcomeRequest)(nil),         // 29: hawser.v1.OutcomeRequest
-	(*OutcomeResponse)(nil),        // 30: hawser.v1.OutcomeResponse
-	(*RollbackRequest)(nil),        // 31: hawser.v1.RollbackRequest
-	(*RollbackResponse)(nil),       // 32: hawser.v1.RollbackResponse
-	(*ForkRequest)(nil),            // 33: hawser.v1.ForkRequest
-	(*ForkResponse)(nil),           // 34: hawser.v1.ForkResponse
-	(*PinRequest)(nil),             // 35: hawser.v1.PinRequest
-	(*PinResponse)(nil),            // 36: hawser.v1.PinResponse
-	(*RemoveVersionsRequest)(nil),  // 37: hawser.v1.RemoveVersionsRequest
-	(*RemoveVersionsResponse)(nil), // 38: hawser.v1.RemoveVersionsResponse
-	(*ImpactRequest)(nil),          // 39: hawser.v1.ImpactRequest
-	(*ImpactResponse)(nil),         // 40: hawser.v1.ImpactResponse
-	(*Affected)(nil),               // 41: hawser.v1.Affected
-	(*VerifyRequest)(nil),          // 42: hawser.v1.VerifyRequest
-	(*VerifyResponse)(nil),         // 43: hawser.v1.VerifyResponse
-	(*BadVersion)(nil),             // 44: hawser.v1.BadVersion
-	(*RetentionRules)(nil),         // 45: hawser.v1.RetentionRules
-	(*RetentionPolicy)(nil),        // 46: hawser.v1.RetentionPolicy
-	(*SetRetentionRequest)(nil),    // 47: hawser.v1.SetRetentionRequest
-	(*SetRetentionResponse)(nil),   // 48: hawser.v1.SetRetentionResponse
-	(*RetentionRequest)(nil),       // 49: hawser.v1.RetentionRequest
-	(*RetentionResponse)(nil),      // 50: hawser.v1.RetentionResponse
-	nil,                            // 51: hawser.v1.SaveRequest.LabelsEntry
-	nil,                            // 52: hawser.v1.Emission.LabelsEntry
-	nil,                            // 53: hawser.v1.VersionsRequest.LabelsEntry
-	(*Agent)(nil),                  // 54: hawser.v1.Agent
-	(*RequestID)(nil),              // 55: hawser.v1.RequestID
-	(*Payload)(nil),                // 56: hawser.v1.Payload
-	(*VersionRef)(nil),             // 57: hawser.v1.VersionRef
-	(*EffectEnd)(nil),              // 58: hawser.v1.EffectEnd
-	(*Header)(nil),                 // 59: hawser.v1.Header
-	(*Version)(nil),                // 60: hawser.v1.Version
-	(*Chain)(nil),                  // 61: hawser.v1.Chain
-	(*Base)(nil),                   // 62: hawser.v1.Base
-	(*Message)(nil),                // 63: hawser.v1.Message
-	(*Effect)(nil),                 // 64: hawser.v1.Effect
-	(*AgentInfo)(nil),              // 65: hawser.v1.AgentInfo
-	(*durationpb.Duration)(nil),    // 66: google.protobuf.Duration
+	(*DeletedAgentsRequest)(nil),   // 16: hawser.v1.DeletedAgentsRequest
+	(*DeletedAgent)(nil),           // 17: hawser.v1.DeletedAgent
+	(*DeletedAgentsResponse)(nil),  // 18: hawser.v1.DeletedAgentsResponse
+	(*NamespacesRequest)(nil),      // 19: hawser.v1.NamespacesRequest
+	(*NamespaceInfo)(nil),          // 20: hawser.v1.NamespaceInfo
+	(*NamespaceSize)(nil),          // 21: hawser.v1.NamespaceSize
+	(*NamespacesResponse)(nil),     // 22: hawser.v1.NamespacesResponse
+	(*VersionsRequest)(nil),        // 23: hawser.v1.VersionsRequest
+	(*VersionsResponse)(nil),       // 24: hawser.v1.VersionsResponse
+	(*HeadsRequest)(nil),           // 25: hawser.v1.HeadsRequest
+	(*HeadsResponse)(nil),          // 26: hawser.v1.HeadsResponse
+	(*ShowRequest)(nil),            // 27: hawser.v1.ShowRequest
+	(*ShowResponse)(nil),           // 28: hawser.v1.ShowResponse
+	(*DeleteRequest)(nil),          // 29: hawser.v1.DeleteRequest
+	(*UndeleteRequest)(nil),        // 30: hawser.v1.UndeleteRequest
+	(*UndeleteResponse)(nil),       // 31: hawser.v1.UndeleteResponse
+	(*DeleteResponse)(nil),         // 32: hawser.v1.DeleteResponse
+	(*OutcomeRequest)(nil),         // 33: hawser.v1.OutcomeRequest
+	(*OutcomeResponse)(nil),        // 34: hawser.v1.OutcomeResponse
+	(*RollbackRequest)(nil),        // 35: hawser.v1.RollbackRequest
+	(*RollbackResponse)(nil),       // 36: hawser.v1.RollbackResponse
+	(*ForkRequest)(nil),            // 37: hawser.v1.ForkRequest
+	(*ForkResponse)(nil),           // 38: hawser.v1.ForkResponse
+	(*PinRequest)(nil),             // 39: hawser.v1.PinRequest
+	(*PinResponse)(nil),            // 40: hawser.v1.PinResponse
+	(*RemoveVersionsRequest)(nil),  // 41: hawser.v1.RemoveVersionsRequest
+	(*RemoveVersionsResponse)(nil), // 42: hawser.v1.RemoveVersionsResponse
+	(*ImpactRequest)(nil),          // 43: hawser.v1.ImpactRequest
+	(*ImpactResponse)(nil),         // 44: hawser.v1.ImpactResponse
+	(*Affected)(nil),               // 45: hawser.v1.Affected
+	(*VerifyRequest)(nil),          // 46: hawser.v1.VerifyRequest
+	(*VerifyResponse)(nil),         // 47: hawser.v1.VerifyResponse
+	(*BadVersion)(nil),             // 48: hawser.v1.BadVersion
+	(*RetentionRules)(nil),         // 49: hawser.v1.RetentionRules
+	(*RetentionPolicy)(nil),        // 50: hawser.v1.RetentionPolicy
+	(*SetRetentionRequest)(nil),    // 51: hawser.v1.SetRetentionRequest
+	(*SetRetentionResponse)(nil),   // 52: hawser.v1.SetRetentionResponse
+	(*RetentionRequest)(nil),       // 53: hawser.v1.RetentionRequest
+	(*RetentionResponse)(nil),      // 54: hawser.v1.RetentionResponse
+	nil,                            // 55: hawser.v1.SaveRequest.LabelsEntry
+	nil,                            // 56: hawser.v1.Emission.LabelsEntry
+	nil,                            // 57: hawser.v1.VersionsRequest.LabelsEntry
+	(*Agent)(nil),                  // 58: hawser.v1.Agent
+	(*RequestID)(nil),              // 59: hawser.v1.RequestID
+	(*Payload)(nil),                // 60: hawser.v1.Payload
+	(*VersionRef)(nil),             // 61: hawser.v1.VersionRef
+	(*EffectEnd)(nil),              // 62: hawser.v1.EffectEnd
+	(*Header)(nil),                 // 63: hawser.v1.Header
+	(*Version)(nil),                // 64: hawser.v1.Version
+	(*Chain)(nil),                  // 65: hawser.v1.Chain
+	(*Base)(nil),                   // 66: hawser.v1.Base
+	(*Message)(nil),                // 67: hawser.v1.Message
+	(*Effect)(nil),                 // 68: hawser.v1.Effect
+	(*AgentInfo)(nil),              // 69: hawser.v1.AgentInfo
+	(*timestamppb.Timestamp)(nil),  // 70: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 71: google.protobuf.Duration
 }
 var file_hawser_v1_state_proto_depIdxs = []int32{
-	54,  // 0: hawser.v1.SaveRequest.agent:type_name -> hawser.v1.Agent
-	55,  // 1: hawser.v1.SaveRequest.request:type_name -> hawser.v1.RequestID
-	56,  // 2: hawser.v1.SaveRequest.payload:type_name -> hawser.v1.Payload
-	51,  // 3: hawser.v1.SaveRequest.labels:type_name -> hawser.v1.SaveRequest.LabelsEntry
-	57,  // 4: hawser.v1.SaveRequest.derived_from:type_name -> hawser.v1.VersionRef
+	58,  // 0: hawser.v1.SaveRequest.agent:type_name -> hawser.v1.Agent
+	59,  // 1: hawser.v1.SaveRequest.request:type_name -> hawser.v1.RequestID
+	60,  // 2: hawser.v1.SaveRequest.payload:type_name -> hawser.v1.Payload
+	55,  // 3: hawser.v1.SaveRequest.labels:type_name -> hawser.v1.SaveRequest.LabelsEntry
+	61,  // 4: hawser.v1.SaveRequest.derived_from:type_name -> hawser.v1.VersionRef
 	5,   // 5: hawser.v1.SaveRequest.vote:type_name -> hawser.v1.StagedVote
 	4,   // 6: hawser.v1.SaveRequest.emit:type_name -> hawser.v1.Emission
-	58,  // 7: hawser.v1.SaveRequest.effects:type_name -> hawser.v1.EffectEnd
-	54,  // 8: hawser.v1.Emission.agent:type_name -> hawser.v1.Agent
-	52,  // 9: hawser.v1.Emission.labels:type_name -> hawser.v1.Emission.LabelsEntry
+	62,  // 7: hawser.v1.SaveRequest.effects:type_name -> hawser.v1.EffectEnd
+	58,  // 8: hawser.v1.Emission.agent:type_name -> hawser.v1.Agent
+	56,  // 9: hawser.v1.Emission.labels:type_name -> hawser.v1.Emission.LabelsEntry
 	3,   // 10: hawser.v1.SavePartsRequest.save:type_name -> hawser.v1.SaveRequest
 	7,   // 11: hawser.v1.SavePartsRequest.end:type_name -> hawser.v1.PartsEnd
-	59,  // 12: hawser.v1.SaveResponse.header:type_name -> hawser.v1.Header
-	60,  // 13: hawser.v1.SaveResponse.version:type_name -> hawser.v1.Version
-	61,  // 14: hawser.v1.SaveResponse.chain:type_name -> hawser.v1.Chain
+	63,  // 12: hawser.v1.SaveResponse.header:type_name -> hawser.v1.Header
+	64,  // 13: hawser.v1.SaveResponse.version:type_name -> hawser.v1.Version
+	65,  // 14: hawser.v1.SaveResponse.chain:type_name -> hawser.v1.Chain
 	3,   // 15: hawser.v1.SaveAllRequest.saves:type_name -> hawser.v1.SaveRequest
-	59,  // 16: hawser.v1.SaveAllResponse.header:type_name -> hawser.v1.Header
+	63,  // 16: hawser.v1.SaveAllResponse.header:type_name -> hawser.v1.Header
 	8,   // 17: hawser.v1.SaveAllResponse.saves:type_name -> hawser.v1.SaveResponse
 	0,   // 18: hawser.v1.ReadOptions.consistency:type_name -> hawser.v1.Consistency
-	54,  // 19: hawser.v1.RestoreRequest.agent:type_name -> hawser.v1.Agent
+	58,  // 19: hawser.v1.RestoreRequest.agent:type_name -> hawser.v1.Agent
 	11,  // 20: hawser.v1.RestoreRequest.read:type_name -> hawser.v1.ReadOptions
-	62,  // 21: hawser.v1.RestoreRequest.base:type_name -> hawser.v1.Base
-	59,  // 22: hawser.v1.RestoreResponse.header:type_name -> hawser.v1.Header
-	60,  // 23: hawser.v1.RestoreResponse.version:type_name -> hawser.v1.Version
-	56,  // 24: hawser.v1.RestoreResponse.keyframe:type_name -> hawser.v1.Payload
-	56,  // 25: hawser.v1.RestoreResponse.deltas:type_name -> hawser.v1.Payload
-	61,  // 26: hawser.v1.RestoreResponse.chain:type_name -> hawser.v1.Chain
-	63,  // 27: hawser.v1.RestoreResponse.messages:type_name -> hawser.v1.Message
-	64,  // 28: hawser.v1.RestoreResponse.effects:type_name -> hawser.v1.Effect
+	66,  // 21: hawser.v1.RestoreRequest.base:type_name -> hawser.v1.Base
+	63,  // 22: hawser.v1.RestoreResponse.header:type_name -> hawser.v1.Header
+	64,  // 23: hawser.v1.RestoreResponse.version:type_name -> hawser.v1.Version
+	60,  // 24: hawser.v1.RestoreResponse.keyframe:type_name -> hawser.v1.Payload
+	60,  // 25: hawser.v1.RestoreResponse.deltas:type_name -> hawser.v1.Payload
+	65,  // 26: hawser.v1.RestoreResponse.chain:type_name -> hawser.v1.Chain
+	67,  // 27: hawser.v1.RestoreResponse.messages:type_name -> hawser.v1.Message
+	68,  // 28: hawser.v1.RestoreResponse.effects:type_name -> hawser.v1.Effect
 	11,  // 29: hawser.v1.AgentsRequest.read:type_name -> hawser.v1.ReadOptions
-	59,  // 30: hawser.v1.AgentsResponse.header:type_name -> hawser.v1.Header
-	65,  // 31: hawser.v1.AgentsResponse.agents:type_name -> hawser.v1.AgentInfo
-	11,  // 32: hawser.v1.NamespacesRequest.read:type_name -> hawser.v1.ReadOptions
-	59,  // 33: hawser.v1.NamespacesResponse.header:type_name -> hawser.v1.Header
-	17,  // 34: hawser.v1.NamespacesResponse.namespaces:type_name -> hawser.v1.NamespaceInfo
-	54,  // 35: hawser.v1.VersionsRequest.agent:type_name -> hawser.v1.Agent
-	11,  // 36: hawser.v1.VersionsRequest.read:type_name -> hawser.v1.ReadOptions
-	53,  // 37: hawser.v1.VersionsRequest.labels:type_name -> hawser.v1.VersionsRequest.LabelsEntry
-	59,  // 38: hawser.v1.VersionsResponse.header:type_name -> hawser.v1.Header
-	60,  // 39: hawser.v1.VersionsResponse.versions:type_name -> hawser.v1.Version
-	54,  // 40: hawser.v1.HeadsRequest.agents:type_name -> hawser.v1.Agent
-	11,  // 41: hawser.v1.HeadsRequest.read:type_name -> hawser.v1.ReadOptions
-	59,  // 42: hawser.v1.HeadsResponse.header:type_name -> hawser.v1.Header
-	54,  // 43: hawser.v1.ShowRequest.agent:type_name -> hawser.v1.Agent
-	11,  // 44: hawser.v1.ShowRequest.read:type_name -> hawser.v1.ReadOptions
-	59,  // 45: hawser.v1.ShowResponse.header:type_name -> hawser.v1.Header
-	65,  // 46: hawser.v1.ShowResponse.agent:type_name -> hawser.v1.AgentInfo
-	60,  // 47: hawser.v1.ShowResponse.version:type_name -> hawser.v1.Version
-	54,  // 48: hawser.v1.DeleteRequest.agent:type_name -> hawser.v1.Agent
-	55,  // 49: hawser.v1.DeleteRequest.request:type_name -> hawser.v1.RequestID
-	54,  // 50: hawser.v1.UndeleteRequest.agent:type_name -> hawser.v1.Agent
-	59,  // 51: hawser.v1.UndeleteResponse.header:type_name -> hawser.v1.Header
-	60,  // 52: hawser.v1.UndeleteResponse.version:type_name -> hawser.v1.Version
-	59,  // 53: hawser.v1.DeleteResponse.header:type_name -> hawser.v1.Header
-	54,  // 54: hawser.v1.OutcomeRequest.agent:type_name -> hawser.v1.Agent
-	55,  // 55: hawser.v1.OutcomeRequest.request:type_name -> hawser.v1.RequestID
-	1,   // 56: hawser.v1.OutcomeRequest.kind:type_name -> hawser.v1.RequestKind
-	59,  // 57: hawser.v1.OutcomeResponse.header:type_name -> hawser.v1.Header
-	2,   // 58: hawser.v1.OutcomeResponse.outcome:type_name -> hawser.v1.OutcomeResponse.Outcome
-	60,  // 59: hawser.v1.OutcomeResponse.version:type_name -> hawser.v1.Version
-	54,  // 60: hawser.v1.RollbackRequest.agent:type_name -> hawser.v1.Agent
-	55,  // 61: hawser.v1.RollbackRequest.request:type_name -> hawser.v1.RequestID
-	59,  // 62: hawser.v1.RollbackResponse.header:type_name -> hawser.v1.Header
-	60,  // 63: hawser.v1.RollbackResponse.version:type_name -> hawser.v1.Version
-	54,  // 64: hawser.v1.ForkRequest.agent:type_name -> hawser.v1.Agent
-	55,  // 65: hawser.v1.ForkRequest.request:type_name -> hawser.v1.RequestID
-	54,  // 66: hawser.v1.ForkRequest.source:type_name -> hawser.v1.Agent
-	59,  // 67: hawser.v1.ForkResponse.header:type_name -> hawser.v1.Header
-	60,  // 68: hawser.v1.ForkResponse.version:type_name -> hawser.v1.Version
-	54,  // 69: hawser.v1.PinRequest.agent:type_name -> hawser.v1.Agent
-	59,  // 70: hawser.v1.PinResponse.header:type_name -> hawser.v1.Header
-	60,  // 71: hawser.v1.PinResponse.version:type_name -> hawser.v1.Version
-	54,  // 72: hawser.v1.RemoveVersionsRequest.agent:type_name -> hawser.v1.Agent
-	59,  // 73: hawser.v1.RemoveVersionsResponse.header:type_name -> hawser.v1.Header
-	54,  // 74: hawser.v1.ImpactRequest.agent:type_name -> hawser.v1.Agent
-	11,  // 75: hawser.v1.ImpactRequest.read:type_name -> hawser.v1.ReadOptions
-	59,  // 76: hawser.v1.ImpactResponse.header:type_name -> hawser.v1.Header
-	41,  // 77: hawser.v1.ImpactResponse.affected:type_name -> hawser.v1.Affected
-	54,  // 78: hawser.v1.Affected.agent:type_name -> hawser.v1.Agent
-	57,  // 79: hawser.v1.Affected.via:type_name -> hawser.v1.VersionRef
-	11,  // 80: hawser.v1.VerifyRequest.read:type_name -> hawser.v1.ReadOptions
-	59,  // 81: hawser.v1.VerifyResponse.header:type_name -> hawser.v1.Header
-	54,  // 82: hawser.v1.VerifyResponse.agent:type_name -> hawser.v1.Agent
-	44,  // 83: hawser.v1.VerifyResponse.bad:type_name -> hawser.v1.BadVersion
-	66,  // 84: hawser.v1.RetentionRules.keep_within:type_name -> google.protobuf.Duration
-	66,  // 85: hawser.v1.RetentionRules.expire_after:type_name -> google.protobuf.Duration
-	45,  // 86: hawser.v1.RetentionPolicy.rules:type_name -> hawser.v1.RetentionRules
-	45,  // 87: hawser.v1.SetRetentionRequest.rules:type_name -> hawser.v1.RetentionRules
-	59,  // 88: hawser.v1.SetRetentionResponse.header:type_name -> hawser.v1.Header
-	11,  // 89: hawser.v1.RetentionRequest.read:type_name -> hawser.v1.ReadOptions
-	59,  // 90: hawser.v1.RetentionResponse.header:type_name -> hawser.v1.Header
-	46,  // 91: hawser.v1.RetentionResponse.policies:type_name -> hawser.v1.RetentionPolicy
-	45,  // 92: hawser.v1.RetentionResponse.rules:type_name -> hawser.v1.RetentionRules
-	46,  // 93: hawser.v1.RetentionResponse.source:type_name -> hawser.v1.RetentionPolicy
-	3,   // 94: hawser.v1.State.Save:input_type -> hawser.v1.SaveRequest
-	6,   // 95: hawser.v1.State.SaveParts:input_type -> hawser.v1.SavePartsRequest
-	9,   // 96: hawser.v1.State.SaveAll:input_type -> hawser.v1.SaveAllRequest
-	12,  // 97: hawser.v1.State.Restore:input_type -> hawser.v1.RestoreRequest
-	14,  // 98: hawser.v1.State.Agents:input_type -> hawser.v1.AgentsRequest
-	16,  // 99: hawser.v1.State.Namespaces:input_type -> hawser.v1.NamespacesRequest
-	19,  // 100: hawser.v1.State.Versions:input_type -> hawser.v1.VersionsRequest
-	21,  // 101: hawser.v1.State.Heads:input_type -> hawser.v1.HeadsRequest
-	23,  // 102: hawser.v1.State.Show:input_type -> hawser.v1.ShowRequest
-	25,  // 103: hawser.v1.State.Delete:input_type -> hawser.v1.DeleteRequest
-	26,  // 104: hawser.v1.State.Undelete:input_type -> hawser.v1.UndeleteRequest
-	29,  // 105: hawser.v1.State.Outcome:input_type -> hawser.v1.OutcomeRequest
-	31,  // 106: hawser.v1.State.Rollback:input_type -> hawser.v1.RollbackRequest
-	33,  // 107: hawser.v1.State.Fork:input_type -> hawser.v1.ForkRequest
-	35,  // 108: hawser.v1.State.Pin:input_type -> hawser.v1.PinRequest
-	37,  // 109: hawser.v1.State.RemoveVersions:input_type -> hawser.v1.RemoveVersionsRequest
-	39,  // 110: hawser.v1.State.Impact:input_type -> hawser.v1.ImpactRequest
-	42,  // 111: hawser.v1.State.Verify:input_type -> hawser.v1.VerifyRequest
-	47,  // 112: hawser.v1.State.SetRetention:input_type -> hawser.v1.SetRetentionRequest
-	49,  // 113: hawser.v1.State.Retention:input_type -> hawser.v1.RetentionRequest
-	8,   // 114: hawser.v1.State.Save:output_type -> hawser.v1.SaveResponse
-	8,   // 115: hawser.v1.State.SaveParts:output_type -> hawser.v1.SaveResponse
-	10,  // 116: hawser.v1.State.SaveAll:output_type -> hawser.v1.SaveAllResponse
-	13,  // 117: hawser.v1.State.Restore:output_type -> hawser.v1.RestoreResponse
-	15,  // 118: hawser.v1.State.Agents:output_type -> hawser.v1.AgentsResponse
-	18,  // 119: hawser.v1.State.Namespaces:output_type -> hawser.v1.NamespacesResponse
-	20,  // 120: hawser.v1.State.Versions:output_type -> hawser.v1.VersionsResponse
-	22,  // 121: hawser.v1.State.Heads:output_type -> hawser.v1.HeadsResponse
-	24,  // 122: hawser.v1.State.Show:output_type -> hawser.v1.ShowResponse
-	28,  // 123: hawser.v1.State.Delete:output_type -> hawser.v1.DeleteResponse
-	27,  // 124: hawser.v1.State.Undelete:output_type -> hawser.v1.UndeleteResponse
-	30,  // 125: hawser.v1.State.Outcome:output_type -> hawser.v1.OutcomeResponse
-	32,  // 126: hawser.v1.State.Rollback:output_type -> hawser.v1.RollbackResponse
-	34,  // 127: hawser.v1.State.Fork:output_type -> hawser.v1.ForkResponse
-	36,  // 128: hawser.v1.State.Pin:output_type -> hawser.v1.PinResponse
-	38,  // 129: hawser.v1.State.RemoveVersions:output_type -> hawser.v1.RemoveVersionsResponse
-	40,  // 130: hawser.v1.State.Impact:output_type -> hawser.v1.ImpactResponse
-	43,  // 131: hawser.v1.State.Verify:output_type -> hawser.v1.VerifyResponse
-	48,  // 132: hawser.v1.State.SetRetention:output_type -> hawser.v1.SetRetentionResponse
-	50,  // 133: hawser.v1.State.Retention:output_type -> hawser.v1.RetentionResponse
-	114, // [114:134] is the sub-list for method output_type
-	94,  // [94:114] is the sub-list for method input_type
-	94,  // [94:94] is the sub-list for extension type_name
-	94,  // [94:94] is the sub-list for extension extendee
-	0,   // [0:94] is the sub-list for field type_name
+	63,  // 30: hawser.v1.AgentsResponse.header:type_name -> hawser.v1.Header
+	69,  // 31: hawser.v1.AgentsResponse.agents:type_name -> hawser.v1.AgentInfo
+	11,  // 32: hawser.v1.DeletedAgentsRequest.read:type_name -> hawser.v1.ReadOptions
+	58,  // 33: hawser.v1.DeletedAgent.agent:type_name -> hawser.v1.Agent
+	70,  // 34: hawser.v1.DeletedAgent.deleted_at:type_name -> google.protobuf.Timestamp
+	63,  // 35: hawser.v1.DeletedAgentsResponse.header:type_name -> hawser.v1.Header
+	17,  // 36: hawser.v1.DeletedAgentsResponse.agents:type_name -> hawser.v1.DeletedAgent
+	11,  // 37: hawser.v1.NamespacesRequest.read:type_name -> hawser.v1.ReadOptions
+	21,  // 38: hawser.v1.NamespaceInfo.size:type_name -> hawser.v1.NamespaceSize
+	70,  // 39: hawser.v1.NamespaceSize.counted_at:type_name -> google.protobuf.Timestamp
+	63,  // 40: hawser.v1.NamespacesResponse.header:type_name -> hawser.v1.Header
+	20,  // 41: hawser.v1.NamespacesResponse.namespaces:type_name -> hawser.v1.NamespaceInfo
+	58,  // 42: hawser.v1.VersionsRequest.agent:type_name -> hawser.v1.Agent
+	11,  // 43: hawser.v1.VersionsRequest.read:type_name -> hawser.v1.ReadOptions
+	57,  // 44: hawser.v1.VersionsRequest.labels:type_name -> hawser.v1.VersionsRequest.LabelsEntry
+	63,  // 45: hawser.v1.VersionsResponse.header:type_name -> hawser.v1.Header
+	64,  // 46: hawser.v1.VersionsResponse.versions:type_name -> hawser.v1.Version
+	58,  // 47: hawser.v1.HeadsRequest.agents:type_name -> hawser.v1.Agent
+	11,  // 48: hawser.v1.HeadsRequest.read:type_name -> hawser.v1.ReadOptions
+	63,  // 49: hawser.v1.HeadsResponse.header:type_name -> hawser.v1.Header
+	58,  // 50: hawser.v1.ShowRequest.agent:type_name -> hawser.v1.Agent
+	11,  // 51: hawser.v1.ShowRequest.read:type_name -> hawser.v1.ReadOptions
+	63,  // 52: hawser.v1.ShowResponse.header:type_name -> hawser.v1.Header
+	69,  // 53: hawser.v1.ShowResponse.agent:type_name -> hawser.v1.AgentInfo
+	64,  // 54: hawser.v1.ShowResponse.version:type_name -> hawser.v1.Version
+	58,  // 55: hawser.v1.DeleteRequest.agent:type_name -> hawser.v1.Agent
+	59,  // 56: hawser.v1.DeleteRequest.request:type_name -> hawser.v1.RequestID
+	58,  // 57: hawser.v1.UndeleteRequest.agent:type_name -> hawser.v1.Agent
+	63,  // 58: hawser.v1.UndeleteResponse.header:type_name -> hawser.v1.Header
+	64,  // 59: hawser.v1.UndeleteResponse.version:type_name -> hawser.v1.Version
+	63,  // 60: hawser.v1.DeleteResponse.header:type_name -> hawser.v1.Header
+	58,  // 61: hawser.v1.OutcomeRequest.agent:type_name -> hawser.v1.Agent
+	59,  // 62: hawser.v1.OutcomeRequest.request:type_name -> hawser.v1.RequestID
+	1,   // 63: hawser.v1.OutcomeRequest.kind:type_name -> hawser.v1.RequestKind
+	63,  // 64: hawser.v1.OutcomeResponse.header:type_name -> hawser.v1.Header
+	2,   // 65: hawser.v1.OutcomeResponse.outcome:type_name -> hawser.v1.OutcomeResponse.Outcome
+	64,  // 66: hawser.v1.OutcomeResponse.version:type_name -> hawser.v1.Version
+	58,  // 67: hawser.v1.RollbackRequest.agent:type_name -> hawser.v1.Agent
+	59,  // 68: hawser.v1.RollbackRequest.request:type_name -> hawser.v1.RequestID
+	63,  // 69: hawser.v1.RollbackResponse.header:type_name -> hawser.v1.Header
+	64,  // 70: hawser.v1.RollbackResponse.version:type_name -> hawser.v1.Version
+	58,  // 71: hawser.v1.ForkRequest.agent:type_name -> hawser.v1.Agent
+	59,  // 72: hawser.v1.ForkRequest.request:type_name -> hawser.v1.RequestID
+	58,  // 73: hawser.v1.ForkRequest.source:type_name -> hawser.v1.Agent
+	63,  // 74: hawser.v1.ForkResponse.header:type_name -> hawser.v1.Header
+	64,  // 75: hawser.v1.ForkResponse.version:type_name -> hawser.v1.Version
+	58,  // 76: hawser.v1.PinRequest.agent:type_name -> hawser.v1.Agent
+	63,  // 77: hawser.v1.PinResponse.header:type_name -> hawser.v1.Header
+	64,  // 78: hawser.v1.PinResponse.version:type_name -> hawser.v1.Version
+	58,  // 79: hawser.v1.RemoveVersionsRequest.agent:type_name -> hawser.v1.Agent
+	63,  // 80: hawser.v1.RemoveVersionsResponse.header:type_name -> hawser.v1.Header
+	58,  // 81: hawser.v1.ImpactRequest.agent:type_name -> hawser.v1.Agent
+	11,  // 82: hawser.v1.ImpactRequest.read:type_name -> hawser.v1.ReadOptions
+	63,  // 83: hawser.v1.ImpactResponse.header:type_name -> hawser.v1.Header
+	45,  // 84: hawser.v1.ImpactResponse.affected:type_name -> hawser.v1.Affected
+	58,  // 85: hawser.v1.Affected.agent:type_name -> hawser.v1.Agent
+	61,  // 86: hawser.v1.Affected.via:type_name -> hawser.v1.VersionRef
+	11,  // 87: hawser.v1.VerifyRequest.read:type_name -> hawser.v1.ReadOptions
+	63,  // 88: hawser.v1.VerifyResponse.header:type_name -> hawser.v1.Header
+	58,  // 89: hawser.v1.VerifyResponse.agent:type_name -> hawser.v1.Agent
+	48,  // 90: hawser.v1.VerifyResponse.bad:type_name -> hawser.v1.BadVersion
+	71,  // 91: hawser.v1.RetentionRules.keep_within:type_name -> google.protobuf.Duration
+	71,  // 92: hawser.v1.RetentionRules.expire_after:type_name -> google.protobuf.Duration
+	49,  // 93: hawser.v1.RetentionPolicy.rules:type_name -> hawser.v1.RetentionRules
+	49,  // 94: hawser.v1.SetRetentionRequest.rules:type_name -> hawser.v1.RetentionRules
+	63,  // 95: hawser.v1.SetRetentionResponse.header:type_name -> hawser.v1.Header
+	11,  // 96: hawser.v1.RetentionRequest.read:type_name -> hawser.v1.ReadOptions
+	63,  // 97: hawser.v1.RetentionResponse.header:type_name -> hawser.v1.Header
+	50,  // 98: hawser.v1.RetentionResponse.policies:type_name -> hawser.v1.RetentionPolicy
+	49,  // 99: hawser.v1.RetentionResponse.rules:type_name -> hawser.v1.RetentionRules
+	50,  // 100: hawser.v1.RetentionResponse.source:type_name -> hawser.v1.RetentionPolicy
+	3,   // 101: hawser.v1.State.Save:input_type -> hawser.v1.SaveRequest
+	6,   // 102: hawser.v1.State.SaveParts:input_type -> hawser.v1.SavePartsRequest
+	9,   // 103: hawser.v1.State.SaveAll:input_type -> hawser.v1.SaveAllRequest
+	12,  // 104: hawser.v1.State.Restore:input_type -> hawser.v1.RestoreRequest
+	14,  // 105: hawser.v1.State.Agents:input_type -> hawser.v1.AgentsRequest
+	19,  // 106: hawser.v1.State.Namespaces:input_type -> hawser.v1.NamespacesRequest
+	23,  // 107: hawser.v1.State.Versions:input_type -> hawser.v1.VersionsRequest
+	25,  // 108: hawser.v1.State.Heads:input_type -> hawser.v1.HeadsRequest
+	27,  // 109: hawser.v1.State.Show:input_type -> hawser.v1.ShowRequest
+	29,  // 110: hawser.v1.State.Delete:input_type -> hawser.v1.DeleteRequest
+	30,  // 111: hawser.v1.State.Undelete:input_type -> hawser.v1.UndeleteRequest
+	16,  // 112: hawser.v1.State.DeletedAgents:input_type -> hawser.v1.DeletedAgentsRequest
+	33,  // 113: hawser.v1.State.Outcome:input_type -> hawser.v1.OutcomeRequest
+	35,  // 114: hawser.v1.State.Rollback:input_type -> hawser.v1.RollbackRequest
+	37,  // 115: hawser.v1.State.Fork:input_type -> hawser.v1.ForkRequest
+	39,  // 116: hawser.v1.State.Pin:input_type -> hawser.v1.PinRequest
+	41,  // 117: hawser.v1.State.RemoveVersions:input_type -> hawser.v1.RemoveVersionsRequest
+	43,  // 118: hawser.v1.State.Impact:input_type -> hawser.v1.ImpactRequest
+	46,  // 119: hawser.v1.State.Verify:input_type -> hawser.v1.VerifyRequest
+	51,  // 120: hawser.v1.State.SetRetention:input_type -> hawser.v1.SetRetentionRequest
+	53,  // 121: hawser.v1.State.Retention:input_type -> hawser.v1.RetentionRequest
+	8,   // 122: hawser.v1.State.Save:output_type -> hawser.v1.SaveResponse
+	8,   // 123: hawser.v1.State.SaveParts:output_type -> hawser.v1.SaveResponse
+	10,  // 124: hawser.v1.State.SaveAll:output_type -> hawser.v1.SaveAllResponse
+	13,  // 125: hawser.v1.State.Restore:output_type -> hawser.v1.RestoreResponse
+	15,  // 126: hawser.v1.State.Agents:output_type -> hawser.v1.AgentsResponse
+	22,  // 127: hawser.v1.State.Namespaces:output_type -> hawser.v1.NamespacesResponse
+	24,  // 128: hawser.v1.State.Versions:output_type -> hawser.v1.VersionsResponse
+	26,  // 129: hawser.v1.State.Heads:output_type -> hawser.v1.HeadsResponse
+	28,  // 130: hawser.v1.State.Show:output_type -> hawser.v1.ShowResponse
+	32,  // 131: hawser.v1.State.Delete:output_type -> hawser.v1.DeleteResponse
+	31,  // 132: hawser.v1.State.Undelete:output_type -> hawser.v1.UndeleteResponse
+	18,  // 133: hawser.v1.State.DeletedAgents:output_type -> hawser.v1.DeletedAgentsResponse
+	34,  // 134: hawser.v1.State.Outcome:output_type -> hawser.v1.OutcomeResponse
+	36,  // 135: hawser.v1.State.Rollback:output_type -> hawser.v1.RollbackResponse
+	38,  // 136: hawser.v1.State.Fork:output_type -> hawser.v1.ForkResponse
+	40,  // 137: hawser.v1.State.Pin:output_type -> hawser.v1.PinResponse
+	42,  // 138: hawser.v1.State.RemoveVersions:output_type -> hawser.v1.RemoveVersionsResponse
+	44,  // 139: hawser.v1.State.Impact:output_type -> hawser.v1.ImpactResponse
+	47,  // 140: hawser.v1.State.Verify:output_type -> hawser.v1.VerifyResponse
+	52,  // 141: hawser.v1.State.SetRetention:output_type -> hawser.v1.SetRetentionResponse
+	54,  // 142: hawser.v1.State.Retention:output_type -> hawser.v1.RetentionResponse
+	122, // [122:143] is the sub-list for method output_type
+	101, // [101:122] is the sub-list for method input_type
+	101, // [101:101] is the sub-list for extension type_name
+	101, // [101:101] is the sub-list for extension extendee
+	0,   // [0:101] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_state_proto_init() }
@@ -4018,15 +4376,15 @@ func file_hawser_v1_state_proto_init() {
 		(*SavePartsRequest_Part)(nil),
 		(*SavePartsRequest_End)(nil),
 	}
-	file_hawser_v1_state_proto_msgTypes[26].OneofWrappers = []any{}
-	file_hawser_v1_state_proto_msgTypes[28].OneofWrappers = []any{}
+	file_hawser_v1_state_proto_msgTypes[30].OneofWrappers = []any{}
+	file_hawser_v1_state_proto_msgTypes[32].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_state_proto_rawDesc), len(file_hawser_v1_state_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   51,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

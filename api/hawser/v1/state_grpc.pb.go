@@ -33,6 +33,7 @@ const (
 	State_Show_FullMethodName           = "/hawser.v1.State/Show"
 	State_Delete_FullMethodName         = "/hawser.v1.State/Delete"
 	State_Undelete_FullMethodName       = "/hawser.v1.State/Undelete"
+	State_DeletedAgents_FullMethodName  = "/hawser.v1.State/DeletedAgents"
 	State_Outcome_FullMethodName        = "/hawser.v1.State/Outcome"
 	State_Rollback_FullMethodName       = "/hawser.v1.State/Rollback"
 	State_Fork_FullMethodName           = "/hawser.v1.State/Fork"
@@ -76,6 +77,8 @@ type StateClient interface {
 	// versions. If a new agent has the name, they come back before its versions, and
 	// its newest version stays the newest.
 	Undelete(ctx context.Context, in *UndeleteRequest, opts ...grpc.CallOption) (*UndeleteResponse, error)
+	// DeletedAgents lists the agents that Undelete can bring back, by name.
+	DeletedAgents(ctx context.Context, in *DeletedAgentsRequest, opts ...grpc.CallOption) (*DeletedAgentsResponse, error)
 	// Outcome tells what became of a request whose answer was lost.
 	Outcome(ctx context.Context, in *OutcomeRequest, opts ...grpc.CallOption) (*OutcomeResponse, error)
 	// Rollback appends a version equal to an older one.
@@ -230,6 +233,16 @@ func (c *stateClient) Undelete(ctx context.Context, in *UndeleteRequest, opts ..
 	return out, nil
 }
 
+func (c *stateClient) DeletedAgents(ctx context.Context, in *DeletedAgentsRequest, opts ...grpc.CallOption) (*DeletedAgentsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeletedAgentsResponse)
+	err := c.cc.Invoke(ctx, State_DeletedAgents_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *stateClient) Outcome(ctx context.Context, in *OutcomeRequest, opts ...grpc.CallOption) (*OutcomeResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(OutcomeResponse)
@@ -361,6 +374,8 @@ type StateServer interface {
 	// versions. If a new agent has the name, they come back before its versions, and
 	// its newest version stays the newest.
 	Undelete(context.Context, *UndeleteRequest) (*UndeleteResponse, error)
+	// DeletedAgents lists the agents that Undelete can bring back, by name.
+	DeletedAgents(context.Context, *DeletedAgentsRequest) (*DeletedAgentsResponse, error)
 	// Outcome tells what became of a request whose answer was lost.
 	Outcome(context.Context, *OutcomeRequest) (*OutcomeResponse, error)
 	// Rollback appends a version equal to an older one.
@@ -425,6 +440,9 @@ func (UnimplementedStateServer) Delete(context.Context, *DeleteRequest) (*Delete
 }
 func (UnimplementedStateServer) Undelete(context.Context, *UndeleteRequest) (*UndeleteResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Undelete not implemented")
+}
+func (UnimplementedStateServer) DeletedAgents(context.Context, *DeletedAgentsRequest) (*DeletedAgentsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeletedAgents not implemented")
 }
 func (UnimplementedStateServer) Outcome(context.Context, *OutcomeRequest) (*OutcomeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Outcome not implemented")
@@ -654,6 +672,24 @@ func _State_Undelete_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _State_DeletedAgents_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeletedAgentsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StateServer).DeletedAgents(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: State_DeletedAgents_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StateServer).DeletedAgents(ctx, req.(*DeletedAgentsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _State_Outcome_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(OutcomeRequest)
 	if err := dec(in); err != nil {
@@ -851,6 +887,10 @@ var State_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Undelete",
 			Handler:    _State_Undelete_Handler,
+		},
+		{
+			MethodName: "DeletedAgents",
+			Handler:    _State_DeletedAgents_Handler,
 		},
 		{
 			MethodName: "Outcome",

@@ -1,0 +1,89 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/fsm/history"
+)
+
+// Namespaces implements hawserv1.StateServer.
+func (s *Service) Namespaces(ctx context.Context, r *hawserv1.NamespacesRequest) (*hawserv1.NamespacesResponse, error) {
+	b, view, err := s.view(ctx, r.GetRead())
+	if err != nil {
+		return nil, err
+	}
+	defer closeView(view)
+	info, find := view.Info(), view.Namespaces
+	if r.GetSizes() {
+		find = view.StoringNamespaces
+	}
+	items, next, err := pageOf(page{kind: pageNamespaces, generation: info.Generation}, r.GetPageToken(), r.GetLimit(), find,
+		func(name string) *hawserv1.NamespaceInfo { return &hawserv1.NamespaceInfo{Name: name} }, func(name string) string { return name })
+	if err != nil {
+		return nil, err
+	}
+	for _, item := range items {
+		if !r.GetSizes() || !slices.Contains(b.Access.Parts(ctx, item.GetName(), ""), "") {
+			continue
+		}
+		size, at, err := s.sizes.of(ctx, item.GetName(), info.Agents, b.Now(), view.Size)
+		if err != nil {
+			return nil, err
+		}
+		item.Size = &hawserv1.NamespaceSize{
+			Agents: size.Agents, Versions: size.Versions, StoredSize: size.Stored, DeletedSize: size.Deleted, CountedAt: timestamppb.New(at),
+		}
+	}
+	return &hawserv1.NamespacesResponse{Header: b.header(info, info.Revision), Namespaces: items, NextPageToken: next}, nil
+}
+
+const (
+	// A node reuses a size for up to sizeLife if the cluster has more than exactAgents agents, or if the
+	// namespace has more with its deleted agents.
+	exactAgents = 10_000
+	sizeLife    = time.Minute
+	// maxSizes bounds the namespaces whose sizes a node keeps.
+	maxSizes = 100_000
+)
+
+// sizes keeps the sizes of namespaces, because a count reads a record of every agent.
+type sizes struct {
+	// mu guards the fields below. It is held during a count, so that callers share one count.
+	mu    sync.Mutex
+	kept  map[string]counted
+	since time.Time // when kept was empty
+}
+
+type counted struct {
+	size history.Size
+	at   time.Time
+}
+
+// of returns the size of a namespace in a cluster with so many agents, and when it was counted. now is
+// the cluster's clock.
+func (s *sizes) of(
+	ctx context.Context, namespace string, agents uint64, now time.Time, count func(namespace string) (history.Size, error),
+) (history.Size, time.Time, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.kept == nil || time.Since(s.since) >= sizeLife {
+		s.kept, s.since = map[string]counted{}, time.Now()
+	}
+	if c, ok := s.kept[namespace]; ok || ctx.Err() != nil {
+		return c.size, c.at, ctx.Err()
+	}
+	size, err := count(namespace)
+	if err == nil && max(agents, size.Agents+size.Graves) > exactAgents && len(s.kept) < maxSizes {
+		s.kept[namespace] = counted{size, now}
+	}
+	return size, now, err
+}

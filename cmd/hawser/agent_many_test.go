@@ -1,0 +1,179 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/long"
+)
+
+// operator types command lines for a cluster.
+type operator struct {
+	t *testing.T
+	*hawsertest.Cluster
+}
+
+func (o operator) run(stdin io.Reader, args ...string) result {
+	var stdout, stderr strings.Builder
+	env := map[string]string{"HAWSER_ENDPOINTS": o.Endpoint(0), "HAWSER_TIMEOUT": "2m"}
+	code := run(o.t.Context(), append([]string{"hawser"}, args...), stdin, &stdout, &stderr, func(key string) string { return env[key] })
+	return result{code, stdout.String(), stderr.String()}
+}
+
+// types fails the test unless a line ends with the code and prints all texts.
+func (o operator) types(code int, stdin, line string, texts ...string) result {
+	o.t.Helper()
+	got := o.run(strings.NewReader(stdin), strings.Fields(line)...)
+	for _, text := range append(texts, "") {
+		if got.code != code || !strings.Contains(got.stdout+got.stderr, text) {
+			o.t.Fatalf("hawser %s: code %d, want %d and %q\n%s%s", line, got.code, code, text, got.stdout, got.stderr)
+		}
+	}
+	return got
+}
+
+func (o operator) wantAgents(names string) {
+	o.t.Helper()
+	var found []string
+	for a, err := range o.Client().Agents(o.t.Context(), "") {
+		noError(o.t, err)
+		found = append(found, a.ID.Name)
+	}
+	if got := strings.Join(found, " "); got != names {
+		o.t.Fatalf("the agents are %q, want %q", got, names)
+	}
+}
+
+// slowYes answers a question after something has happened.
+type slowYes func()
+
+func (meanwhile slowYes) Read(b []byte) (int, error) {
+	meanwhile()
+	return copy(b, "yes\n"), io.EOF
+}
+
+// Claim: delete and undelete with --prefix change nothing without a yes, touch only what they have shown, say
+// what they left out, and can be repeated. The list of namespaces follows the bytes.
+func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
+	long.Medium(t)
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	const all = "crew crew/a crew/b crew/c crew/d crewman"
+	for name := range strings.FieldsSeq(all) {
+		o.types(codeOK, "state", "state save "+name)
+	}
+	size := func() namespaceView {
+		return decode[[]namespaceView](t, o.types(codeOK, "", "namespace list -o json").stdout)[0]
+	}
+	full := size()
+	if full.Agents != 6 || full.Versions != 6 || full.StoredSize == 0 || full.DeletedSize != 0 {
+		t.Errorf("the size is %s", o.types(codeOK, "", "namespace list").stdout)
+	}
+	for _, line := range []string{"--prefix= --yes", "--prefix / --yes", "crew --prefix crew", "crew --dry-run", "--yes"} {
+		o.types(codeUsage, "yes", "agent delete "+line)
+		o.types(codeUsage, "yes", "agent undelete "+line)
+	}
+	o.types(codeUsage, "yes", "agent delete --prefix crew --expect-version 1")
+	claim := func(name string) {
+		_, err := o.Client().Agent(name).Claim(t.Context(), client.TTL(commandLimit))
+		noError(t, err)
+	}
+	claim("crew/a")
+	o.types(codeOK, "yes", "agent delete --prefix crew --dry-run", "crew/d", "owns it", "would delete 4 agents")
+	o.types(codeError, "", "agent delete --prefix crew", "crew/d", "will delete 4 agents below default/crew", "--yes")
+	o.wantAgents(all)
+
+	got := o.run(slowYes(func() {
+		claim("crew/b")
+		o.types(codeOK, "more", "state save crew/c")
+		o.types(codeOK, "new", "state save crew/new")
+	}), "agent", "delete", "--prefix", "crew")
+	if got.code != codeConflict || !strings.Contains(got.stderr, "left out crew/c: it was saved meanwhile") || !strings.Contains(got.stderr, "left out 3 agents") {
+		t.Errorf("%+v", got)
+	}
+	o.wantAgents("crew/a crew/b crew/c crew/new crewman")
+	o.types(codeOK, "", "agent delete --prefix crew/ --yes --force", "deleted 4 agents")
+	o.types(codeOK, "", "agent delete --prefix crew", "deleted 0 agents")
+	o.types(codeOK, "", "agent delete crewman")
+	if s := size(); s.Agents != 0 || s.StoredSize != 0 || s.DeletedSize <= full.StoredSize {
+		t.Errorf("after the deletes the size is %s", o.types(codeOK, "", "namespace list").stdout)
+	}
+
+	o.types(codeOK, "anew", "state save crew/d")
+	o.types(codeError, "no", "agent undelete --prefix crew", "will undelete 5 agents", "deleted from 20")
+	o.types(codeConflict, "yes", "agent undelete --prefix crew", "undeleted 5 agents", "left out crew/d: a new agent has the name")
+	o.types(codeOK, "", "agent undelete --prefix crew --yes --force -o json", `"agent": "crew/d"`, `"changed": true`)
+	o.wantAgents("crew crew/a crew/b crew/c crew/d crew/new")
+
+	o.types(codeOK, "", "agent delete crew/new")
+	o.types(codeOK, "yes", "agent delete --prefix crew --purge", "Nobody can bring them back", "purged 6 agents", "archives")
+	o.types(codeOK, "", "agent undelete --prefix crew", "undeleted 0 agents")
+	o.types(codeOK, "", "agent undelete --prefix crewman --yes", "undeleted 1 agent")
+}
+
+// Claim: a restore gives a prefix another name, can be repeated, and asks before it changes agents that exist.
+func TestRestore_PrefixUnderAnotherName(t *testing.T) {
+	long.Medium(t)
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	for _, name := range []string{"crew", "crew/a", "crewman"} {
+		o.types(codeOK, "of "+name, "state save "+name)
+	}
+	archive := filepath.Join(t.TempDir(), "a.hawser")
+	o.types(codeOK, "", "snapshot save "+archive)
+	restore := "snapshot restore " + archive + " --prefix crew --as"
+	o.types(codeUsage, "", restore+"=")
+	o.types(codeUsage, "", restore+" a//b")
+	o.types(codeOK, "", restore+" old/ --dry-run", "default/old/a")
+	o.wantAgents("crew crew/a crewman")
+	o.types(codeOK, "", restore+" old", actionCreate)
+	o.types(codeOK, "", restore+" old", actionNone)
+	o.wantAgents("crew crew/a crewman old old/a")
+	o.types(codeOK, "newer", "state save old/a")
+	o.types(codeError, "", restore+" old", "a new head to 1 agent")
+	o.types(codeOK, "", "state restore old/a", "newer")
+	o.types(codeOK, "", restore+" old --yes", actionAppend)
+	o.types(codeOK, "", "state restore old/a", "of crew/a")
+}
+
+// Claim: a drop keeps the message in a file first, makes no version, is in the audit trail, and leaves the other
+// messages. It needs --force while the agent has an owner.
+func TestMessage_Drop(t *testing.T) {
+	long.Medium(t)
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	o.types(codeOK, "{}", "state save books")
+	for _, text := range []string{"1 pound", "three pounds", "5 pounds"} {
+		o.types(codeOK, text, "message send books --label kind=bill")
+	}
+	file := filepath.Join(t.TempDir(), "kept")
+	drop := func(number int) string { return fmt.Sprintf("message drop books %d -f %s", number, file) }
+	o.types(codeUsage, "", drop(0))
+	o.types(codeUsage, "", "message drop books 2 -f -")
+	o.types(codeNotFound, "", drop(4))
+	o.types(codeError, "", drop(2)+"/missing/file", "nothing was dropped")
+	own, err := o.Client().Agent("books").Claim(t.Context(), client.TTL(commandLimit))
+	noError(t, err)
+	o.types(codeConflict, "", drop(2), "owns the agent")
+	o.types(codeOK, "", drop(2)+" --force --reason words", "dropped message 2", "kind=bill")
+	noError(t, own.Release(t.Context()))
+	o.types(codeNotFound, "", drop(2))
+	o.types(codeError, "", drop(1), "has other content")
+	wantFile(t, file, "three pounds", 0o600)
+	noError(t, os.Remove(file))
+	o.types(codeOK, "", drop(1))
+	o.types(codeOK, "", "message wait books", "5 pounds")
+	o.types(codeOK, "", "audit --agent books", "drop message", "message 2: words", "127.0.0.1")
+	if a, err := o.Client().Agent("books").Show(t.Context()); err != nil || a.Head != 1 {
+		t.Errorf("%+v, %v", a, err)
+	}
+}

@@ -1,0 +1,111 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+)
+
+func (p *program) messageDrop() *cli.Command {
+	return &cli.Command{
+		Name: "drop", Usage: "move a message that its reader cannot handle into a file", ArgsUsage: "AGENT MESSAGE",
+		Description: `Writes the message with the number MESSAGE to a file, and then removes it from the
+inbox. The command prints how to send the message again, with its labels. It does not
+overwrite a file with other content. The agent's state does not change, and the audit
+trail records the drop.
+
+While the agent has an owner, the owner may be handling the message, so the command
+needs --force.
+
+Example:
+   hawser message drop researcher-7 12 -f message-12.txt --reason "not a number"`,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: flagFile, Aliases: []string{"f"}, Usage: "keep the message in `FILE`", DefaultText: "message-MESSAGE.dropped"},
+			&cli.StringFlag{Name: flagReason, Usage: "tell the audit trail why: `TEXT`"},
+			&cli.BoolFlag{Name: flagForce, Usage: "even while the agent has an owner"},
+		},
+		Action: p.runMessageDrop,
+	}
+}
+
+func (p *program) runMessageDrop(c *cli.Context) error {
+	number, err := messageNumber(c.Args().Get(1))
+	if err != nil {
+		return err
+	}
+	path := fmt.Sprintf("message-%d.dropped", number)
+	if c.IsSet(flagFile) {
+		if path = c.String(flagFile); path == "" || path == "-" {
+			return usageErrorf("--%s %q: name a file, so that the message is kept", flagFile, path)
+		}
+	}
+	return withClient(c, func(ctx context.Context, conn *client.Client) error {
+		agent := conn.Agent(c.Args().First())
+		m, err := findMessage(ctx, agent, number)
+		if err != nil {
+			return err
+		}
+		if err := keepMessage(path, m); err != nil {
+			return fmt.Errorf("nothing was dropped: %w", err)
+		}
+		// The labels are printed before the drop, so that they outlast a lost answer and a kill.
+		say(p.stderr, "hawser: the message is in %s; after the drop, this command sends it again:\n   %s\n", escape(path), escape(string(sendAgain(c, m, path))))
+		if err := agent.DropMessage(ctx, number, client.Drop{Reason: c.String(flagReason), Force: c.Bool(flagForce)}); err != nil {
+			return err
+		}
+		if wantsJSON(c) {
+			return p.writeJSON(viewMessage(m))
+		}
+		_, err = fmt.Fprintf(p.stdout, "dropped message %d of %s: %d bytes\n", number, escape(m.Agent.String()), len(m.Payload))
+		return err
+	})
+}
+
+// findMessage returns a message of an agent's inbox.
+func findMessage(ctx context.Context, agent *client.Agent, number uint64) (hawser.Message, error) {
+	for m, err := range agent.Messages(ctx) {
+		if err != nil || m.Number == number {
+			return m, err
+		}
+		if m.Number > number {
+			break
+		}
+	}
+	return hawser.Message{}, &hawser.Error{
+		Code: hawser.CodeNotFound, Op: "drop message", Key: agent.ID().String(),
+		Msg: fmt.Sprintf("message %d is not in the inbox: it was consumed, dropped or never sent", number),
+	}
+}
+
+// keepMessage writes a payload to a file, unless the file has other content, such as another message.
+func keepMessage(path string, m hawser.Message) error {
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Size() > 0 {
+		var kept []byte
+		if info.Size() == int64(len(m.Payload)) {
+			kept, _ = os.ReadFile(path) // a file that cannot be read is not overwritten either
+		}
+		if len(kept) == 0 || !bytes.Equal(kept, m.Payload) {
+			return fmt.Errorf("%s has other content; name another file with --%s", path, flagFile)
+		}
+	}
+	return writeFile(path, m.Payload)
+}
+
+func sendAgain(c *cli.Context, m hawser.Message, path string) hawser.Suggestion {
+	flags := []string{"--" + flagFile, path}
+	for _, key := range slices.Sorted(maps.Keys(m.Labels)) {
+		flags = append(flags, "--"+flagLabel, key+"="+m.Labels[key])
+	}
+	return suggest(c, "hawser message send", m.Agent.Name, flags...)
+}

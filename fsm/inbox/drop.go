@@ -1,0 +1,81 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package inbox
+
+import (
+	"fmt"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/trail"
+)
+
+// DropMessage removes a message from an inbox without a save. It is of [table.Level3]. A message that
+// is not in the inbox is refused with hawser.ErrMessageGone.
+type DropMessage struct {
+	Agent              hawser.AgentID
+	Number, Generation uint64
+	// Reason goes into the audit trail.
+	Reason string
+	// Force drops the message although the agent has an owner, who may be handling it.
+	Force bool
+}
+
+// Fields implements [table.Record].
+func (d *DropMessage) Fields(f *table.Fields) {
+	f.Agent(&d.Agent)
+	f.Uint(&d.Number, &d.Generation)
+	f.String(&d.Reason)
+	f.Bool(&d.Force)
+}
+
+// Note implements [trail.Noted].
+func (d *DropMessage) Note() *trail.Note {
+	n := &trail.Note{Action: "drop message", Subject: d.Agent, Detail: fmt.Sprintf("message %d", d.Number)}
+	if d.Reason != "" {
+		n.Detail += ": " + d.Reason
+	}
+	return n
+}
+
+// Apply removes the message as a save would, and makes no version.
+func (d *DropMessage) Apply(tx *table.Tx) (table.Result, error) {
+	c := Inboxes{tx}
+	if refusal, err := d.check(c); refusal != nil || err != nil {
+		return c.RefuseOr(refusal, err)
+	}
+	c.Revise()
+	if err := c.consume(d.Agent, []uint64{d.Number}, 0); err != nil {
+		return table.Result{}, err
+	}
+	return c.Result(), nil
+}
+
+func (d *DropMessage) check(c Inboxes) (refusal, err error) {
+	const op = "drop message"
+	refuse := func(code hawser.Code, format string, args ...any) error {
+		return &hawser.Error{Code: code, Op: op, Key: d.Agent.String(), Msg: fmt.Sprintf(format, args...)}
+	}
+	switch {
+	case !table.ValidAgent(d.Agent):
+		return table.Invalid(op, "the agent's name is not valid"), nil
+	case d.Generation != 0 && d.Generation != c.State.Generation:
+		return table.WrongGeneration(op, d.Agent, d.Generation, c.State.Generation), nil
+	}
+	if refusal, err := c.checkConsume(d.Agent, []uint64{d.Number}); err != nil {
+		return nil, err
+	} else if refusal != nil {
+		return refuse(hawser.CodeMessageGone, "message %d is not in the inbox", d.Number), nil
+	}
+	a, err := c.Agent(d.Agent)
+	if err != nil {
+		return nil, err
+	}
+	owner, err := claim.Claims{Tx: c.Tx}.Owner(a)
+	if err != nil || owner == nil || d.Force {
+		return nil, err
+	}
+	return refuse(hawser.CodeBusy, "%q owns the agent and may be handling the message; stop the owner, or force the drop", owner.Instance), nil
+}
