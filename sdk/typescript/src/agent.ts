@@ -4,7 +4,7 @@
 import { base64, hex, random, sha256 } from "./bytes.js";
 import type { Hawser } from "./client.js";
 import { deltaType, difference } from "./delta.js";
-import { type EffectOptions, runOnce } from "./effect.js";
+import { type EffectOptions, type Resolution, resolutionOf, runOnce } from "./effect.js";
 import { corrupt, HawserError, hasCode, invalid } from "./errors.js";
 import { type ClaimOptions, type Hold, hold, longPoll } from "./hold.js";
 import { type Answer, type Call, timeFor } from "./http.js";
@@ -323,11 +323,27 @@ export class Agent {
     await this.db.call("POST", `remove/${this.name}`, { headers: { "Content-Type": json }, body: JSON.stringify({ versions }) });
   }
 
-  /** Deletes the agent with all of its versions, unless somebody has saved since the last load. */
-  async delete(): Promise<void> {
-    if (this.#head === 0) this.#head = (await this.show()).head;
-    await this.#change("DELETE", "state", undefined, {}, this.#condition());
+  /**
+   * Deletes the agent with all of its versions, unless somebody has saved since the last load. `undelete`
+   * brings it back for 7 days, unless you set `purge`. That also works for a deleted agent.
+   */
+  async delete({ purge = false }: { purge?: boolean } = {}): Promise<void> {
+    if (this.#head === 0) this.#head = purge ? ((await this.newest())?.version ?? 0) : (await this.show()).head;
+    const condition = this.#head === 0 && purge ? {} : { ...this.#condition(), "Idempotency-Key": random(16) };
+    const headers = { ...condition, ...this.fence() };
+    await this.db.call("DELETE", `state/${this.name}`, { query: { purge: purge ? "true" : undefined }, headers, write: true });
     this.stand(0);
+  }
+
+  /** Brings back an agent that was deleted within 7 days, and returns its newest version. Load it before you save. */
+  async undelete(): Promise<Version> {
+    return (await this.db.call("POST", `undelete/${this.name}`, { write: true })).json() as Version;
+  }
+
+  /** Takes the agent from its owner, and lets everybody write until the next claim. */
+  async unclaim(reason: string): Promise<void> {
+    const headers = { "Content-Type": json, "Hawser-Instance": this.db.instance };
+    await this.db.call("POST", `open/${this.name}`, { headers, body: JSON.stringify({ reason }), write: true });
   }
 
   /** Sends the agent a message, and returns its number. It waits in the inbox until a save consumes it. */
@@ -389,6 +405,15 @@ export class Agent {
   async effect<T>(id: string, call: (key: string) => Promise<T> | T, options: EffectOptions = {}): Promise<T> {
     const run = () => runOnce(this, id, call, options);
     return this instanceof Owned && options.onUnknown !== "retry" ? this.hold.pulse.during("doubt", run) : run();
+  }
+
+  /**
+   * Records what became of an effect that has thrown `effect_unknown`. `done`: it happened, and `effect` returns
+   * `result`. `retry`: it did not happen, and the next attempt calls. `failed`: it did not happen and must not.
+   */
+  async resolveEffect(id: string, state: "done" | "failed" | "retry", resolution: Resolution): Promise<void> {
+    const body = JSON.stringify({ id, state, ...resolutionOf(state, resolution) });
+    await this.db.call("POST", `resolve/${this.name}`, { headers: { "Content-Type": json }, body, write: true });
   }
 
   /**

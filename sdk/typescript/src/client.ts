@@ -10,10 +10,11 @@ import { type Message, Sender } from "./message.js";
 import { environment, Proof } from "./proof.js";
 import { Questions } from "./question.js";
 import { type RegisterOptions, type Registration, register, Service } from "./registry.js";
+import { type RetentionOptions, rulesOf } from "./retention.js";
 import { Runner, type RunOptions, type Step } from "./run.js";
 import { variable } from "./runtime.js";
 import { loadAll, saveAll, Transaction } from "./several.js";
-import { encode } from "./state.js";
+import { encode, json } from "./state.js";
 import type { AgentInfo, Version, VersionRef } from "./version.js";
 import { type TransactOptions, transact } from "./votes.js";
 import { Watch, type WatchOptions } from "./watch.js";
@@ -105,6 +106,19 @@ export class Hawser {
   /** Yields the agents below a prefix, by name, up to `limit`. */
   agents(options: { prefix?: string; limit?: number } = {}): AsyncGenerator<AgentInfo> {
     return this.pages<AgentInfo>("agents", "agents", { prefix: options.prefix }, options.limit);
+  }
+
+  /** Sets which versions of the agents below a prefix are kept, and returns how many versions that removes. */
+  async setRetention(prefix: string, options: RetentionOptions): Promise<number> {
+    if (typeof prefix !== "string") throw new TypeError(`the prefix is a string, "" for the whole namespace, not ${prefix}`);
+    const query = { prefix, dry_run: String(Boolean(options.dryRun)) };
+    const answer = await this.call("PUT", "retention", { query, headers: { "Content-Type": json }, body: rulesOf(options) });
+    return (answer.json() as { versions: number }).versions;
+  }
+
+  /** Removes the rules of a prefix, so that those of the next shorter prefix count. */
+  async removeRetention(prefix: string): Promise<void> {
+    await this.call("DELETE", "retention", { query: { prefix }, write: true });
   }
 
   /**

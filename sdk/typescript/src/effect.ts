@@ -5,7 +5,7 @@
 
 import type { Agent } from "./agent.js";
 import { random } from "./bytes.js";
-import { HawserError, hasCode } from "./errors.js";
+import { HawserError, hasCode, invalid } from "./errors.js";
 import { sleep } from "./http.js";
 import { payloadOf } from "./message.js";
 import { type Receipt, Receipts } from "./receipt.js";
@@ -32,6 +32,25 @@ export interface EffectOptions {
   description?: string;
   /** What the call is made with. Another input under the same id is refused. */
   input?: unknown;
+}
+
+/** What somebody has found out about an effect. */
+export interface Resolution {
+  /** How you found out. */
+  reason: string;
+  /** The result of an effect that is done. */
+  result?: unknown;
+  /** Resolves the effect although the process that began it still owns the agent. */
+  force?: boolean;
+}
+
+/** Returns a resolution as a node takes it. */
+export function resolutionOf(state: string, { reason, result, force }: Resolution): object {
+  if (result === undefined) return { reason, force };
+  if (state !== "done") throw invalid(`only an effect that is "done" has a result, not one that is ${JSON.stringify(state)}`);
+  const text = encodeResult(result);
+  if (text === undefined) throw invalid("the result cannot be kept; give one that JSON can hold");
+  return { reason, force, result: text };
 }
 
 /** Thrown by the function of an effect to say that the call did not happen, and must not. */

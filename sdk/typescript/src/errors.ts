@@ -27,7 +27,7 @@ const advice: Record<string, string> = {
   fenced: "Write under agent.claim(), or open the agent with `hawser agent unclaim`",
   version_gone: "versions() lists those that are left; pin the ones to keep",
   corrupt: "load({ version }) has the versions before",
-  effect_unknown: "Find out at the other side, then record it with `hawser effect resolve`",
+  effect_unknown: "Find out at the other side, then record it with agent.resolveEffect() or `hawser effect resolve`",
 };
 
 /**

@@ -1,0 +1,89 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// What operators do from a program.
+
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+import { Hawser, type RetentionOptions } from "../src/index.js";
+import { startServer } from "../src/testing.js";
+import { until } from "./relay.js";
+
+const hawser = await startServer();
+after(() => hawser.stop());
+// A node raises its feature level a moment after its start. Only this limit needs the newest one.
+const limit = (saves: number) =>
+  hawser.call("PUT", "limits", { query: { namespace: "limited" }, body: JSON.stringify({ saves }) });
+await until(() => limit(1).then(Boolean, () => false));
+
+test("a deleted agent comes back, unless it was purged", async () => {
+  const agent = hawser.agent("gone");
+  await agent.save("mine");
+  await agent.delete();
+  assert.equal((await agent.undelete()).version, 1);
+  assert.equal(await agent.load(), "mine");
+  await hawser.agent("gone").save("theirs", { overwrite: true });
+  await assert.rejects(agent.delete({ purge: true }), { code: "conflict" });
+  await hawser.agent("gone").delete({ purge: true });
+  await assert.rejects(agent.undelete(), { code: "not_found" });
+
+  await hawser.agent("gone").save("anew");
+  await hawser.agent("gone").delete();
+  await hawser.agent("gone").delete({ purge: true });
+  await assert.rejects(agent.undelete(), { code: "not_found" });
+  await hawser.agent("never").delete({ purge: true });
+  await assert.rejects(hawser.agent("never").delete(), { code: "not_found" });
+});
+
+test("unclaim takes an agent from its owner", async () => {
+  const other = new Hawser(hawser.url).agent("taken");
+  const owning = hawser.agent("taken").claim(async (own) => {
+    await own.save(1);
+    await assert.rejects(other.save(2, { overwrite: true }), { code: "fenced" });
+    await other.unclaim("it hangs");
+    await until(() => own.signal.aborted);
+    await own.save(3);
+  });
+  await assert.rejects(owning, { code: "ownership_lost" });
+  await other.save(2, { overwrite: true });
+});
+
+test("retention is tried, set and removed", async () => {
+  const agent = hawser.agent("kept/a");
+  for (let i = 0; i < 5; i++) await agent.save(i);
+  const rules = async () => JSON.stringify((await hawser.call("GET", "retention", { query: { prefix: "kept" } })).json());
+  const before = await rules();
+  const wrong = [{}, { keepAll: true, keepLast: 1 }, { keepLast: 1, keepWithin: Number.NaN }, { keepLast: 1, keep_daily: 7 }];
+  for (const options of wrong)
+    await assert.rejects(hawser.setRetention("kept", options as RetentionOptions), { code: "invalid" });
+  assert.equal(await hawser.setRetention("kept", { keepLast: 2, dryRun: true }), 3);
+  assert.equal(await rules(), before);
+  assert.equal(await hawser.setRetention("kept", { keepWithin: 3_600_000, expireAfter: 48 * 3_600_000 }), 0);
+  assert.match(await rules(), /"keep_within":"1h.*"expire_after":"48h/);
+  await hawser.removeRetention("kept");
+  assert.doesNotMatch(await rules(), /48h/);
+});
+
+test("an unknown effect is resolved as done, failed or to be retried", async () => {
+  const agent = hawser.agent("buyer");
+  await agent.save(0);
+  for (const id of ["done", "failed", "retry"]) await assert.rejects(agent.effect(id, () => Promise.reject(new Error("lost"))));
+  const call = (id: string) => agent.effect(id, () => "called");
+  await assert.rejects(call("done"), { code: "effect_unknown" });
+  const reason = "asked the bank";
+  await assert.rejects(agent.resolveEffect("retry", "retry", { reason, result: 1 }), { code: "invalid" });
+  await assert.rejects(agent.resolveEffect("done", "done", { reason, result: () => 1 }), { code: "invalid" });
+  await assert.rejects(agent.resolveEffect("none", "done", { reason }), { code: "not_found" });
+  await agent.resolveEffect("done", "done", { reason, result: new Set(["receipt"]) });
+  await agent.resolveEffect("failed", "failed", { reason });
+  await agent.resolveEffect("retry", "retry", { reason });
+  assert.deepEqual([await call("done"), await call("retry")], [new Set(["receipt"]), "called"]);
+  await assert.rejects(call("failed"), { code: "effect_failed" });
+});
+
+test("saves above the agent's limit wait, and none is lost or made twice", async () => {
+  const agent = new Hawser({ url: hawser.url, namespace: "limited", timeout: 120_000 }).agent("loop");
+  const began = performance.now();
+  for (let i = 1; i <= 3; i++) assert.equal((await agent.save(i)).version, i);
+  assert.ok(performance.now() - began > 1900);
+});
