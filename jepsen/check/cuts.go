@@ -190,7 +190,10 @@ func (c *crew) repeats(ops []history.Op) {
 		case !seen[made.Value]:
 			seen[made.Value] = true
 		case !done[made.Revision]:
-			j := slices.IndexFunc(open, func(value string) bool { return value == made.Value || value == "" })
+			j := slices.Index(open, made.Value)
+			if j < 0 { // a rollback to an unknown cut explains anything, so it goes last
+				j = slices.Index(open, "")
+			}
 			if j < 0 {
 				c.add("node %s has as version %d of group %s %q again, and nobody rolled back to it", c.node, i+1, c.name, made.Value)
 				continue

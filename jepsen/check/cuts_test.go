@@ -40,6 +40,7 @@ func TestCuts(t *testing.T) {
 	wrong := slices.Clone(good)
 	wrong[2].Value = "y"
 	twice := append(slices.Clone(good), Version{Value: "x", Revision: 6})
+	both := append(slices.Clone(good), Version{Value: "y", Revision: 6})
 	made := append(slices.Clone(good), Version{Value: "z", Revision: 6})
 	for name, tt := range map[string]struct {
 		ops  []history.Op
@@ -51,6 +52,7 @@ func TestCuts(t *testing.T) {
 		"rollback unknown":       {instead(3, unanswered(back)), good, good, ""},
 		"rollback not done":      {instead(3, unanswered(back)), good[:2], good[:2], ""},
 		"cut unknown":            {append(instead(1, unanswered(cut))[:5:5], unanswered(back)), twice, twice, ""},
+		"two cuts, one unknown":  {[]history.Op{x, cut, y, unanswered(group(history.RollbackTo, "d", 0)), unanswered(back)}, both, both, ""},
 		"half saved":             {instead(2, unanswered(y)), good[:2], good[:1], "and of agent b \"\""},
 		"two revisions":          {ops, good, moved, "of revision 4, and of agent b"},
 		"rolled back to another": {ops, wrong, wrong, "not \"x\""},
