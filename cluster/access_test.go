@@ -111,7 +111,7 @@ func TestAccess_NewTokensAreGoodEverywhere(t *testing.T) {
 // names default/crew/a wherever it names something, by nobody, by somebody with rights elsewhere, and by
 // one identity for each role, against a real node.
 func TestAccess_EveryCallNeedsItsRole(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	root := guarded(t, c)
 	admin := as(t, c, 0, root)
 	tokens := map[string]string{"nobody": "", "admin": root}
@@ -316,7 +316,7 @@ func TestAccess_InnerOperationsAreJudgedAlone(t *testing.T) {
 // Claim: whoever is refused learns what to ask an administrator for, and nothing else. "explain" says the same
 // as the calls, and the audit trail names the agent, also of calls that are streams.
 func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
 	ci := as(t, c, 0, identity(t, admin, client.AccessRule{Identity: "ci", Role: "write", Namespace: "default", Prefix: "crew"}))
 	ctx := t.Context()
@@ -389,7 +389,7 @@ func TestAccess_RefusalsSayWhatToAskFor(t *testing.T) {
 // Claim: the lease of one identity is of no use to another one that knows its id, and neither are
 // headers by which only nodes speak for others.
 func TestAccess_IDsAndHeadersOfOthersGiveNothing(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
 	owner := identity(t, admin, client.AccessRule{Identity: "owner", Role: "write", Namespace: "default", Prefix: "crew"})
 	thief := identity(t, admin, client.AccessRule{Identity: "thief", Role: "write", Namespace: "default", Prefix: "crew"})
@@ -447,7 +447,7 @@ func TestAccess_IDsAndHeadersOfOthersGiveNothing(t *testing.T) {
 
 // Claim: a forced write ends the claim of another identity only with the role operate.
 func TestAccess_ForceEndsNoClaimOfOthers(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
 	token := map[string]string{}
 	for who, role := range map[string]string{"owner": "write", "writer": "write", "operator": "operate"} {
@@ -487,7 +487,7 @@ func TestAccess_ForceEndsNoClaimOfOthers(t *testing.T) {
 // Claim: the role for an agent is also one for the record of what was decided about it, without which
 // nobody can run the agent.
 func TestAccess_RecordsGoWithTheirAgents(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
 	ci := as(t, c, 0, identity(t, admin, client.AccessRule{Identity: "ci", Role: "write", Namespace: "default", Prefix: "crew"}))
 	if err := agent.Quarantine(t.Context(), ci, "crew/a", "ci", "a test"); err != nil {
@@ -502,7 +502,7 @@ func TestAccess_RecordsGoWithTheirAgents(t *testing.T) {
 // it voted no. An archive names no agent outside it, metrics name none, and a token that has expired
 // shows no members. Method: the administrator, who is told all of this, and an identity that may operate on crew.
 func TestAccess_NamesOfOthersStayHidden(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	root := guarded(t, c)
 	admin := as(t, c, 0, root)
 	token := identity(t, admin, client.AccessRule{Identity: "ci", Role: "operate", Namespace: "default", Prefix: "crew"})
@@ -689,7 +689,7 @@ func TestAccess_RevokedIdentityIsOut(t *testing.T) {
 // Claim: until access control is on everybody does everything, and the nodes know whom it would lock
 // out. The HTTP API has the rights of whoever calls it, and no others.
 func TestAccess_SwitchingOn(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	n := c.Node(0)
 	api, err := gateway.New(gateway.Config{Endpoint: n.ClientAddr(), Dial: n.DialClient})
 	if err != nil {

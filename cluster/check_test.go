@@ -19,12 +19,13 @@ import (
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/freeport"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: a check finds nothing wrong with a node that runs, nor with one that has stopped,
 // and changes no file.
 func TestCheck_OfANodeThatWorks(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	cfg := c.Config(0)
 	cfg.MinFreeDisk = -1 // the disk of whoever runs this may be full
 	if faults := cfg.Check(t.Context()); faults != nil {
@@ -117,7 +118,7 @@ func TestCheck_FindsEachMistake(t *testing.T) {
 
 // Claim: the check knows a port that another program has, and a certificate that has ended.
 func TestCheck_PortsAndTime(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	other := c.Config(0)
 	other.DataDir, other.MinFreeDisk = filepath.Join(t.TempDir(), "data"), -1
 	told := errors.Join(other.Check(t.Context())...)

@@ -24,6 +24,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/authority"
 	"github.com/hawserdb/hawser/internal/pemfile"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 const lifetime = 24 * time.Hour
@@ -130,7 +131,7 @@ func TestNode_ClientCertificates(t *testing.T) {
 		{"tls 1.1", &tls.Config{RootCAs: own.trust(t).RootCAs, MinVersion: tls.VersionTLS10, MaxVersion: tls.VersionTLS11}, false, false}, //nolint:gosec // it is refused
 	}
 	for _, isRequired := range []bool{false, true} {
-		c := hawsertest.StartCluster(t, 1, own.secured(t, isRequired))
+		c := hawsertest.StartCluster(t, 1, simtest.Alone, own.secured(t, isRequired))
 		for _, test := range configs {
 			want := test.optional
 			if isRequired {
@@ -186,7 +187,7 @@ func greet(address string, cfg *tls.Config) error {
 func TestNode_ClientAuthorityChanges(t *testing.T) {
 	dir := t.TempDir()
 	first, next := newAuthority(t, dir, "first"), newAuthority(t, dir, "next")
-	c := hawsertest.StartCluster(t, 1, first.secured(t, true))
+	c := hawsertest.StartCluster(t, 1, simtest.Alone, first.secured(t, true))
 	roots := first.trust(t).RootCAs
 	var shown atomic.Pointer[tls.Certificate]
 	show := func(pair tls.Certificate) { shown.Store(&pair) }

@@ -114,7 +114,7 @@ func message(compressed byte, length uint32, body []byte) []byte {
 // that are not for clients, headers without end, lengths and compressed messages that would take much
 // memory, and deadlines that are none. Whoever connects then is served.
 func TestNode_HostileCalls(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	const show = hawserv1.State_Show_FullMethodName
 	body, err := proto.Marshal(&hawserv1.ShowRequest{Agent: &hawserv1.Agent{Namespace: "default", Name: "a"}})
 	if err != nil {
@@ -169,7 +169,7 @@ func TestNode_HostileCalls(t *testing.T) {
 // Claim: somebody who begins calls and resets them at once, without end, keeps nobody else from saving. Method: one
 // connection does so as fast as it can while a client saves.
 func TestNode_RapidResets(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	conn := dialRaw(t, c.Endpoint(0))
 	ended := make(chan int)
 	go func() {
@@ -219,7 +219,7 @@ func (w *written) String() string {
 // of the audit trail. Method: good and bad tokens are used at both ports for clients.
 func TestAccess_SecretsAreShownNowhere(t *testing.T) {
 	var log written
-	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
+	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}))
 	root := guarded(t, c)
@@ -300,7 +300,7 @@ func TestAccess_RevokedOwnerLosesItsClaim(t *testing.T) {
 
 // Claim: numbers and times that make no sense are refused as such, and wrap around to nothing.
 func TestNode_OddNumbers(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	if _, err := c.Client().Agent("a").Save(t.Context(), []byte("x")); err != nil {
 		t.Fatal(err)
 	}

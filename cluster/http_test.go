@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // withAPI has the first node serve the HTTP API.
@@ -58,7 +59,7 @@ func overHTTP(t *testing.T, c *hawsertest.Cluster, request, host, token, body st
 // a stream. Method: a node with 16 connections, more silent connections than that, and all the streams
 // that a reader gets.
 func TestHTTP_NobodyBlocksThePort(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.HTTPConnections = 16 }))
+	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.HTTPConnections = 16 }))
 	withAPI(t, c)
 	root := guarded(t, c)
 	rule := func(who string) client.AccessRule {
@@ -98,7 +99,7 @@ func TestHTTP_NobodyBlocksThePort(t *testing.T) {
 // Claim: probes and scrapes work by any name, but a name that a web page may have chosen shows no agents.
 // A token shows them by any name.
 func TestHTTP_UnknownHostsSeeNoAgents(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.HTTPHosts = []string{"hawser.example"} }))
+	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.HTTPHosts = []string{"hawser.example"} }))
 	names := func(host, token string) bool {
 		for _, path := range []string{"/healthz", "/readyz", "/metrics?names=old"} {
 			if status, text := overHTTP(t, c, "GET "+path, host, token, ""); status != http.StatusOK || host == "page.example" && token == "" && strings.Contains(text(), "board/plan") {
@@ -126,7 +127,7 @@ func TestHTTP_UnknownHostsSeeNoAgents(t *testing.T) {
 
 // Claim: a grant without a namespace does not give a role for the whole cluster, unless the role has no other scope.
 func TestHTTP_GrantNamesItsNamespace(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	withAPI(t, c)
 	for keys, want := range map[string]int{
 		`"role":"write"`: http.StatusBadRequest, `"role":"write","namespace":null`: http.StatusBadRequest, `"role":"admin"`: http.StatusNoContent,

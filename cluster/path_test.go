@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/simtest"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -92,7 +93,7 @@ func (s openStream) both(agent string) [2]codes.Code {
 // and by those of its own stream, when callers share a connection.
 func TestPath_OpenStreamFollowsTokensAndRules(t *testing.T) {
 	long.Medium(t)
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
 	conn, access := plainConn(t, c, 0), admin.Access()
 	rule := client.AccessRule{Identity: "ci", Role: "write", Namespace: "default", Prefix: "crew"}
@@ -143,7 +144,7 @@ func TestPath_OpenStreamFollowsTokensAndRules(t *testing.T) {
 // Claim: limits count a call once. The stream that carries calls counts neither as a call nor as a
 // stream, and a restore that turns out too long for that stream counts when it is repeated alone.
 func TestPath_LimitsCountACallOnce(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
 	token := identity(t, admin, client.AccessRule{Identity: "ci", Role: "read", Namespace: "default"})
 	state := make([]byte, 64<<10)

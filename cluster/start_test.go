@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // A node that joined, and whose raft files are lost before it was ever started
@@ -46,7 +47,7 @@ func TestNode_JoinedNodeDoesNotForgetItsVotes(t *testing.T) {
 
 // A start that fails leaves no goroutine behind, however late it fails.
 func TestOpen_FailureLeavesNothingRunning(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c.Stop(0)
 	if err := os.Truncate(filepath.Join(c.Config(0).DataDir, "stable.db"), 100); err != nil {
 		t.Fatal(err)
@@ -141,7 +142,7 @@ func damageLargestTable(t *testing.T, dir string) {
 // A node that stopped itself says so to whoever calls it, and not that it
 // waits for a cluster.
 func TestNode_HaltedNodeSaysSo(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	cluster.Halt(c.Node(0), errors.New("the disk is gone"))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()

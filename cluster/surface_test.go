@@ -32,12 +32,13 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/openfiles"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Garbage on every port, and connections that say nothing, change nothing:
 // the node goes on serving and does not stop itself.
 func TestNode_GarbageOnEveryPort(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	n := c.Node(0)
 	gossipAddr := c.Config(0).GossipAddr
 	junk := make([]byte, 64<<10)
@@ -79,7 +80,7 @@ func TestNode_GarbageOnEveryPort(t *testing.T) {
 // Whoever holds connections to the HTTP port open does not use up the file
 // descriptors that the log and the engine need: the node closes idle ones for new ones.
 func TestNode_HTTPConnectionsAreBounded(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	const beyond = 100
 	closed := make(chan struct{}, openfiles.HTTP(openfiles.Limit())+beyond)
 	for range cap(closed) {
@@ -109,7 +110,7 @@ func TestNode_HTTPConnectionsAreBounded(t *testing.T) {
 // A cluster without room refuses to grow, with a clear error, and still reads
 // and deletes.
 func TestNode_StorageFull(t *testing.T) {
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	a := c.Client().Agent("a")
 	if _, err := a.Save(t.Context(), []byte("x")); err != nil {
 		t.Fatal(err)
@@ -140,7 +141,7 @@ func TestNode_StorageFull(t *testing.T) {
 func TestNode_ClientTLS(t *testing.T) {
 	dir := t.TempDir()
 	certificate, key, pool := selfSigned(t, dir)
-	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
+	c := hawsertest.StartCluster(t, 1, simtest.Alone, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.TLSCert, cfg.TLSKey = certificate, key
 	}))
 	secure, err := client.Dial(client.Config{

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // Claim: the commands in docs/http.md work as they stand there, against
@@ -28,7 +29,7 @@ func TestDocs_CurlCommands(t *testing.T) {
 			script += commands
 		}
 	}
-	a := serve(t, hawsertest.StartCluster(t, 1), 0)
+	a := serve(t, hawsertest.StartCluster(t, 1, simtest.Alone), 0)
 	here := strings.Replace(script, "http://127.0.0.1:7480", a.base, 1)
 	if here == script {
 		t.Fatal("the page begins with other commands")

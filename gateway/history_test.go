@@ -93,7 +93,7 @@ func TestManage(t *testing.T) {
 
 // Claim: events come as they happen, and whoever connects again with the last id goes on there.
 func TestEvents(t *testing.T) {
-	a := serve(t, hawsertest.StartCluster(t, 1), 0)
+	a := serve(t, hawsertest.StartCluster(t, 1, simtest.Alone), 0)
 	a.call("GET", "/v1/events?kinds=SAVED", "").want(t, 400, "invalid")
 	last, saved := "", 0
 	for range 2 {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/openfiles"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 var inboxes = regexp.MustCompile(`(?m)^(\d+) @(?:.*\n#)*.*gateway\.\(\*Server\)\.inbox`)
@@ -51,7 +52,7 @@ func TestReceive_AThousandWait(t *testing.T) {
 	if openfiles.HTTP(openfiles.Limit()) < polls+100 {
 		t.Skip("this process may not open files enough for a thousand connections")
 	}
-	c := hawsertest.StartCluster(t, 1)
+	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	a := serve(t, c, 0)
 	a.call("PUT", "/v1/state/x", "1").want(t, 201, "")
 	before := memory()

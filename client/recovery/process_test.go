@@ -27,6 +27,7 @@ import (
 	"github.com/hawserdb/hawser/client/recovery"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // envRole is what a process is that this test binary starts of itself.
@@ -217,7 +218,7 @@ func TestSupervise_DeclaredWaits(t *testing.T) {
 // Claim: a process that waits for its agent and is killed, again and again, has crashed;
 // that is no reason to go back to an older build.
 func TestSupervise_PassiveIsKilled(t *testing.T) {
-	cluster := hawsertest.StartCluster(t, 1)
+	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()
 	if _, err := c.Agent("a").Claim(t.Context()); err != nil {
 		t.Fatal(err)
@@ -256,7 +257,7 @@ func TestSupervise_PassiveIsKilled(t *testing.T) {
 
 // Claim: a program that refuses its state gets older ones, each once, until it goes on.
 func TestSupervise_RollsBackToTheLastGood(t *testing.T) {
-	cluster := hawsertest.StartCluster(t, 1)
+	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()
 	for _, state := range []string{"older", "good", "bad", "worse", "bad"} {
 		if _, err := c.Agent("a").Save(t.Context(), []byte(state), client.Overwrite()); err != nil {
@@ -281,7 +282,7 @@ func TestSupervise_RollsBackToTheLastGood(t *testing.T) {
 // Claim: a program that refuses a state with which another process works waits for that
 // one, which notices nothing.
 func TestSupervise_RefusesWhatOthersUse(t *testing.T) {
-	cluster := hawsertest.StartCluster(t, 1)
+	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()
 	claim, err := c.Agent("a").Claim(t.Context())
 	if err != nil {
@@ -337,7 +338,7 @@ func (w *witness) Write(b []byte) (int, error) {
 // Claim: when it is known that a process has ended, what it had started has too, and cannot
 // work beside the next one. Method: that writes to a file for as long as it lives.
 func TestStartProcess_LeavesNothingBehind(t *testing.T) {
-	cluster := hawsertest.StartCluster(t, 1)
+	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	file := filepath.Join(t.TempDir(), "beats")
 	script := `while :; do echo >> ` + file + `; sleep 0.01; done & wait`
 	child, err := recovery.StartProcess(t.Context(), recovery.Process{
@@ -392,7 +393,7 @@ func TestStartProcess_EndsOrphans(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux tells who has started a process")
 	}
-	cluster := hawsertest.StartCluster(t, 1)
+	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	dir := t.TempDir()
 	// supervisor starts one, and returns it with the instance of its process.
 	supervisor := func(name string) (cmd *exec.Cmd, instance string) {

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client/registry"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/simtest"
 )
 
 // register registers an instance in this process, until stop, which waits for its end.
@@ -103,7 +104,7 @@ func TestDirectory_LeaderDies(t *testing.T) {
 // Claim: an instance of whose load the leader does not know keeps the one that was told
 // last. Method: it stops to tell one; a second instance has the directory look again.
 func TestDirectory_KeepsTheLastLoad(t *testing.T) {
-	cluster := hawsertest.StartCluster(t, 1)
+	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	c := cluster.Client()
 	d, err := registry.Open(t.Context(), c, "s")
 	if err != nil {
@@ -173,7 +174,7 @@ func (l *lines) has(part string) bool {
 // Claim: an instance that waits because another one of its name lives says so, and the
 // first one does not.
 func TestRegister_TellsThatItWaits(t *testing.T) {
-	cluster := hawsertest.StartCluster(t, 1)
+	cluster := hawsertest.StartCluster(t, 1, simtest.Alone)
 	d, err := registry.Open(t.Context(), cluster.Client(), "s")
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/simdisk"
 )
@@ -43,6 +44,11 @@ func InMemory(cfg *cluster.Config) {
 	cfg.Tuning.FS = simdisk.New(0).FS()
 	cfg.Tuning.Retention.SegmentBytes = 1 << 20
 	cfg.Tuning.CacheBytes, cfg.Tuning.MemTableBytes = 4<<20, 4<<20
+}
+
+// Alone is an option for a node in real time that stays the only one. It elects itself at once, and not after half a second or more.
+func Alone(cfg *cluster.Config) {
+	cfg.Tuning.Raft = consensus.Timeouts{Heartbeat: 20 * time.Millisecond, Lease: 20 * time.Millisecond}
 }
 
 func simulate(cfg *cluster.Config) {
