@@ -16,6 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/cluster/trail"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/internal/sleep"
@@ -156,7 +157,7 @@ func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]
 	if err != nil {
 		return none, err
 	}
-	return route(ctx, b, leaderCall[T]{
+	return route(trail.SourceFor(ctx, c.Command), b, leaderCall[T]{
 		request: c.request, settles: c.settles,
 		local: func(ctx context.Context, _ uint32) (T, error) {
 			if c.before != nil {

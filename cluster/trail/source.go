@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/peer"
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/trail"
 	"github.com/hawserdb/hawser/internal/access"
 	"github.com/hawserdb/hawser/internal/wire"
 )
@@ -25,16 +27,19 @@ func instanceOf(ctx context.Context) string {
 	return instance
 }
 
-// recorded are the methods whose commands have notes, so that it must be known who calls.
+// recorded lists the methods whose commands have notes, except the methods that call [SourceFor].
 var recorded = map[string]bool{
-	hawserv1.State_Delete_FullMethodName: true, hawserv1.State_Undelete_FullMethodName: true, hawserv1.State_Rollback_FullMethodName: true, hawserv1.State_Pin_FullMethodName: true,
-	hawserv1.State_RemoveVersions_FullMethodName: true, hawserv1.State_SetRetention_FullMethodName: true,
-	hawserv1.State_SaveParts_FullMethodName: true, hawserv1.State_SaveAll_FullMethodName: true,
-	hawserv1.Coordination_Handover_FullMethodName: true, hawserv1.Coordination_Unclaim_FullMethodName: true,
-	hawserv1.Transactions_Resolve_FullMethodName: true, hawserv1.Effects_ResolveEffect_FullMethodName: true,
-	hawserv1.Messages_DropMessage_FullMethodName: true,
-	hawserv1.Cuts_RollbackTo_FullMethodName:      true, hawserv1.Cuts_DeleteCut_FullMethodName: true,
-	hawserv1.Archive_Export_FullMethodName: true, hawserv1.Archive_Import_FullMethodName: true, hawserv1.Archive_Continue_FullMethodName: true,
+	hawserv1.State_Delete_FullMethodName: true, hawserv1.State_Rollback_FullMethodName: true, hawserv1.State_SetRetention_FullMethodName: true,
+	hawserv1.State_SaveParts_FullMethodName: true, hawserv1.State_SaveAll_FullMethodName: true, hawserv1.Cuts_RollbackTo_FullMethodName: true,
+	hawserv1.Archive_Export_FullMethodName: true, hawserv1.Archive_Import_FullMethodName: true,
+}
+
+// SourceFor returns a context that says who asks for a command, if the command can have a note.
+func SourceFor(ctx context.Context, c fsm.Command) context.Context {
+	if _, isNoted := c.(trail.Noted); !isNoted || ctx.Value(instanceKey{}) != nil {
+		return ctx
+	}
+	return withSource(ctx)
 }
 
 // Source returns a context that says who makes a call, if the trail records that call. Of saves it
