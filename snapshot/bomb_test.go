@@ -148,7 +148,7 @@ func TestHostile_BombsInContents(t *testing.T) {
 		f.table(encodeTable([]Entry{{ID: agent.ID, Head: 1, Live: 1, Versions: 1, offset: s.offset, length: s.length}}), key(agent.ID), 1, s.length)
 		file := f.end(Summary{Agents: 1})
 		var err error
-		allocated := allocates(func() { err = judge(t, file) })
+		allocated := allocates(func() { err = openAndVerify(t, file) })
 		if !expected(err) || err == nil || allocated > 80<<20 {
 			t.Errorf("claims %d: %d bytes allocated, %v", size, allocated, err)
 		}
@@ -196,7 +196,7 @@ func TestHostile_FramesMissing(t *testing.T) {
 				}
 			}
 			for _, trailer := range []trailer{whole, moved} {
-				if err := judge(t, reseal(left, trailer)); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "offset") {
+				if err := openAndVerify(t, reseal(left, trailer)); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "offset") {
 					t.Errorf("%s the frame at %d: %v", name, at[i], err)
 				}
 			}
@@ -223,7 +223,7 @@ func TestHostile_TrailerOffsets(t *testing.T) {
 			binary.BigEndian.PutUint64(place, uint64(offset))
 			sum := len(b) - len(endMagic) - 4
 			binary.BigEndian.PutUint32(b[sum:], crc32.Checksum(b[body:sum], castagnoli))
-			if err := judge(t, b); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "offset") {
+			if err := openAndVerify(t, b); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "offset") {
 				t.Errorf("field %d is %d: %v", field, offset, err)
 			}
 		}

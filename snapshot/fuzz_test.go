@@ -150,7 +150,7 @@ func FuzzArchive(f *testing.F) {
 			b = bytes.Clone(b)
 			b[uint(at)%uint(len(b))] ^= change
 		}
-		err := judge(t, b)
+		err := openAndVerify(t, b)
 		if !expected(err) {
 			t.Fatal(err)
 		}

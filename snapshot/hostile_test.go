@@ -35,8 +35,8 @@ func small(t testing.TB) []byte {
 	return pack(t, items)
 }
 
-// judge opens and verifies a file and returns what is wrong with it.
-func judge(t testing.TB, file []byte) error {
+// openAndVerify opens and verifies a file and returns what is wrong with it.
+func openAndVerify(t testing.TB, file []byte) error {
 	t.Helper()
 	a, err := Open(bytes.NewReader(file), int64(len(file)))
 	if err != nil {
@@ -57,7 +57,7 @@ func TestHostile_Truncated(t *testing.T) {
 			t.Fatalf("cut to %d of %d bytes: %v", n, len(file), err)
 		}
 	}
-	if err := judge(t, append(bytes.Clone(file), 0)); !errors.Is(err, hawser.ErrCorrupt) {
+	if err := openAndVerify(t, append(bytes.Clone(file), 0)); !errors.Is(err, hawser.ErrCorrupt) {
 		t.Errorf("a byte more: %v", err)
 	}
 }
@@ -65,7 +65,7 @@ func TestHostile_Truncated(t *testing.T) {
 // Every flipped bit is found.
 func TestHostile_FlippedBits(t *testing.T) {
 	file := small(t)
-	if err := judge(t, file); err != nil {
+	if err := openAndVerify(t, file); err != nil {
 		t.Fatal(err)
 	}
 	for i := range file {
@@ -74,7 +74,7 @@ func TestHostile_FlippedBits(t *testing.T) {
 				continue
 			}
 			file[i] ^= 1 << bit
-			err := judge(t, file)
+			err := openAndVerify(t, file)
 			if code := hawser.CodeOf(err); code != hawser.CodeCorrupt && (code != hawser.CodeUnimplemented || i != 8 && i != 9) {
 				t.Fatalf("byte %d, bit %d: %v", i, bit, err)
 			}
@@ -280,7 +280,7 @@ func TestHostile_Tables(t *testing.T) {
 	} {
 		f := newForge()
 		build(f)
-		if err := judge(t, f.end(Summary{Deleted: 1})); !errors.Is(err, hawser.ErrCorrupt) {
+		if err := openAndVerify(t, f.end(Summary{Deleted: 1})); !errors.Is(err, hawser.ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -294,7 +294,7 @@ func TestHostile_Names(t *testing.T) {
 		agent := &Agent{ID: id(name), Head: 1, Floor: 1}
 		s := f.section(agent)
 		f.table(encodeTable([]Entry{{ID: agent.ID, Head: 1, offset: s.offset, length: s.length}}), key(agent.ID), 1, s.length)
-		err := judge(t, f.end(Summary{Deleted: 1, StoredBytes: s.length}))
+		err := openAndVerify(t, f.end(Summary{Deleted: 1, StoredBytes: s.length}))
 		if good != strings.Contains(err.Error(), "no cluster takes it") || !strings.Contains(err.Error(), "name") {
 			t.Errorf("%.20q: %v", name, err)
 		}
@@ -317,7 +317,7 @@ func TestHostile_Cycles(t *testing.T) {
 		&Segment{ID: 2, Parent: 1, ParentPosition: 1, First: 0}, delta(2, 0), v)
 	e := Entry{ID: agent.ID, Head: 1, Live: 1, Versions: 1, offset: s.offset, length: s.length}
 	f.table(encodeTable([]Entry{e}), key(agent.ID), 1, s.length)
-	if err := judge(t, f.end(Summary{})); !errors.Is(err, hawser.ErrCorrupt) {
+	if err := openAndVerify(t, f.end(Summary{})); !errors.Is(err, hawser.ErrCorrupt) {
 		t.Error(err)
 	}
 

@@ -198,12 +198,12 @@ func (c *creations) list(ctx context.Context, t *testing.T) error {
 		}
 		names = append(names, a.ID.Name)
 	}
-	c.judge(t, before, names)
+	c.checkListed(t, before, names)
 	return nil
 }
 
-// judge checks a list of names against the agents that must be in it.
-func (c *creations) judge(t *testing.T, before, names []string) {
+// checkListed checks a list of names against the agents that must be in it.
+func (c *creations) checkListed(t *testing.T, before, names []string) {
 	t.Helper()
 	listed := make(map[string]bool, len(names))
 	for i, name := range names {
@@ -238,7 +238,7 @@ func (c *creations) compare(t *testing.T, output string) {
 	for _, a := range decode[[]agentView](t, output) {
 		names = append(names, a.Agent)
 	}
-	c.judge(t, c.saved, names)
+	c.checkListed(t, c.saved, names)
 	if len(names) != len(c.saved) {
 		t.Errorf("%d agents are listed, the saves of %d were acknowledged", len(names), len(c.saved))
 	}

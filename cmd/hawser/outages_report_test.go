@@ -61,7 +61,7 @@ func (w *waits) add(name string, answers []time.Time, troubles []trouble, began 
 			if tr.to.Before(last) || !tr.from.Before(next) {
 				continue
 			}
-			w.judge(name, kind, tr.from.Sub(free), free.Sub(began))
+			w.checkWait(name, kind, tr.from.Sub(free), free.Sub(began))
 			if tr.to.After(free) {
 				free, kind = tr.to, tr.kind
 			}
@@ -69,11 +69,11 @@ func (w *waits) add(name string, answers []time.Time, troubles []trouble, began 
 		if kind != "" && next.After(free) {
 			w.after[kind] = append(w.after[kind], next.Sub(free))
 		}
-		w.judge(name, kind, next.Sub(free), free.Sub(began))
+		w.checkWait(name, kind, next.Sub(free), free.Sub(began))
 	}
 }
 
-func (w *waits) judge(name, kind string, wait, at time.Duration) {
+func (w *waits) checkWait(name, kind string, wait, at time.Duration) {
 	w.longest = max(w.longest, wait)
 	if wait > soonAfter {
 		w.late = append(w.late, fmt.Sprintf("%s stood still for %v from %v on, after: %s", name, wait.Round(time.Millisecond), at.Round(time.Millisecond), kind))

@@ -195,7 +195,7 @@ func (s *storm) try(most time.Duration) {
 	s.settle()
 	stop()
 	outside.Wait()
-	s.judge()
+	s.checkLedgers()
 	s.t.Logf("crew %d: %d jobs in %v, pool %t; %v", s.round, len(s.jobs), time.Since(began).Round(time.Second), s.isPooled, s.faults)
 }
 
@@ -408,8 +408,8 @@ func (s *storm) outcome(ctx context.Context) (ledgers map[string]*ledger, left [
 	return ledgers, left, nil
 }
 
-// judge compares the ledgers with the program and with what the outside world has seen.
-func (s *storm) judge() {
+// checkLedgers compares the ledgers with the program and with what the outside world has seen.
+func (s *storm) checkLedgers() {
 	var ledgers map[string]*ledger
 	var left []string
 	s.check(retry(s.t.Context(), func(ctx context.Context) (err error) {
