@@ -170,7 +170,7 @@ func (c *core) startMember() {
 	n.service.Start(&service.Backend{
 		Self: n.id, Machine: n.machine, Gate: c.gate, Proposer: c.proposer, Reads: c.reads, Members: c.manager,
 		Leader: c.leader, Term: c.replica.Term, Conn: n.port.Conn, Describe: c.describe,
-		Compact: c.compact, Leases: c.leases, Health: c.health, Hub: c.hub, Now: c.now,
+		Compact: c.compact, Trend: n.trend.Points, Leases: c.leases, Health: c.health, Hub: c.hub, Now: c.now,
 		LastCopy: c.lastCopy, Access: n.guard, CheckUpgraded: func() error { return c.upgrade().checkUpgraded() },
 	})
 	c.catchUp.Start()

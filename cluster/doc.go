@@ -38,7 +38,7 @@
 // recovered administrator's token to the leader, and one watches the secret's file. With TLS, one
 // watches the certificate's files. With an encryption key, two work on encryption. grpcServer and
 // httpServer own one goroutine each, and the roster three. The sub-packages document their own
-// goroutines. Close joins them all.
+// goroutines. One more goroutine records the trend. Close joins them all.
 //
 // # Locks
 //

@@ -25,6 +25,7 @@ import (
 	"github.com/hawserdb/hawser/cluster/quota"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/cluster/trail"
+	"github.com/hawserdb/hawser/cluster/trend"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/gossip"
 	"github.com/hawserdb/hawser/internal/disk"
@@ -122,6 +123,7 @@ type Node struct {
 	// busiest has the agents that write most.
 	busiest *busiest
 	writes  *writeTimes
+	trend   *trend.Recorder
 	// keys and encryption are nil if the files are plain.
 	keys       *seal.Keys
 	encryption *encryption
@@ -200,6 +202,7 @@ func (n *Node) open(ctx context.Context) error { //nolint:contextcheck // what i
 	n.recovering.Store(n.hasRecovered())
 	n.tasks.Go(n.run)
 	n.tasks.Go(n.watch)
+	n.tasks.Go(n.recordTrend)
 	n.tasks.Go(n.recoverAccess)
 	n.tasks.Go(n.foundAccess)
 	n.tasks.Go(func(ctx context.Context) { follow(ctx, n.secret, n.secret.told) })
@@ -291,6 +294,7 @@ func (n *Node) serve(ports listeners) error {
 	if err != nil {
 		return err
 	}
+	n.trend = n.openTrend()
 	c, err := newCore(n)
 	if err != nil {
 		return err

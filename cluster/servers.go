@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/internal/exchange"
@@ -99,7 +100,11 @@ func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *gr
 	admitted := &admission{limit: maxCalls, shortLimit: maxShortCalls, arrival: maxArrival}
 	path := &service.Path{
 		Service: n.service, Guard: n.guard, Log: n.log, Tracer: n.tracer,
-		Limits: n.limits, Trail: n.trail, Observe: calls.observe, AwaitArchive: n.cfg.AwaitArchive,
+		Limits: n.limits, Trail: n.trail, AwaitArchive: n.cfg.AwaitArchive,
+		Observe: func(method string, code hawser.Code, took time.Duration) {
+			calls.observe(method, code, took)
+			n.trend.Observe(method, code, took)
+		},
 	}
 	server := grpc.NewServer(append([]grpc.ServerOption{
 		grpc.MaxRecvMsgSize(maxMessage),

@@ -74,6 +74,7 @@ var routes = []route{
 	on("DELETE", "/v1/retention", "SetRetention", http.StatusOK, "Remove the rules of a prefix", (*Server).removeRetention, hawser.CodeNotFound, hawser.CodeOutcomeUnknown),
 	on("GET", "/v1/cluster", "Status", http.StatusOK, "Show this node and its cluster", (*Server).status),
 	on("GET", "/v1/cluster/history", "History", http.StatusOK, "List what happened by itself to nodes and agents", (*Server).moments),
+	on("GET", "/v1/cluster/trend", "Trend", http.StatusOK, "Show saves, their latency and the disks over the last day", (*Server).trend),
 	on("GET", "/v1/waiting", "ListWaiting", http.StatusOK, "List what waits for a person", (*Server).waits, hawser.CodeWrongGeneration),
 	on("GET", "/v1/limits", "Limits", http.StatusOK, "List the limits of namespaces and identities", (*Server).limits),
 	on("PUT", "/v1/limits", "SetLimits", http.StatusNoContent, "Set the limits of a namespace or an identity", (*Server).setLimits, hawser.CodeRefused, hawser.CodeOutcomeUnknown),

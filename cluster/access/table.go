@@ -277,6 +277,7 @@ var Table = []Row{
 		}
 		q.somewhere(words.Read, "")
 	}).forSome(ofAll),
+	whole(hawserv1.Cluster_Trend_FullMethodName, words.Read, ofCluster),
 	whole(hawserv1.Cluster_Limits_FullMethodName, words.Operate, ofCluster),
 	whole(hawserv1.Cluster_SetLimits_FullMethodName, words.Admin, ofCluster),
 	whole(hawserv1.Cluster_SetAudit_FullMethodName, words.Admin, ofCluster),

@@ -73,6 +73,8 @@ type Backend struct {
 	// Compact frees at once what was removed from the node's store, and returns
 	// what it then has on disk.
 	Compact func(context.Context) (Disk, error)
+	// Trend returns the node's own points of the last day.
+	Trend func() []*hawserv1.TrendPoint
 	// Access decides who may do what.
 	Access *access.Guard
 	// CheckUpgraded returns an error unless every member knows [fsm.MaxLevel]. It runs at the leader.

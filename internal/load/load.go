@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hawserdb/hawser/internal/histogram"
 	"github.com/hawserdb/hawser/internal/sleep"
 )
 
@@ -24,7 +25,7 @@ type Call func(ctx context.Context, client, n int) error
 // Tally counts calls. Its Histogram has the times of the calls that succeeded. Its methods may be
 // called from any goroutine. The zero value is empty.
 type Tally struct {
-	Histogram
+	histogram.Histogram
 	failed  atomic.Uint64
 	lastErr atomic.Pointer[error]
 }

@@ -1095,6 +1095,194 @@ func (x *FinishUpgradeResponse) GetFeatureLevel() uint32 {
 	return 0
 }
 
+type TrendRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrendRequest) Reset() {
+	*x = TrendRequest{}
+	mi := &file_hawser_v1_cluster_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrendRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrendRequest) ProtoMessage() {}
+
+func (x *TrendRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_cluster_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrendRequest.ProtoReflect.Descriptor instead.
+func (*TrendRequest) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{14}
+}
+
+type TrendResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The time that a point covers.
+	Step *durationpb.Duration `protobuf:"bytes,2,opt,name=step,proto3" json:"step,omitempty"`
+	// The oldest first. The last step is under way. Steps in which no node ran are missing.
+	Points []*TrendPoint `protobuf:"bytes,3,rep,name=points,proto3" json:"points,omitempty"`
+	// ServerIDs of the nodes that did not answer. The points lack their numbers.
+	Missing       []string `protobuf:"bytes,4,rep,name=missing,proto3" json:"missing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrendResponse) Reset() {
+	*x = TrendResponse{}
+	mi := &file_hawser_v1_cluster_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrendResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrendResponse) ProtoMessage() {}
+
+func (x *TrendResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_cluster_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrendResponse.ProtoReflect.Descriptor instead.
+func (*TrendResponse) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *TrendResponse) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *TrendResponse) GetStep() *durationpb.Duration {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+func (x *TrendResponse) GetPoints() []*TrendPoint {
+	if x != nil {
+		return x.Points
+	}
+	return nil
+}
+
+func (x *TrendResponse) GetMissing() []string {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+type TrendPoint struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When the step began.
+	UnixSeconds int64 `protobuf:"varint,1,opt,name=unix_seconds,json=unixSeconds,proto3" json:"unix_seconds,omitempty"`
+	// Calls that saved states and were acknowledged.
+	Saves uint64 `protobuf:"varint,2,opt,name=saves,proto3" json:"saves,omitempty"`
+	// 99 % of these calls took at most so long, at the slowest node.
+	SaveP99Micros uint64 `protobuf:"varint,3,opt,name=save_p99_micros,json=saveP99Micros,proto3" json:"save_p99_micros,omitempty"`
+	// State and log of the node that has most.
+	UsedBytes uint64 `protobuf:"varint,4,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
+	// Free disk of the node that has least; 0 if unknown.
+	FreeBytes     uint64 `protobuf:"varint,5,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrendPoint) Reset() {
+	*x = TrendPoint{}
+	mi := &file_hawser_v1_cluster_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrendPoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrendPoint) ProtoMessage() {}
+
+func (x *TrendPoint) ProtoReflect() protoreflect.Message {
+	mi := &file_hawser_v1_cluster_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrendPoint.ProtoReflect.Descriptor instead.
+func (*TrendPoint) Descriptor() ([]byte, []int) {
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *TrendPoint) GetUnixSeconds() int64 {
+	if x != nil {
+		return x.UnixSeconds
+	}
+	return 0
+}
+
+func (x *TrendPoint) GetSaves() uint64 {
+	if x != nil {
+		return x.Saves
+	}
+	return 0
+}
+
+func (x *TrendPoint) GetSaveP99Micros() uint64 {
+	if x != nil {
+		return x.SaveP99Micros
+	}
+	return 0
+}
+
+func (x *TrendPoint) GetUsedBytes() uint64 {
+	if x != nil {
+		return x.UsedBytes
+	}
+	return 0
+}
+
+func (x *TrendPoint) GetFreeBytes() uint64 {
+	if x != nil {
+		return x.FreeBytes
+	}
+	return 0
+}
+
 type CompactRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1103,7 +1291,7 @@ type CompactRequest struct {
 
 func (x *CompactRequest) Reset() {
 	*x = CompactRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[14]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1303,7 @@ func (x *CompactRequest) String() string {
 func (*CompactRequest) ProtoMessage() {}
 
 func (x *CompactRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[14]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1316,7 @@ func (x *CompactRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactRequest.ProtoReflect.Descriptor instead.
 func (*CompactRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 type CompactResponse struct {
@@ -1146,7 +1334,7 @@ type CompactResponse struct {
 
 func (x *CompactResponse) Reset() {
 	*x = CompactResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[15]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1158,7 +1346,7 @@ func (x *CompactResponse) String() string {
 func (*CompactResponse) ProtoMessage() {}
 
 func (x *CompactResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[15]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1171,7 +1359,7 @@ func (x *CompactResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactResponse.ProtoReflect.Descriptor instead.
 func (*CompactResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CompactResponse) GetHeader() *Header {
@@ -1225,7 +1413,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[16]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1237,7 +1425,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[16]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1250,7 +1438,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AuditRequest) GetRead() *ReadOptions {
@@ -1338,7 +1526,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1538,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[17]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1551,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AuditResponse) GetHeader() *Header {
@@ -1434,7 +1622,7 @@ type AuditEntry struct {
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1634,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[18]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1647,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AuditEntry) GetSequence() uint64 {
@@ -1584,7 +1772,7 @@ type VersionRange struct {
 
 func (x *VersionRange) Reset() {
 	*x = VersionRange{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1596,7 +1784,7 @@ func (x *VersionRange) String() string {
 func (*VersionRange) ProtoMessage() {}
 
 func (x *VersionRange) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[19]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1609,7 +1797,7 @@ func (x *VersionRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRange.ProtoReflect.Descriptor instead.
 func (*VersionRange) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *VersionRange) GetFirst() uint64 {
@@ -1638,7 +1826,7 @@ type AuditSettings struct {
 
 func (x *AuditSettings) Reset() {
 	*x = AuditSettings{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1838,7 @@ func (x *AuditSettings) String() string {
 func (*AuditSettings) ProtoMessage() {}
 
 func (x *AuditSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[20]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1851,7 @@ func (x *AuditSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSettings.ProtoReflect.Descriptor instead.
 func (*AuditSettings) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{20}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AuditSettings) GetMaxAge() *durationpb.Duration {
@@ -1696,7 +1884,7 @@ type SetAuditRequest struct {
 
 func (x *SetAuditRequest) Reset() {
 	*x = SetAuditRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1896,7 @@ func (x *SetAuditRequest) String() string {
 func (*SetAuditRequest) ProtoMessage() {}
 
 func (x *SetAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[21]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1909,7 @@ func (x *SetAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditRequest.ProtoReflect.Descriptor instead.
 func (*SetAuditRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{21}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetAuditRequest) GetSettings() *AuditSettings {
@@ -1740,7 +1928,7 @@ type SetAuditResponse struct {
 
 func (x *SetAuditResponse) Reset() {
 	*x = SetAuditResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1752,7 +1940,7 @@ func (x *SetAuditResponse) String() string {
 func (*SetAuditResponse) ProtoMessage() {}
 
 func (x *SetAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[22]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1765,7 +1953,7 @@ func (x *SetAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuditResponse.ProtoReflect.Descriptor instead.
 func (*SetAuditResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{22}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SetAuditResponse) GetHeader() *Header {
@@ -1793,7 +1981,7 @@ type HistoryRequest struct {
 
 func (x *HistoryRequest) Reset() {
 	*x = HistoryRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1805,7 +1993,7 @@ func (x *HistoryRequest) String() string {
 func (*HistoryRequest) ProtoMessage() {}
 
 func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[23]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1818,7 +2006,7 @@ func (x *HistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryRequest.ProtoReflect.Descriptor instead.
 func (*HistoryRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *HistoryRequest) GetRead() *ReadOptions {
@@ -1884,7 +2072,7 @@ type HistoryResponse struct {
 
 func (x *HistoryResponse) Reset() {
 	*x = HistoryResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1896,7 +2084,7 @@ func (x *HistoryResponse) String() string {
 func (*HistoryResponse) ProtoMessage() {}
 
 func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[24]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1909,7 +2097,7 @@ func (x *HistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HistoryResponse.ProtoReflect.Descriptor instead.
 func (*HistoryResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *HistoryResponse) GetHeader() *Header {
@@ -1975,7 +2163,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1987,7 +2175,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[25]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2000,7 +2188,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Moment) GetSequence() uint64 {
@@ -2127,7 +2315,7 @@ type LimitValues struct {
 
 func (x *LimitValues) Reset() {
 	*x = LimitValues{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2139,7 +2327,7 @@ func (x *LimitValues) String() string {
 func (*LimitValues) ProtoMessage() {}
 
 func (x *LimitValues) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[26]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2152,7 +2340,7 @@ func (x *LimitValues) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitValues.ProtoReflect.Descriptor instead.
 func (*LimitValues) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LimitValues) GetBytes() uint64 {
@@ -2220,7 +2408,7 @@ type Limited struct {
 
 func (x *Limited) Reset() {
 	*x = Limited{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2232,7 +2420,7 @@ func (x *Limited) String() string {
 func (*Limited) ProtoMessage() {}
 
 func (x *Limited) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[27]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2245,7 +2433,7 @@ func (x *Limited) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limited.ProtoReflect.Descriptor instead.
 func (*Limited) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Limited) GetIdentity() string {
@@ -2292,7 +2480,7 @@ type LimitsRequest struct {
 
 func (x *LimitsRequest) Reset() {
 	*x = LimitsRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2492,7 @@ func (x *LimitsRequest) String() string {
 func (*LimitsRequest) ProtoMessage() {}
 
 func (x *LimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[28]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2505,7 @@ func (x *LimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitsRequest.ProtoReflect.Descriptor instead.
 func (*LimitsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LimitsRequest) GetRead() *ReadOptions {
@@ -2337,7 +2525,7 @@ type LimitsResponse struct {
 
 func (x *LimitsResponse) Reset() {
 	*x = LimitsResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2349,7 +2537,7 @@ func (x *LimitsResponse) String() string {
 func (*LimitsResponse) ProtoMessage() {}
 
 func (x *LimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[29]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2362,7 +2550,7 @@ func (x *LimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitsResponse.ProtoReflect.Descriptor instead.
 func (*LimitsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LimitsResponse) GetHeader() *Header {
@@ -2392,7 +2580,7 @@ type SetLimitsRequest struct {
 
 func (x *SetLimitsRequest) Reset() {
 	*x = SetLimitsRequest{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[30]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2404,7 +2592,7 @@ func (x *SetLimitsRequest) String() string {
 func (*SetLimitsRequest) ProtoMessage() {}
 
 func (x *SetLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[30]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2417,7 +2605,7 @@ func (x *SetLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitsRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SetLimitsRequest) GetIdentity() string {
@@ -2450,7 +2638,7 @@ type SetLimitsResponse struct {
 
 func (x *SetLimitsResponse) Reset() {
 	*x = SetLimitsResponse{}
-	mi := &file_hawser_v1_cluster_proto_msgTypes[31]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2462,7 +2650,7 @@ func (x *SetLimitsResponse) String() string {
 func (*SetLimitsResponse) ProtoMessage() {}
 
 func (x *SetLimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_hawser_v1_cluster_proto_msgTypes[31]
+	mi := &file_hawser_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2475,7 +2663,7 @@ func (x *SetLimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitsResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitsResponse) Descriptor() ([]byte, []int) {
-	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_hawser_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SetLimitsResponse) GetHeader() *Header {
@@ -2569,7 +2757,22 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\x14FinishUpgradeRequest\"g\n" +
 	"\x15FinishUpgradeResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12#\n" +
-	"\rfeature_level\x18\x02 \x01(\rR\ffeatureLevel\"\x10\n" +
+	"\rfeature_level\x18\x02 \x01(\rR\ffeatureLevel\"\x0e\n" +
+	"\fTrendRequest\"\xb2\x01\n" +
+	"\rTrendResponse\x12)\n" +
+	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12-\n" +
+	"\x04step\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04step\x12-\n" +
+	"\x06points\x18\x03 \x03(\v2\x15.hawser.v1.TrendPointR\x06points\x12\x18\n" +
+	"\amissing\x18\x04 \x03(\tR\amissing\"\xab\x01\n" +
+	"\n" +
+	"TrendPoint\x12!\n" +
+	"\funix_seconds\x18\x01 \x01(\x03R\vunixSeconds\x12\x14\n" +
+	"\x05saves\x18\x02 \x01(\x04R\x05saves\x12&\n" +
+	"\x0fsave_p99_micros\x18\x03 \x01(\x04R\rsaveP99Micros\x12\x1d\n" +
+	"\n" +
+	"used_bytes\x18\x04 \x01(\x04R\tusedBytes\x12\x1d\n" +
+	"\n" +
+	"free_bytes\x18\x05 \x01(\x04R\tfreeBytes\"\x10\n" +
 	"\x0eCompactRequest\"\xaa\x01\n" +
 	"\x0fCompactResponse\x12)\n" +
 	"\x06header\x18\x01 \x01(\v2\x11.hawser.v1.HeaderR\x06header\x12!\n" +
@@ -2689,7 +2892,7 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\x0eLIVENESS_ALIVE\x10\x01\x12\x14\n" +
 	"\x10LIVENESS_SUSPECT\x10\x02\x12\x11\n" +
 	"\rLIVENESS_DEAD\x10\x03\x12\x11\n" +
-	"\rLIVENESS_LEFT\x10\x042\xce\x06\n" +
+	"\rLIVENESS_LEFT\x10\x042\x8a\a\n" +
 	"\aCluster\x12=\n" +
 	"\x06Status\x12\x18.hawser.v1.StatusRequest\x1a\x19.hawser.v1.StatusResponse\x12@\n" +
 	"\aMembers\x12\x19.hawser.v1.MembersRequest\x1a\x1a.hawser.v1.MembersResponse\x12@\n" +
@@ -2700,7 +2903,8 @@ const file_hawser_v1_cluster_proto_rawDesc = "" +
 	"\aCompact\x12\x19.hawser.v1.CompactRequest\x1a\x1a.hawser.v1.CompactResponse\x12:\n" +
 	"\x05Audit\x12\x17.hawser.v1.AuditRequest\x1a\x18.hawser.v1.AuditResponse\x12C\n" +
 	"\bSetAudit\x12\x1a.hawser.v1.SetAuditRequest\x1a\x1b.hawser.v1.SetAuditResponse\x12@\n" +
-	"\aHistory\x12\x19.hawser.v1.HistoryRequest\x1a\x1a.hawser.v1.HistoryResponse\x12=\n" +
+	"\aHistory\x12\x19.hawser.v1.HistoryRequest\x1a\x1a.hawser.v1.HistoryResponse\x12:\n" +
+	"\x05Trend\x12\x17.hawser.v1.TrendRequest\x1a\x18.hawser.v1.TrendResponse\x12=\n" +
 	"\x06Limits\x12\x18.hawser.v1.LimitsRequest\x1a\x19.hawser.v1.LimitsResponse\x12F\n" +
 	"\tSetLimits\x12\x1b.hawser.v1.SetLimitsRequest\x1a\x1c.hawser.v1.SetLimitsResponseB3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
 
@@ -2717,7 +2921,7 @@ func file_hawser_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_hawser_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_hawser_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_hawser_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_hawser_v1_cluster_proto_goTypes = []any{
 	(Role)(0),                          // 0: hawser.v1.Role
 	(Liveness)(0),                      // 1: hawser.v1.Liveness
@@ -2735,109 +2939,117 @@ var file_hawser_v1_cluster_proto_goTypes = []any{
 	(*TransferLeadershipResponse)(nil), // 13: hawser.v1.TransferLeadershipResponse
 	(*FinishUpgradeRequest)(nil),       // 14: hawser.v1.FinishUpgradeRequest
 	(*FinishUpgradeResponse)(nil),      // 15: hawser.v1.FinishUpgradeResponse
-	(*CompactRequest)(nil),             // 16: hawser.v1.CompactRequest
-	(*CompactResponse)(nil),            // 17: hawser.v1.CompactResponse
-	(*AuditRequest)(nil),               // 18: hawser.v1.AuditRequest
-	(*AuditResponse)(nil),              // 19: hawser.v1.AuditResponse
-	(*AuditEntry)(nil),                 // 20: hawser.v1.AuditEntry
-	(*VersionRange)(nil),               // 21: hawser.v1.VersionRange
-	(*AuditSettings)(nil),              // 22: hawser.v1.AuditSettings
-	(*SetAuditRequest)(nil),            // 23: hawser.v1.SetAuditRequest
-	(*SetAuditResponse)(nil),           // 24: hawser.v1.SetAuditResponse
-	(*HistoryRequest)(nil),             // 25: hawser.v1.HistoryRequest
-	(*HistoryResponse)(nil),            // 26: hawser.v1.HistoryResponse
-	(*Moment)(nil),                     // 27: hawser.v1.Moment
-	(*LimitValues)(nil),                // 28: hawser.v1.LimitValues
-	(*Limited)(nil),                    // 29: hawser.v1.Limited
-	(*LimitsRequest)(nil),              // 30: hawser.v1.LimitsRequest
-	(*LimitsResponse)(nil),             // 31: hawser.v1.LimitsResponse
-	(*SetLimitsRequest)(nil),           // 32: hawser.v1.SetLimitsRequest
-	(*SetLimitsResponse)(nil),          // 33: hawser.v1.SetLimitsResponse
-	(*Header)(nil),                     // 34: hawser.v1.Header
-	(*timestamppb.Timestamp)(nil),      // 35: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 36: google.protobuf.Duration
-	(*RequestID)(nil),                  // 37: hawser.v1.RequestID
-	(*ReadOptions)(nil),                // 38: hawser.v1.ReadOptions
-	(*Agent)(nil),                      // 39: hawser.v1.Agent
+	(*TrendRequest)(nil),               // 16: hawser.v1.TrendRequest
+	(*TrendResponse)(nil),              // 17: hawser.v1.TrendResponse
+	(*TrendPoint)(nil),                 // 18: hawser.v1.TrendPoint
+	(*CompactRequest)(nil),             // 19: hawser.v1.CompactRequest
+	(*CompactResponse)(nil),            // 20: hawser.v1.CompactResponse
+	(*AuditRequest)(nil),               // 21: hawser.v1.AuditRequest
+	(*AuditResponse)(nil),              // 22: hawser.v1.AuditResponse
+	(*AuditEntry)(nil),                 // 23: hawser.v1.AuditEntry
+	(*VersionRange)(nil),               // 24: hawser.v1.VersionRange
+	(*AuditSettings)(nil),              // 25: hawser.v1.AuditSettings
+	(*SetAuditRequest)(nil),            // 26: hawser.v1.SetAuditRequest
+	(*SetAuditResponse)(nil),           // 27: hawser.v1.SetAuditResponse
+	(*HistoryRequest)(nil),             // 28: hawser.v1.HistoryRequest
+	(*HistoryResponse)(nil),            // 29: hawser.v1.HistoryResponse
+	(*Moment)(nil),                     // 30: hawser.v1.Moment
+	(*LimitValues)(nil),                // 31: hawser.v1.LimitValues
+	(*Limited)(nil),                    // 32: hawser.v1.Limited
+	(*LimitsRequest)(nil),              // 33: hawser.v1.LimitsRequest
+	(*LimitsResponse)(nil),             // 34: hawser.v1.LimitsResponse
+	(*SetLimitsRequest)(nil),           // 35: hawser.v1.SetLimitsRequest
+	(*SetLimitsResponse)(nil),          // 36: hawser.v1.SetLimitsResponse
+	(*Header)(nil),                     // 37: hawser.v1.Header
+	(*timestamppb.Timestamp)(nil),      // 38: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 39: google.protobuf.Duration
+	(*RequestID)(nil),                  // 40: hawser.v1.RequestID
+	(*ReadOptions)(nil),                // 41: hawser.v1.ReadOptions
+	(*Agent)(nil),                      // 42: hawser.v1.Agent
 }
 var file_hawser_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: hawser.v1.Member.role:type_name -> hawser.v1.Role
 	1,  // 1: hawser.v1.Member.liveness:type_name -> hawser.v1.Liveness
-	34, // 2: hawser.v1.StatusResponse.header:type_name -> hawser.v1.Header
+	37, // 2: hawser.v1.StatusResponse.header:type_name -> hawser.v1.Header
 	2,  // 3: hawser.v1.StatusResponse.self:type_name -> hawser.v1.Member
 	2,  // 4: hawser.v1.StatusResponse.members:type_name -> hawser.v1.Member
-	35, // 5: hawser.v1.StatusResponse.started_at:type_name -> google.protobuf.Timestamp
+	38, // 5: hawser.v1.StatusResponse.started_at:type_name -> google.protobuf.Timestamp
 	5,  // 6: hawser.v1.StatusResponse.conditions:type_name -> hawser.v1.Condition
-	36, // 7: hawser.v1.StatusResponse.leaderless:type_name -> google.protobuf.Duration
-	36, // 8: hawser.v1.StatusResponse.backup_every:type_name -> google.protobuf.Duration
-	36, // 9: hawser.v1.StatusResponse.backup_keep:type_name -> google.protobuf.Duration
-	35, // 10: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
-	34, // 11: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
+	39, // 7: hawser.v1.StatusResponse.leaderless:type_name -> google.protobuf.Duration
+	39, // 8: hawser.v1.StatusResponse.backup_every:type_name -> google.protobuf.Duration
+	39, // 9: hawser.v1.StatusResponse.backup_keep:type_name -> google.protobuf.Duration
+	38, // 10: hawser.v1.Condition.since:type_name -> google.protobuf.Timestamp
+	37, // 11: hawser.v1.MembersResponse.header:type_name -> hawser.v1.Header
 	2,  // 12: hawser.v1.MembersResponse.members:type_name -> hawser.v1.Member
-	37, // 13: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
-	34, // 14: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
-	37, // 15: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
-	34, // 16: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
-	37, // 17: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
-	34, // 18: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
-	34, // 19: hawser.v1.FinishUpgradeResponse.header:type_name -> hawser.v1.Header
-	34, // 20: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
-	38, // 21: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
-	35, // 22: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
-	35, // 23: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
-	34, // 24: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
-	20, // 25: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
-	22, // 26: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
-	35, // 27: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	21, // 28: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
-	36, // 29: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
-	22, // 30: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
-	34, // 31: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
-	38, // 32: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
-	35, // 33: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
-	35, // 34: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
-	34, // 35: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
-	27, // 36: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
-	35, // 37: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
-	39, // 38: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
-	35, // 39: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
-	35, // 40: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
-	28, // 41: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
-	28, // 42: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
-	38, // 43: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
-	34, // 44: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
-	29, // 45: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
-	28, // 46: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
-	34, // 47: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
-	3,  // 48: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
-	6,  // 49: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
-	8,  // 50: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
-	10, // 51: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
-	12, // 52: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
-	14, // 53: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
-	16, // 54: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
-	18, // 55: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
-	23, // 56: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
-	25, // 57: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
-	30, // 58: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
-	32, // 59: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
-	4,  // 60: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
-	7,  // 61: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
-	9,  // 62: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
-	11, // 63: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
-	13, // 64: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
-	15, // 65: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
-	17, // 66: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
-	19, // 67: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
-	24, // 68: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
-	26, // 69: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
-	31, // 70: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
-	33, // 71: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
-	60, // [60:72] is the sub-list for method output_type
-	48, // [48:60] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	40, // 13: hawser.v1.PromoteRequest.request:type_name -> hawser.v1.RequestID
+	37, // 14: hawser.v1.PromoteResponse.header:type_name -> hawser.v1.Header
+	40, // 15: hawser.v1.RemoveRequest.request:type_name -> hawser.v1.RequestID
+	37, // 16: hawser.v1.RemoveResponse.header:type_name -> hawser.v1.Header
+	40, // 17: hawser.v1.TransferLeadershipRequest.request:type_name -> hawser.v1.RequestID
+	37, // 18: hawser.v1.TransferLeadershipResponse.header:type_name -> hawser.v1.Header
+	37, // 19: hawser.v1.FinishUpgradeResponse.header:type_name -> hawser.v1.Header
+	37, // 20: hawser.v1.TrendResponse.header:type_name -> hawser.v1.Header
+	39, // 21: hawser.v1.TrendResponse.step:type_name -> google.protobuf.Duration
+	18, // 22: hawser.v1.TrendResponse.points:type_name -> hawser.v1.TrendPoint
+	37, // 23: hawser.v1.CompactResponse.header:type_name -> hawser.v1.Header
+	41, // 24: hawser.v1.AuditRequest.read:type_name -> hawser.v1.ReadOptions
+	38, // 25: hawser.v1.AuditRequest.since:type_name -> google.protobuf.Timestamp
+	38, // 26: hawser.v1.AuditRequest.before:type_name -> google.protobuf.Timestamp
+	37, // 27: hawser.v1.AuditResponse.header:type_name -> hawser.v1.Header
+	23, // 28: hawser.v1.AuditResponse.entries:type_name -> hawser.v1.AuditEntry
+	25, // 29: hawser.v1.AuditResponse.settings:type_name -> hawser.v1.AuditSettings
+	38, // 30: hawser.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	24, // 31: hawser.v1.AuditEntry.versions:type_name -> hawser.v1.VersionRange
+	39, // 32: hawser.v1.AuditSettings.max_age:type_name -> google.protobuf.Duration
+	25, // 33: hawser.v1.SetAuditRequest.settings:type_name -> hawser.v1.AuditSettings
+	37, // 34: hawser.v1.SetAuditResponse.header:type_name -> hawser.v1.Header
+	41, // 35: hawser.v1.HistoryRequest.read:type_name -> hawser.v1.ReadOptions
+	38, // 36: hawser.v1.HistoryRequest.since:type_name -> google.protobuf.Timestamp
+	38, // 37: hawser.v1.HistoryRequest.before:type_name -> google.protobuf.Timestamp
+	37, // 38: hawser.v1.HistoryResponse.header:type_name -> hawser.v1.Header
+	30, // 39: hawser.v1.HistoryResponse.moments:type_name -> hawser.v1.Moment
+	38, // 40: hawser.v1.Moment.time:type_name -> google.protobuf.Timestamp
+	42, // 41: hawser.v1.Moment.agent:type_name -> hawser.v1.Agent
+	38, // 42: hawser.v1.Moment.since:type_name -> google.protobuf.Timestamp
+	38, // 43: hawser.v1.Moment.until:type_name -> google.protobuf.Timestamp
+	31, // 44: hawser.v1.Limited.limits:type_name -> hawser.v1.LimitValues
+	31, // 45: hawser.v1.Limited.used:type_name -> hawser.v1.LimitValues
+	41, // 46: hawser.v1.LimitsRequest.read:type_name -> hawser.v1.ReadOptions
+	37, // 47: hawser.v1.LimitsResponse.header:type_name -> hawser.v1.Header
+	32, // 48: hawser.v1.LimitsResponse.limited:type_name -> hawser.v1.Limited
+	31, // 49: hawser.v1.SetLimitsRequest.limits:type_name -> hawser.v1.LimitValues
+	37, // 50: hawser.v1.SetLimitsResponse.header:type_name -> hawser.v1.Header
+	3,  // 51: hawser.v1.Cluster.Status:input_type -> hawser.v1.StatusRequest
+	6,  // 52: hawser.v1.Cluster.Members:input_type -> hawser.v1.MembersRequest
+	8,  // 53: hawser.v1.Cluster.Promote:input_type -> hawser.v1.PromoteRequest
+	10, // 54: hawser.v1.Cluster.Remove:input_type -> hawser.v1.RemoveRequest
+	12, // 55: hawser.v1.Cluster.TransferLeadership:input_type -> hawser.v1.TransferLeadershipRequest
+	14, // 56: hawser.v1.Cluster.FinishUpgrade:input_type -> hawser.v1.FinishUpgradeRequest
+	19, // 57: hawser.v1.Cluster.Compact:input_type -> hawser.v1.CompactRequest
+	21, // 58: hawser.v1.Cluster.Audit:input_type -> hawser.v1.AuditRequest
+	26, // 59: hawser.v1.Cluster.SetAudit:input_type -> hawser.v1.SetAuditRequest
+	28, // 60: hawser.v1.Cluster.History:input_type -> hawser.v1.HistoryRequest
+	16, // 61: hawser.v1.Cluster.Trend:input_type -> hawser.v1.TrendRequest
+	33, // 62: hawser.v1.Cluster.Limits:input_type -> hawser.v1.LimitsRequest
+	35, // 63: hawser.v1.Cluster.SetLimits:input_type -> hawser.v1.SetLimitsRequest
+	4,  // 64: hawser.v1.Cluster.Status:output_type -> hawser.v1.StatusResponse
+	7,  // 65: hawser.v1.Cluster.Members:output_type -> hawser.v1.MembersResponse
+	9,  // 66: hawser.v1.Cluster.Promote:output_type -> hawser.v1.PromoteResponse
+	11, // 67: hawser.v1.Cluster.Remove:output_type -> hawser.v1.RemoveResponse
+	13, // 68: hawser.v1.Cluster.TransferLeadership:output_type -> hawser.v1.TransferLeadershipResponse
+	15, // 69: hawser.v1.Cluster.FinishUpgrade:output_type -> hawser.v1.FinishUpgradeResponse
+	20, // 70: hawser.v1.Cluster.Compact:output_type -> hawser.v1.CompactResponse
+	22, // 71: hawser.v1.Cluster.Audit:output_type -> hawser.v1.AuditResponse
+	27, // 72: hawser.v1.Cluster.SetAudit:output_type -> hawser.v1.SetAuditResponse
+	29, // 73: hawser.v1.Cluster.History:output_type -> hawser.v1.HistoryResponse
+	17, // 74: hawser.v1.Cluster.Trend:output_type -> hawser.v1.TrendResponse
+	34, // 75: hawser.v1.Cluster.Limits:output_type -> hawser.v1.LimitsResponse
+	36, // 76: hawser.v1.Cluster.SetLimits:output_type -> hawser.v1.SetLimitsResponse
+	64, // [64:77] is the sub-list for method output_type
+	51, // [51:64] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_hawser_v1_cluster_proto_init() }
@@ -2853,7 +3065,7 @@ func file_hawser_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_hawser_v1_cluster_proto_rawDesc), len(file_hawser_v1_cluster_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   32,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

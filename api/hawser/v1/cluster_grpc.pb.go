@@ -32,6 +32,7 @@ const (
 	Cluster_Audit_FullMethodName              = "/hawser.v1.Cluster/Audit"
 	Cluster_SetAudit_FullMethodName           = "/hawser.v1.Cluster/SetAudit"
 	Cluster_History_FullMethodName            = "/hawser.v1.Cluster/History"
+	Cluster_Trend_FullMethodName              = "/hawser.v1.Cluster/Trend"
 	Cluster_Limits_FullMethodName             = "/hawser.v1.Cluster/Limits"
 	Cluster_SetLimits_FullMethodName          = "/hawser.v1.Cluster/SetLimits"
 )
@@ -68,6 +69,8 @@ type ClusterClient interface {
 	// History lists what happened by itself to nodes and agents, the oldest first. A caller hears
 	// only of agents that it may read.
 	History(ctx context.Context, in *HistoryRequest, opts ...grpc.CallOption) (*HistoryResponse, error)
+	// Trend shows saves, their latency and the disks over the last day. The answering node asks the others.
+	Trend(ctx context.Context, in *TrendRequest, opts ...grpc.CallOption) (*TrendResponse, error)
 	// Limits lists the limits of identities and namespaces, with what they use.
 	Limits(ctx context.Context, in *LimitsRequest, opts ...grpc.CallOption) (*LimitsResponse, error)
 	// SetLimits sets the limits of an identity or a namespace, or removes them.
@@ -182,6 +185,16 @@ func (c *clusterClient) History(ctx context.Context, in *HistoryRequest, opts ..
 	return out, nil
 }
 
+func (c *clusterClient) Trend(ctx context.Context, in *TrendRequest, opts ...grpc.CallOption) (*TrendResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TrendResponse)
+	err := c.cc.Invoke(ctx, Cluster_Trend_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *clusterClient) Limits(ctx context.Context, in *LimitsRequest, opts ...grpc.CallOption) (*LimitsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(LimitsResponse)
@@ -234,6 +247,8 @@ type ClusterServer interface {
 	// History lists what happened by itself to nodes and agents, the oldest first. A caller hears
 	// only of agents that it may read.
 	History(context.Context, *HistoryRequest) (*HistoryResponse, error)
+	// Trend shows saves, their latency and the disks over the last day. The answering node asks the others.
+	Trend(context.Context, *TrendRequest) (*TrendResponse, error)
 	// Limits lists the limits of identities and namespaces, with what they use.
 	Limits(context.Context, *LimitsRequest) (*LimitsResponse, error)
 	// SetLimits sets the limits of an identity or a namespace, or removes them.
@@ -277,6 +292,9 @@ func (UnimplementedClusterServer) SetAudit(context.Context, *SetAuditRequest) (*
 }
 func (UnimplementedClusterServer) History(context.Context, *HistoryRequest) (*HistoryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method History not implemented")
+}
+func (UnimplementedClusterServer) Trend(context.Context, *TrendRequest) (*TrendResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Trend not implemented")
 }
 func (UnimplementedClusterServer) Limits(context.Context, *LimitsRequest) (*LimitsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Limits not implemented")
@@ -485,6 +503,24 @@ func _Cluster_History_Handler(srv interface{}, ctx context.Context, dec func(int
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Cluster_Trend_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TrendRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServer).Trend(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Cluster_Trend_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServer).Trend(ctx, req.(*TrendRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Cluster_Limits_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(LimitsRequest)
 	if err := dec(in); err != nil {
@@ -567,6 +603,10 @@ var Cluster_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "History",
 			Handler:    _Cluster_History_Handler,
+		},
+		{
+			MethodName: "Trend",
+			Handler:    _Cluster_Trend_Handler,
 		},
 		{
 			MethodName: "Limits",

@@ -1,7 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-package load
+// Package histogram counts durations in constant memory, to within 1 %.
+package histogram
 
 import (
 	"math"
@@ -14,8 +15,8 @@ import (
 // of two, so that a value is known to within 1 %.
 const subBits = 7
 
-// Histogram counts durations in constant memory, to within 1 %. Its methods may be called from any
-// goroutine. The zero value is empty.
+// Histogram counts durations. Its methods may be called from any goroutine; the zero value is
+// empty.
 type Histogram struct {
 	counts [(64 - subBits + 1) << subBits]atomic.Uint64
 	count  atomic.Uint64

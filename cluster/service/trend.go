@@ -1,0 +1,55 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/cluster/trend"
+	"github.com/hawserdb/hawser/internal/poll"
+)
+
+// trendTime bounds the question to the other nodes for their points.
+const trendTime = 3 * time.Second
+
+// Trend implements hawserv1.ClusterServer. A node that another node asks answers with its own points only.
+func (s *Service) Trend(ctx context.Context, r *hawserv1.TrendRequest) (*hawserv1.TrendResponse, error) {
+	b, err := s.ready()
+	if err != nil {
+		return nil, err
+	}
+	resp := &hawserv1.TrendResponse{Header: b.here(), Step: durationpb.New(trend.Step), Points: b.Trend()}
+	if isForwarded(ctx) {
+		return resp, nil
+	}
+	var others []string
+	for _, m := range b.Describe().GetMembers() {
+		switch {
+		case m.GetId() == b.Self:
+		case m.GetLiveness() == hawserv1.Liveness_LIVENESS_ALIVE:
+			others = append(others, m.GetId())
+		default:
+			resp.Missing = append(resp.Missing, m.GetId())
+		}
+	}
+	told := poll.All(ctx, trendTime, others, func(ctx context.Context, node string) (*hawserv1.TrendResponse, error) {
+		conn, err := b.Conn(node)
+		if err != nil {
+			return nil, err
+		}
+		return hawserv1.NewClusterClient(conn).Trend(ctx, r)
+	})
+	for _, node := range others {
+		if told[node] == nil {
+			resp.Missing = append(resp.Missing, node)
+		}
+		resp.Points = append(resp.Points, told[node].GetPoints()...)
+	}
+	resp.Points = trend.Merge(resp.GetPoints())
+	return resp, nil
+}
