@@ -42,6 +42,8 @@ client-addr: 127.0.0.1:7420
 http-addr: 127.0.0.1:7480
 #open-probes: true
 #http-host: [hawser.example.com]
+# Web pages of these origins may call the API:
+#http-origin: [https://app.example.com]
 
 # Serve other machines in clear text and without access control. Each start warns.
 #insecure: false

@@ -29,7 +29,7 @@ func (s *Server) admit(r *http.Request) (*http.Request, error) {
 	if err := s.checkHost(r); err != nil {
 		return r, err
 	}
-	if err := checkOrigin(r); err != nil {
+	if err := checkOrigin(r); err != nil && !s.isAllowed(r) {
 		return r, err
 	}
 	if err := checkPath(r); err != nil {
@@ -51,7 +51,7 @@ func checkOrigin(r *http.Request) error {
 	// All methods count as writes here: no page of another site reads either.
 	asWrite := http.Request{Method: http.MethodPost, Header: r.Header, Host: r.Host}
 	if err := new(http.CrossOriginProtection).Check(&asWrite); err != nil {
-		return refuse(hawser.CodePermissionDenied, r, "it comes from a page of another site; only programs and this node's own pages may call")
+		return refuse(hawser.CodePermissionDenied, r, "it comes from a page of another site; only programs, this node's own pages and the origins of --http-origin may call")
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func (s *Server) checkVisit(r *http.Request) error {
 	if err := s.checkHost(r); err != nil {
 		return err
 	}
-	if r.URL.Path == "/" && r.Header.Get("Sec-Fetch-Dest") == "document" {
+	if r.URL.Path == "/" && r.Header.Get("Sec-Fetch-Dest") == "document" || s.isAllowed(r) {
 		return nil
 	}
 	return checkOrigin(r)

@@ -38,6 +38,9 @@ type Config struct {
 	// A request that names another host is refused: a web page could have sent it, by a name
 	// of its own that leads here.
 	Hosts []string
+	// Origins are the origins of web pages that may call, as [ParseOrigins] returns them. Default:
+	// only the node's own pages may call.
+	Origins []string
 	// Identify finds out who calls, before anything else is done for a request, and returns
 	// the context for it. An error refuses the request: hawser.ErrUnauthenticated or
 	// hawser.ErrPermissionDenied. Default: everybody may do everything.
@@ -168,6 +171,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		file.ServeHTTP(w, r)
+		return
+	}
+	if s.shareWithOrigin(w, r) {
 		return
 	}
 	if !s.begin() {

@@ -33,6 +33,7 @@ Examples:
 			&cli.IntFlag{Name: "nodes", Value: 1, Usage: "run `N` nodes"},
 			&cli.StringFlag{Name: "data-dir", Usage: "keep everything in `DIR`"},
 			&cli.IntFlag{Name: "base-port", Value: procs.DefaultBasePort, Usage: "client `PORT` of the first node"},
+			originFlag(),
 		},
 		Action: func(c *cli.Context) error {
 			dir, remove, err := localDir(c.String("data-dir"))
@@ -53,7 +54,14 @@ func (p *program) runDev(c *cli.Context, dir string) error {
 	if err != nil {
 		return usageError(err.Error())
 	}
-	local, err := newLocal(dir, nodes)
+	origins, err := originsOf(c)
+	if err != nil {
+		return err
+	}
+	for i, origin := range origins {
+		origins[i] = "--" + flagHTTPOrigin + "=" + origin
+	}
+	local, err := newLocal(dir, nodes, origins...)
 	if err != nil {
 		return err
 	}

@@ -78,7 +78,7 @@ var (
 	}
 	inServerEnvironment = map[string]bool{
 		flagDataDir: true, flagName: true, flagClientAddr: true, flagPeerAddr: true, flagGossipAddr: true,
-		flagHTTPAddr: true, flagHTTPHost: true, flagAdvertiseHost: true, flagSecretFile: true, flagBootstrapExpect: true, flagAwaitArchive: true, flagJoin: true,
+		flagHTTPAddr: true, flagHTTPHost: true, flagHTTPOrigin: true, flagAdvertiseHost: true, flagSecretFile: true, flagBootstrapExpect: true, flagAwaitArchive: true, flagJoin: true,
 		flagLogStore: true, flagLogLevel: true, flagLogFormat: true, flagMinFreeDisk: true, flagHoldUpgrade: true, flagTLSCert: true,
 		flagTLSKey: true, flagTLSClientCA: true, flagTLSClientNeeded: true, flagInsecure: true, flagAdminTokenFile: true, flagOpenProbes: true, flagVoters: true, flagConfig: true, flagPprof: true, flagTraceTo: true,
 		flagEncryptionKeyFile: true, flagEncryptionKeyCommand: true, flagBackupTo: true, flagBackupEvery: true, flagBackupKeep: true,

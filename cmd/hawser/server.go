@@ -63,7 +63,8 @@ func (p *program) runServer(c *cli.Context) error {
 		return err
 	}
 	port := c.Int(flagPprof)
-	if err := errors.Join(checkProfilerPort(port), checkTraceTo(c.String(flagTraceTo))); err != nil {
+	origins, badOrigin := originsOf(c)
+	if err := errors.Join(badOrigin, checkProfilerPort(port), checkTraceTo(c.String(flagTraceTo))); err != nil {
 		return err
 	}
 	cfg := serverConfig(c)
@@ -99,11 +100,11 @@ func (p *program) runServer(c *cli.Context) error {
 			cancel()
 		}()
 	}
-	return serve(ctx, cfg, level)
+	return serve(ctx, cfg, origins, level)
 }
 
 // serve runs a node until ctx ends or the node stops itself.
-func serve(ctx context.Context, cfg cluster.Config, level *logLevel) error {
+func serve(ctx context.Context, cfg cluster.Config, origins []string, level *logLevel) error {
 	hangups := make(chan os.Signal, 1) // from here on none ends the process
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
@@ -117,7 +118,7 @@ func serve(ctx context.Context, cfg cluster.Config, level *logLevel) error {
 		}
 		return own{err}
 	}
-	closeAPI, err := serveAPI(node, cfg, cfg.HTTPHosts)
+	closeAPI, err := serveAPI(node, cfg, cfg.HTTPHosts, origins)
 	if err != nil {
 		return errors.Join(err, node.Close(ctx))
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/gateway"
 )
@@ -21,7 +23,7 @@ const drainAPI = 3 * time.Second
 
 // serveAPI has the node answer the HTTP API, and returns what ends that. In clear it answers
 // outside of this machine only with --insecure.
-func serveAPI(node *cluster.Node, cfg cluster.Config, hosts []string) (end func(context.Context) error, err error) {
+func serveAPI(node *cluster.Node, cfg cluster.Config, hosts, origins []string) (end func(context.Context) error, err error) {
 	isOpen := cfg.Insecure || isLoopback(cfg.HTTPAddr)
 	if !isOpen && cfg.TLSCert == "" {
 		const why = "the HTTP API is off, because --http-addr is not loopback and the node has no certificate; " +
@@ -34,7 +36,7 @@ func serveAPI(node *cluster.Node, cfg cluster.Config, hosts []string) (end func(
 		hosts = append(hosts, cfg.AdvertiseHost)
 	}
 	api, err := gateway.New(gateway.Config{
-		Endpoint: node.ClientAddr(), Dial: node.DialClient, Hosts: hosts, Logger: cfg.Logger.With("component", "http"),
+		Endpoint: node.ClientAddr(), Dial: node.DialClient, Hosts: hosts, Origins: origins, Logger: cfg.Logger.With("component", "http"),
 		Advice: advice(), Traces: cfg.Traces,
 	})
 	if err != nil {
@@ -53,6 +55,20 @@ func serveAPI(node *cluster.Node, cfg cluster.Config, hosts []string) (end func(
 		defer cancel()
 		return api.Close(ctx)
 	}, nil
+}
+
+func originFlag() cli.Flag {
+	return &cli.StringSliceFlag{Name: flagHTTPOrigin, Usage: "`ORIGINS` of web pages that may call the HTTP API, such as https://app.example.com"}
+}
+
+// originsOf returns the origins of --http-origin.
+func originsOf(c *cli.Context) ([]string, error) {
+	list := strings.ReplaceAll(strings.Join(c.StringSlice(flagHTTPOrigin), " "), ",", " ")
+	origins, err := gateway.ParseOrigins(strings.Fields(list))
+	if err != nil {
+		return nil, usageError("--" + flagHTTPOrigin + ": " + err.Error())
+	}
+	return origins, nil
 }
 
 // advice is what the console says about conditions: the same as the doctor.

@@ -33,7 +33,7 @@ func TestServer_APIOffOutside(t *testing.T) {
 		{"0.0.0.0:7480", true, http.StatusOK},
 	} {
 		cfg := cluster.Config{HTTPAddr: tt.address, Insecure: tt.insecure, AdvertiseHost: "n1.example", Logger: slog.New(slog.DiscardHandler)}
-		end, err := serveAPI(c.Node(0), cfg, []string{"hawser.example"})
+		end, err := serveAPI(c.Node(0), cfg, []string{"hawser.example"}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -33,7 +33,8 @@ func (p *program) checkServer(c *cli.Context, faults []error) error {
 		faults = append(faults, err)
 	}
 	_, badHold := holdOf(c)
-	for _, err := range []error{badHold, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))} {
+	_, badOrigin := originsOf(c)
+	for _, err := range []error{badHold, badOrigin, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))} {
 		if err != nil {
 			faults = append(faults, err)
 		}

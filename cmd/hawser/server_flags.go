@@ -25,6 +25,7 @@ const (
 	flagGossipAddr      = "gossip-addr"
 	flagHTTPAddr        = "http-addr"
 	flagHTTPHost        = "http-host"
+	flagHTTPOrigin      = "http-origin"
 	flagAdvertiseHost   = "advertise-host"
 	flagSecretFile      = "cluster-secret-file"
 	flagBootstrapExpect = "bootstrap-expect"
@@ -61,6 +62,7 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: flagGossipAddr, Value: "127.0.0.1:7422", Usage: "`ADDRESS` for gossip, TCP and UDP"},
 		&cli.StringFlag{Name: flagHTTPAddr, Value: "127.0.0.1:7480", Usage: "`ADDRESS` for the HTTP API, /healthz, /readyz and /metrics"},
 		&cli.StringSliceFlag{Name: flagHTTPHost, Usage: "`HOSTS` by which callers of the HTTP API name the node, besides IP addresses, localhost and --advertise-host"},
+		originFlag(),
 		&cli.StringFlag{Name: flagAdvertiseHost, Usage: "`HOST` at which others reach the node if it listens on all interfaces"},
 		&cli.StringFlag{Name: flagSecretFile, Usage: "`FILE` with the cluster secret, made by \"hawser secret generate\""},
 		&cli.IntFlag{Name: flagBootstrapExpect, Usage: "start a new cluster when `N` nodes, all named by --join, have found each other; 0 joins an existing cluster"},

@@ -87,6 +87,20 @@ func TestSettings_MistakesComeTogether(t *testing.T) {
 	}
 }
 
+// Claim: a malformed origin stops a start and fails a check, wherever it is set.
+func TestSettings_MalformedOrigin(t *testing.T) {
+	file := configFile(t, "http-origin: [https://app.example, app.example]\n")
+	for _, got := range []result{
+		command(t, nil, "server", "--http-origin", "https://app.example,*"),
+		command(t, map[string]string{"HAWSER_HTTP_ORIGIN": "https://app.example, https://app.example/path"}, "server", "--check"),
+		command(t, nil, "server", "--check", "--config", file),
+	} {
+		if got.code != codeUsage || !strings.Contains(got.stderr, "--http-origin: origin 2 is malformed") {
+			t.Errorf("%+v", got)
+		}
+	}
+}
+
 // Claim: a file that cannot be read is the one mistake, not all that is then missing.
 func TestSettings_UnreadableFile(t *testing.T) {
 	for _, path := range []string{t.TempDir(), filepath.Join(t.TempDir(), "none")} {

@@ -1,0 +1,61 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package gateway
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+)
+
+// ParseOrigins returns origins such as https://app.example.com in the form in which browsers send
+// them. Errors match hawser.ErrInvalid.
+func ParseOrigins(texts []string) ([]string, error) {
+	origins := make([]string, len(texts))
+	for i, text := range texts {
+		origin := strings.TrimSuffix(strings.ToLower(text), "/")
+		u, err := url.Parse(origin)
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || origin != u.Scheme+"://"+u.Host || strings.Contains(origin, "*") {
+			// The text may hold a password, so the error does not repeat it.
+			return nil, &hawser.Error{
+				Code: hawser.CodeInvalid,
+				Msg:  fmt.Sprintf("origin %d is malformed; write https://HOST or http://HOST:PORT, without a path or a wildcard", i+1),
+			}
+		}
+		origins[i] = strings.TrimSuffix(origin, map[string]string{"http": ":80", "https": ":443"}[u.Scheme])
+	}
+	return origins, nil
+}
+
+// isAllowed reports whether a request comes from a page of [Config.Origins].
+func (s *Server) isAllowed(r *http.Request) bool {
+	return slices.Contains(s.cfg.Origins, r.Header.Get("Origin"))
+}
+
+// shareWithOrigin lets a page of [Config.Origins] read the answer to its request, also an error. It
+// answers a preflight itself, and reports that. A preflight has no token, so it needs none.
+func (s *Server) shareWithOrigin(w http.ResponseWriter, r *http.Request) (isAnswered bool) {
+	if len(s.cfg.Origins) == 0 {
+		return false
+	}
+	h := w.Header()
+	h.Add("Vary", "Origin")
+	if !s.isAllowed(r) {
+		return false
+	}
+	h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
+	h.Set("Access-Control-Expose-Headers", "*")
+	if r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "" {
+		return false
+	}
+	h.Set("Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE")
+	h.Set("Access-Control-Allow-Headers", "Authorization, *") // the wildcard does not cover Authorization
+	h.Set("Access-Control-Max-Age", "600")
+	w.WriteHeader(http.StatusNoContent)
+	return true
+}
