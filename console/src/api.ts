@@ -1,10 +1,13 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Calls to the node that has served the page, by its HTTP API (docs/http.md).
+// Calls to the node that has served the page, by its HTTP API (docs/http.md). Addresses are relative
+// to the page, so that a reverse proxy can serve the console below any path.
 
 const patience = 30_000; // ms for an answer
-const kept = "hawser-token"; // for this tab alone
+
+/** Names the token of this tab. Other paths of a reverse proxy may lead to other clusters. */
+const kept = () => `hawser-token ${location.pathname}`;
 
 /** An answer that is an error, or none. */
 export class Problem extends Error {
@@ -31,13 +34,13 @@ export interface Call {
 
 /** Keeps a token until the tab is closed; "" forgets it. */
 export function signIn(token: string): void {
-  if (token) sessionStorage.setItem(kept, token);
-  else sessionStorage.removeItem(kept);
+  if (token) sessionStorage.setItem(kept(), token);
+  else sessionStorage.removeItem(kept());
 }
 
 /** Reports whether there is a token. */
 export function hasToken(): boolean {
-  return sessionStorage.getItem(kept) !== null;
+  return sessionStorage.getItem(kept()) !== null;
 }
 
 let self = "console";
@@ -54,11 +57,13 @@ export function path(route: string, name: string): string {
 
 /** Returns the answer of the node, or throws a Problem. */
 export async function request(route: string, call: Call = {}): Promise<Response> {
+  // A browser would resolve such a segment, and send the token to another path.
+  if (/\/\.\.?(\/|$)/.test(route)) throw new Problem(400, "invalid", 'A name cannot have the segment "." or "..".');
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(call.query ?? {}))
     if (value !== undefined && value !== "") search.set(name, String(value));
   const headers = new Headers(call.headers);
-  const token = sessionStorage.getItem(kept);
+  const token = sessionStorage.getItem(kept());
   if (token) headers.set("Authorization", `Bearer ${token}`);
   if (call.method) headers.set("Hawser-Instance", self);
   const options: RequestInit = { method: call.method ?? "GET", headers, cache: "no-store" };
@@ -66,7 +71,7 @@ export async function request(route: string, call: Call = {}): Promise<Response>
   if (call.body !== undefined) options.body = JSON.stringify(call.body);
   let answer: Response;
   try {
-    answer = await fetch(`/v1/${route}${search.size > 0 ? `?${search}` : ""}`, options);
+    answer = await fetch(`v1/${route}${search.size > 0 ? `?${search}` : ""}`, options);
   } catch (cause) {
     if (call.signal?.aborted) throw cause;
     tell("hawser-unreachable", true);

@@ -106,7 +106,8 @@ function Elsewhere({ nodes }: { nodes: readonly Member[] }) {
     return () => removeEventListener("hawser-unreachable", hear);
   }, []);
   const others = nodes.filter((node) => node.http_address && node.http_address !== location.host);
-  if (!isNeeded || others.length === 0) return null;
+  // Below a path the page came through a reverse proxy, and the nodes' own addresses are not for browsers.
+  if (!isNeeded || others.length === 0 || location.pathname !== "/") return null;
   return (
     <p class="failure" role="alert">
       This node does not answer. See the same at{" "}

@@ -5,9 +5,9 @@
 
 import { ask, may } from "./api";
 import { load as loadMoments, type Moment, type Past, type Span } from "./moments";
+import { newest } from "./newest";
 import { who } from "./text";
 
-const pageSize = 1000;
 const mostPages = 5;
 
 /** An entry of the audit trail. */
@@ -30,34 +30,26 @@ let isShown: Promise<boolean> | undefined; // the audit trail, which is for admi
 /** Loads what happened in a span and, for those who may know, what somebody did. */
 export async function load(span: Span, signal: AbortSignal): Promise<Past> {
   const [past, deeds] = await Promise.all([loadMoments(span, signal), loadDeeds(span, signal)]);
-  const moments = [...past.moments, ...deeds].sort((a, b) => Date.parse(a.time) - Date.parse(b.time) || a.sequence - b.sequence);
-  return { ...past, moments };
+  const moments = [...past.moments, ...deeds.moments].sort(
+    (a, b) => Date.parse(a.time) - Date.parse(b.time) || a.sequence - b.sequence,
+  );
+  return { moments, isCut: past.isCut || deeds.isCut };
 }
 
-async function loadDeeds({ namespace, agent, from, to }: Span, signal: AbortSignal): Promise<Moment[]> {
+async function loadDeeds({ namespace, agent, from, to }: Span, signal: AbortSignal): Promise<Past> {
   isShown ??= may("audit", AbortSignal.timeout(10_000));
   const known = await isShown.catch(() => {
     isShown = undefined;
     return false;
   });
-  if (!known) return [];
-  const deeds: Moment[] = [];
-  let after: number | undefined;
-  for (let page = 0; page < mostPages; page++) {
-    const query = {
-      namespace: agent ? namespace : undefined,
-      name: agent,
-      since: new Date(from).toISOString(),
-      after,
-      limit: pageSize,
-    };
-    const { entries } = await ask<{ entries: Entry[] }>("audit", { query, signal });
-    deeds.push(...entries.filter(({ address, refused, time }) => address && !refused && Date.parse(time) < to).map(tell));
-    const last = entries.at(-1);
-    if (!last || entries.length < pageSize || Date.parse(last.time) >= to) break;
-    after = last.sequence;
-  }
-  return deeds;
+  if (!known) return { moments: [], isCut: false };
+  const query = { namespace: agent ? namespace : undefined, name: agent, since: new Date(from).toISOString() };
+  const { entries, isCut } = await newest(async (after, limit) => {
+    const answer = await ask<{ entries: Entry[] }>("audit", { query: { ...query, after, limit }, signal });
+    const inTime = answer.entries.filter(({ time }) => Date.parse(time) < to);
+    return { entries: inTime, more: inTime.length === limit };
+  }, mostPages);
+  return { moments: entries.filter(({ address, refused }) => address && !refused).map(tell), isCut };
 }
 
 /** What was done to an agent, as a sentence without its subject. */

@@ -4,10 +4,10 @@
 // The history of the cluster: loading it, and bringing it into a form that people can take in.
 
 import { ask, type Cluster, type Member } from "./api";
+import { newest } from "./newest";
 import { href, type Query } from "./route";
 import { capital, count, upright } from "./text";
 
-const pageSize = 1000;
 const mostPages = 10;
 const named = 20; // agents of an incident in a post-mortem
 /** How many milliseconds before and after a moment belong to it. */
@@ -48,7 +48,7 @@ export interface Span {
 /** A part of the history. */
 export interface Past {
   moments: Moment[];
-  /** There is more than fits. */
+  /** There is more than fits, and the oldest moments are missing. */
   isCut: boolean;
 }
 
@@ -58,21 +58,29 @@ export async function load({ namespace, agent, from, to }: Span, signal: AbortSi
     (cluster) => cluster.members,
     () => [], // without names the ids say it
   );
-  const moments: Moment[] = [];
-  for (let page = 0; page < mostPages; page++) {
-    const query = {
-      namespace: agent ? namespace : undefined,
-      agent,
-      since: new Date(from).toISOString(),
-      until: new Date(to).toISOString(),
-      after: moments.at(-1)?.sequence,
-      limit: pageSize,
-    };
-    const answer = await ask<{ moments: Moment[]; more: boolean }>("cluster/history", { query, signal });
-    moments.push(...answer.moments);
-    if (!answer.more) return { moments: order(nameNodes(moments, await members)), isCut: false };
-  }
-  return { moments: order(nameNodes(moments, await members)), isCut: true };
+  const query = {
+    namespace: agent ? namespace : undefined,
+    agent,
+    since: new Date(from).toISOString(),
+    until: new Date(to).toISOString(),
+  };
+  const { entries, isCut } = await newest(async (after, limit) => {
+    const answer = await ask<{ moments: Moment[]; more: boolean }>("cluster/history", {
+      query: { ...query, after, limit },
+      signal,
+    });
+    return { entries: answer.moments, more: answer.more };
+  }, mostPages);
+  return { moments: order(nameNodes(entries, await members)), isCut };
+}
+
+/** Returns the moments that have every word of a text, in any case. A word with a minus before it must be missing. */
+export function matching(moments: readonly Moment[], find: string): Moment[] {
+  const words = find.toLowerCase().split(/\s+/).filter(Boolean);
+  return moments.filter(({ text, kind, namespace, agent, node }) => {
+    const all = [text, kind, namespace, agent, node].join(" ").toLowerCase();
+    return words.every((word) => (/^-./.test(word) ? !all.includes(word.slice(1)) : all.includes(word)));
+  });
 }
 
 const begun = new Set(["NODE_STARTED", "NODE_SILENT", "CONDITION_BEGAN"]);

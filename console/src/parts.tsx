@@ -4,9 +4,9 @@
 // Parts that several screens use. Whatever they get is shown as text, never as markup.
 
 import { type ComponentChildren, Fragment } from "preact";
-import { useErrorBoundary, useRef, useState } from "preact/hooks";
+import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
 import { ask, isForbidden, may } from "./api";
-import { here, href } from "./route";
+import { change, go, here, href, type Query } from "./route";
 import { clock, command, duration, upright } from "./text";
 import { useLoad, useNow } from "./use";
 
@@ -67,6 +67,22 @@ export function Lasting({ since }: { since: string }) {
     <time dateTime={since} title={clock(since, now)}>
       {duration(now - Date.parse(since))}
     </time>
+  );
+}
+
+/** A field whose text goes into the address as "find", together with other changes of the query. */
+export function Find({ also = {} }: { also?: Query }) {
+  const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
+  useEffect(() => () => clearTimeout(timer.current), []);
+  const find = (event: { currentTarget: HTMLInputElement }) => {
+    const { value } = event.currentTarget;
+    clearTimeout(timer.current);
+    timer.current = setTimeout(() => go(change(here(), { find: value, ...also }), true), 250);
+  };
+  return (
+    <label>
+      Find <input type="search" defaultValue={here().query.find ?? ""} onInput={find} autocomplete="off" spellcheck={false} />
+    </label>
   );
 }
 
@@ -148,9 +164,12 @@ export function Failure({ error }: { error: Error | undefined }) {
   );
 }
 
-/** Keeps strangers' data in an unforeseen form from taking the rest of the page with it. */
-export function Guard({ children }: { children: ComponentChildren }) {
-  const [error] = useErrorBoundary();
+/** Keeps strangers' data in an unforeseen form from taking the rest of the page with it. It tries again when data changes. */
+export function Guard({ children, data }: { children: ComponentChildren; data?: unknown }) {
+  const [error, reset] = useErrorBoundary();
+  useEffect(() => {
+    if (error) reset();
+  }, [data]);
   if (!error) return <Fragment>{children}</Fragment>;
   return (
     <p class="failure" role="alert">

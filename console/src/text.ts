@@ -25,6 +25,11 @@ export function count(n: number, one: string, many = `${one}s`): string {
   return `${inWords(n)} ${n === 1 ? one : many}`;
 }
 
+/** Returns "Two things", or "At least two things" if not all are known. */
+export function things(n: number, isWhole: boolean): string {
+  return capital(`${isWhole ? "" : "at least "}${count(n, "thing")}`);
+}
+
 /** Returns a size: "532 B", "1.2 MB". */
 export function bytes(n: number): string {
   const units = ["B", "kB", "MB", "GB", "TB"];

@@ -4,72 +4,132 @@
 // One version: what is known of it, what changed, and what its state says.
 
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
-import { ask, type Difference, type Effect, path, type Ref, type Version } from "./api";
-import { newTurns, type Turn } from "./conversation";
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { Effect, Ref, Version } from "./api";
+import { useHold } from "./hold";
 import { Commands, Failure, Guard, Name, Pending } from "./parts";
-import { load, type Preview } from "./preview";
-import { most, piece } from "./read";
+import type { Preview } from "./preview";
+import { most } from "./read";
+import { hasSteps, type Reading, read } from "./reading";
 import { change, href, type Place } from "./route";
+import { Steps } from "./steps";
 import { about, bytes, capital, clock, command, count, digits, who } from "./text";
 import { useLoad } from "./use";
 import { Value } from "./value";
 
-const compared = 8_000_000; // bytes of both states together that are compared without a question
 const turnsShown = 30;
 const turnsBefore = 2; // the new ones
 
-interface Props {
-  place: Place;
+/** A version with what belongs to it. */
+export interface Chosen {
   version: Version;
+  /** The version that it is compared with, 0 for none. */
   before: number;
   /** What the agent did in the world outside before it saved the version. */
   effects: readonly Effect[];
-  /** What can be done with it. */
-  children: ComponentChildren;
 }
 
-/** Shows a version, and what differs from the one before. */
-export function VersionView({ place, version, before, effects, children }: Props) {
-  const namespace = place.query.ns;
-  const [limit, setLimit] = useState(piece);
-  const preview = useLoad((signal) => load(namespace, version, limit, signal), [limit]);
-  const show = place.query.show ?? (preview.data?.turns ? "conversation" : before > 0 ? "changes" : "state");
+/** A version that is loaded, with the view that the address asked for. */
+interface Drawn {
+  chosen: Chosen;
+  asked: string | undefined;
+  reading: Reading;
+}
+
+interface Props {
+  place: Place;
+  chosen: Chosen;
+  head: number;
+  /** Whether the next save is shown in the place of this version. */
+  isFollowing: boolean;
+  /** Called with what is shown when the person begins to read it. */
+  hold: (shown: Chosen) => void;
+  /** Returns what can be done with a version. */
+  actions: (version: Version) => ComponentChildren;
+}
+
+/** Shows a version, and what differs from the one before. While it follows, a version stays until the next one is loaded. */
+export function VersionView({ place, chosen, head, isFollowing, hold, actions }: Props) {
+  const { ns: namespace, show: asked, from } = place.query;
+  const number = chosen.version.version;
+  const [wanted, setWanted] = useState({ number: 0, asked, bytes: 0 });
+  const more = wanted.number === number && wanted.asked === asked ? wanted.bytes : 0;
+  const newest = useRef(chosen);
+  newest.current = chosen;
+  const last = useRef<Drawn>(undefined);
+  const loaded = useLoad<Drawn>(
+    async (signal) => {
+      const chosen = newest.current;
+      return { chosen, asked, reading: await read(namespace, { ...chosen, show: asked, more }, last.current?.reading, signal) };
+    },
+    [isFollowing ? 0 : number, from, asked, more],
+  );
+  const isChosen = (drawn: Drawn | undefined) => drawn?.chosen.version.version === number;
+  // A save does not abort the load before it: else a very busy agent would never be shown.
+  useEffect(() => {
+    if (isFollowing && !isChosen(loaded.data) && (loaded.data || loaded.error)) loaded.reload();
+  }, [number, loaded.data]);
+
+  const data = [loaded.data, last.current].find((drawn) => drawn && drawn.asked === asked && (isFollowing || isChosen(drawn)));
+  last.current = data ?? last.current;
+  const shown = data && !isChosen(data) ? data.chosen : chosen;
+  const box = useRef<HTMLElement>(null);
+  useHold(box, () => isFollowing && hold(shown));
+
+  const { version } = shown;
+  const show = data?.reading.show ?? asked;
   const views = { changes: "What changed", conversation: "Conversation", state: "State" };
+  const wantMore = (bytes: number) => setWanted({ number: version.version, asked, bytes: Math.min(most, bytes) });
   return (
-    <section class="version-view" aria-label={`Version ${version.version}`}>
+    <section ref={box} class={isFollowing ? "version-view following" : "version-view"} aria-label={`Version ${version.version}`}>
       <div class="top">
         <h2>
           Version {version.version} <span class="pale">{clock(version.created_at)}</span>
         </h2>
-        {children}
+        {actions(version)}
       </div>
       <Facts version={version} />
-      <Effects effects={effects} />
+      <Effects effects={shown.effects} />
       <nav aria-label="Views">
-        {Object.entries(views).map(([view, title]) => (
+        {Object.entries(hasSteps(version) ? { steps: "Steps", ...views } : views).map(([view, title]) => (
           <a key={view} href={change(place, { show: view })} aria-current={view === show ? "page" : undefined}>
             {title}
           </a>
         ))}
       </nav>
-      <Guard key={show}>
-        {show === "changes" && <Changes key={before} namespace={namespace} version={version} before={before} />}
-        {show !== "changes" && (preview.data ? <Failure error={preview.error} /> : <Pending error={preview.error} />)}
-        {show === "conversation" && preview.data && (
-          <Conversation key={before} namespace={namespace} version={version} before={before} turns={preview.data.turns} />
-        )}
-        {show === "state" && preview.data && (
-          <State
-            namespace={namespace}
-            version={version}
-            preview={preview.data}
-            more={() => setLimit(Math.min(most, 4 * limit))}
-          />
-        )}
-      </Guard>
+      {data ? <Failure error={loaded.error} /> : <Pending error={loaded.error} />}
+      {data && (
+        <Guard key={show} data={data}>
+          <Body namespace={namespace} reading={data.reading} isNewest={isFollowing || number === head} more={wantMore} />
+        </Guard>
+      )}
     </section>
   );
+}
+
+interface BodyProps {
+  namespace: string | undefined;
+  reading: Reading;
+  isNewest: boolean;
+  /** Asks for so many bytes. */
+  more: (bytes: number) => void;
+}
+
+function Body({ namespace, reading, isNewest, more }: BodyProps) {
+  const { show, version, preview } = reading;
+  if (show === "changes" || !preview) return <Changes reading={reading} compare={() => more(1)} />;
+  if (show === "conversation") return <Conversation reading={reading} />;
+  if (show === "steps" && preview.value !== undefined)
+    return <Steps run={preview.value} labels={version.labels} isNewest={isNewest} />;
+  if (show === "steps" && preview.loaded < version.size) {
+    if (version.size > most) return <p>The run is too long to show its steps. “What changed” shows each step as it is saved.</p>;
+    return (
+      <button type="button" onClick={() => more(version.size)}>
+        Load the steps, {bytes(version.size)}
+      </button>
+    );
+  }
+  return <State namespace={namespace} version={version} preview={preview} more={() => more(4 * preview.loaded)} />;
 }
 
 function Facts({ version }: { version: Version }) {
@@ -160,31 +220,15 @@ function Source({ of, isOwn }: { of: Ref; isOwn?: boolean }) {
   );
 }
 
-interface ChangesProps {
-  namespace: string | undefined;
-  version: Version;
-  before: number;
-}
-
-function Changes({ namespace, version, before }: ChangesProps) {
-  const [isWanted, setWanted] = useState(2 * version.size <= compared);
-  const found = useLoad<Difference | undefined>(
-    async (signal) => {
-      if (!isWanted || before === 0) return undefined;
-      return ask<Difference>(path("diff", version.agent), { query: { namespace, from: before, to: version.version }, signal });
-    },
-    [isWanted],
-  );
+function Changes({ reading: { version, before, difference: data }, compare }: { reading: Reading; compare: () => void }) {
   if (before === 0) return <p>This is the first version.</p>;
-  if (!isWanted) {
+  if (!data) {
     return (
-      <button type="button" onClick={() => setWanted(true)}>
+      <button type="button" onClick={compare}>
         Compare two states of some {bytes(version.size)}
       </button>
     );
   }
-  const { data, error } = found;
-  if (!data) return <Pending error={error} />;
   const changed = data.changes.length + data.ranges.length;
   return (
     <>
@@ -226,19 +270,12 @@ function Changes({ namespace, version, before }: ChangesProps) {
 }
 
 /** Draws messages. Those that the version before did not have are marked. */
-function Conversation({ namespace, version, before, turns }: ChangesProps & { turns: Turn[] | undefined }) {
+function Conversation({ reading: { preview, fresh } }: { reading: Reading }) {
   const [shown, setShown] = useState(0); // as many as were asked for
-  const fresh = useLoad<boolean[]>(async (signal) => {
-    if (before === 0 || !turns) return [];
-    const query = { namespace, before: before + 1, limit: 1 };
-    const { versions } = await ask<{ versions: Version[] }>(path("versions", version.agent), { query, signal });
-    const earlier = versions[0] && (await load(namespace, versions[0], piece, signal));
-    return earlier?.turns ? newTurns(earlier.turns, turns) : [];
-  }, []);
+  const turns = preview?.turns;
   if (!turns) return <p>There are no messages in the part of the state that is loaded. “State” shows it as it is.</p>;
   // What is new comes first into sight, with a little of what was before.
-  if (!fresh.data && !fresh.error) return <Pending error={undefined} />;
-  const first = fresh.data?.indexOf(true) ?? -1;
+  const first = fresh?.indexOf(true) ?? -1;
   const few = first < 0 ? turnsShown : Math.min(turnsShown, turns.length - first + turnsBefore);
   const hidden = Math.max(0, turns.length - (shown || few));
   return (
@@ -250,7 +287,7 @@ function Conversation({ namespace, version, before, turns }: ChangesProps & { tu
       )}
       <ol class="conversation" start={hidden + 1}>
         {turns.slice(hidden).map((turn, i) => {
-          const isNew = fresh.data?.[hidden + i];
+          const isNew = fresh?.[hidden + i];
           return (
             <li key={hidden + i} class={`${turn.who === "Person" ? "person" : ""} ${isNew ? "new" : ""}`}>
               <h3>
@@ -276,7 +313,14 @@ function Conversation({ namespace, version, before, turns }: ChangesProps & { tu
   );
 }
 
-function State({ namespace, version, preview, more }: Omit<ChangesProps, "before"> & { preview: Preview; more: () => void }) {
+interface StateProps {
+  namespace: string | undefined;
+  version: Version;
+  preview: Preview;
+  more: () => void;
+}
+
+function State({ namespace, version, preview, more }: StateProps) {
   const isWhole = preview.loaded >= version.size;
   const restore = command("hawser", "state", "restore", "--version", String(version.version), ...about(namespace, version.agent));
   return (

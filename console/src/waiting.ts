@@ -3,11 +3,14 @@
 
 // What waits for a person, and the commands that settle it.
 
+import { useState } from "preact/hooks";
 import { ask, path } from "./api";
 import type { Thread } from "./checkpoint";
 import { about, command } from "./text";
+import { useLoad } from "./use";
 
-const mostPages = 500; // a million agents
+const mostPages = 500; // each takes about a second at most
+const mostFound = 2000;
 
 /** Something that goes on only when a person has done something. */
 export interface Waiting {
@@ -24,20 +27,59 @@ export interface Waiting {
   instance?: string;
 }
 
-/** Returns what waits, the oldest first. */
-export async function load(namespace: string | undefined, prefix: string, signal: AbortSignal): Promise<Waiting[]> {
-  const found: Waiting[] = [];
-  let page = "";
-  for (let pages = 0; pages < mostPages; pages++) {
-    const answer = await ask<{ waiting: Waiting[]; next: string }>("waiting", {
-      query: { namespace, prefix, page, limit: 1000 },
-      signal,
-    });
-    found.push(...answer.waiting);
-    page = answer.next;
-    if (!page) return found.sort((a, b) => Date.parse(a.since) - Date.parse(b.since));
-  }
-  throw new Error("There are too many agents to look for what waits. Choose a prefix in the address.");
+/** What is known to wait. */
+export interface Known {
+  /** In the order in which it was found, and of one page the oldest first. Nothing moves while somebody answers it. */
+  all: readonly Waiting[];
+  /** The last agent that was looked at, undefined once all were. */
+  lookedTo: string | undefined;
+  /** Whether the search has ended early, because it has found enough. */
+  isCut: boolean;
+}
+
+interface Page {
+  waiting: Waiting[];
+  next: string;
+  looked_to?: string;
+}
+
+/**
+ * Looks for what waits, again and again, and shows each page as it comes. The result of one search stays until the next
+ * search is over. drop takes away at once what the person has settled.
+ */
+export function useWaiting(namespace: string | undefined, prefix: string, every: number) {
+  const [known, setKnown] = useState<Known>();
+  const { error, reload } = useLoad(
+    async (signal) => {
+      const met = new Set<string>();
+      let page = "";
+      for (let pages = 1; ; pages++) {
+        const answer = await ask<Page>("waiting", { query: { namespace, prefix, page, limit: 1000 }, signal });
+        for (const one of answer.waiting) met.add(idOf(one));
+        const isLast = !answer.next || met.size >= mostFound || pages === mostPages;
+        const ids = new Set(met);
+        setKnown((before) => add(before, answer, ids, isLast));
+        if (isLast) return;
+        page = answer.next;
+      }
+    },
+    [namespace, prefix],
+    every,
+  );
+  const drop = (gone: Waiting) =>
+    setKnown((before) => before && { ...before, all: before.all.filter((one) => idOf(one) !== idOf(gone)) });
+  return { known, error, reload, drop };
+}
+
+/** Returns what is known after one more page of a search that has met some ids so far. */
+function add(before: Known | undefined, page: Page, met: ReadonlySet<string>, isLast: boolean): Known {
+  const agents = new Set(page.waiting.map(({ agent }) => agent));
+  const kept = (before?.all ?? []).filter((one) => met.has(idOf(one)) || !(isLast || agents.has(one.agent)));
+  const found = page.waiting.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
+  const all = [...new Map([...kept, ...found].map((one) => [idOf(one), one])).values()];
+  if (before && !isLast && (before.isCut || before.lookedTo === undefined)) return { ...before, all };
+  const lookedTo = page.next ? page.looked_to || page.waiting.at(-1)?.agent || before?.lookedTo || "" : undefined;
+  return { all, lookedTo, isCut: isLast && page.next !== "" };
 }
 
 /** Returns what tells something from all else that waits. */

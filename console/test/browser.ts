@@ -4,7 +4,7 @@
 // A real browser for tests, which notices whatever the console must never do.
 
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Page } from "playwright-core";
 
 const programs = [process.env.CHROMIUM, "/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
@@ -71,13 +71,13 @@ async function watch(context: BrowserContext, url: string, address: string): Pro
     void dialog.dismiss();
   });
   page.on("request", (request) => {
-    if (new URL(request.url()).origin !== url) faults.push(`request: ${request.url()}`);
+    if (!request.url().startsWith(`${url}/`)) faults.push(`request: ${request.url()}`);
   });
   const fresh = process.env.CONSOLE_FILES;
   if (fresh) {
     await page.route(/\/console\.(js|css)$/, async (route) => {
       const response = await route.fetch();
-      await route.fulfill({ response, path: fresh + new URL(route.request().url()).pathname });
+      await route.fulfill({ response, path: join(fresh, basename(route.request().url())) });
     });
   }
   await page.goto(`${url}/${address}`);

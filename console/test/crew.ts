@@ -95,7 +95,12 @@ export async function makeWaiting(hawser: Server): Promise<void> {
     });
 
   const question = "Ship order 17 although the address has no house number?";
-  const run = { workflow: "order", input: [17], questions: { [question]: { choices: ["yes", "no"] } }, steps: {} };
+  const steps = {
+    reserve: { result: { shelf: "B4" } },
+    pay: { result: "receipt 4711", failures: 1 },
+    "print label": { failures: 3, last: "TimeoutError: printer-2 does not answer", next: Date.now() / 1000 + 600 },
+  };
+  const run = { workflow: "order", input: [17], questions: { [question]: { choices: ["yes", "no"] } }, steps };
   await save("runs/order-17", JSON.stringify(run), { "Hawser-Label": "run=waiting" });
 
   const approval = {

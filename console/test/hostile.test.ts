@@ -95,7 +95,14 @@ test("strangers' text does no harm", async () => {
   await make("plain", texts.link);
   for (const [i, text] of kinds.entries()) {
     await saveThread(hawser, `t${i}`, short(text, 60), [{ id: "1", value: { [text]: text, toString: 1 } }]);
-    const asked = { questions: { [text]: { choices: [text, { toString: 1 }] }, none: null, odd: { choices: text } } };
+    const questions = { [text]: { choices: [text, { toString: 1 }] }, none: null, odd: { choices: text } };
+    const steps = {
+      [text]: { failures: 1, last: text, next: 1e300 },
+      done: { result: { [text]: text }, failures: text },
+      failed: { error: { classes: [text], message: { toString: 1 } } },
+      none: null,
+    };
+    const asked = { questions, steps };
     await hawser.call("PUT", `state/runs/${i}`, { headers: { "Hawser-Label": "run=waiting" }, body: bytes(asked) });
     await hawser.call("PUT", `quarantine/mad${i}`, { body: bytes({ reason: short(text, 60) }) });
   }
@@ -108,6 +115,7 @@ test("strangers' text does no harm", async () => {
     for (const show of ["changes", "conversation", "state"]) places.push(`#/agent/${path}?show=${show}`);
     places.push(`#/agents/${path}`, `#/history/${path}`);
   }
+  places.push(...kinds.map((_, i) => `#/agent/runs/${i}`));
   const found: string[] = [];
   for (const viewport of [
     { width: 1280, height: 800 },

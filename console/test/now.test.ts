@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { type Server, startServer } from "../../sdk/typescript/src/testing";
@@ -37,6 +38,46 @@ test("odd metrics are shown", async () => {
   await page.getByRole("region", { name: "Looks odd" }).getByRole("link", { name: "crew/writer" }).click();
   await page.getByRole("heading", { level: 1, name: "crew/writer" }).waitFor();
   await page.getByText("latency is 4000, its median 204").waitFor();
+  assert.deepEqual(faults, []);
+});
+
+// Claim: the charts have the node's saves, and tell the numbers of a step to who points at it.
+test("the last day has charts", async () => {
+  await hawser.agent("charted").save(1);
+  const { page, faults } = await openConsole(browser, hawser.url);
+  const chart = (title: string) =>
+    page.getByRole("region", { name: "The last day" }).getByRole("figure").filter({ hasText: title });
+  await chart("Saves")
+    .getByText(/^[1-9]\d* in all$/)
+    .waitFor();
+  await chart("Latency")
+    .getByText(/\d m?s at worst$/)
+    .waitFor();
+  await chart("Disk")
+    .getByText(/B, .*B free$/)
+    .waitFor();
+  assert.equal(
+    await chart("Saves")
+      .locator("path")
+      .evaluate((bars: SVGPathElement) => bars.getBBox().height),
+    48,
+  );
+  await chart("Saves").locator("svg").hover();
+  await chart("Saves")
+    .getByText(/^\d\d:\d\d: \d+ in 5 min$/)
+    .waitFor();
+  assert.deepEqual(faults, []);
+});
+
+// Claim: the namespace that stores most is named in every other namespace, and leads to its largest agents.
+test("the namespace that fills the disk is seen", async () => {
+  await hawser.call("PUT", "state/crawler", { query: { namespace: "research" }, body: Uint8Array.from(randomBytes(300_000)) });
+  const { page, faults } = await openConsole(browser, hawser.url);
+  const first = page.getByRole("region", { name: "Namespaces store" }).getByRole("listitem").first();
+  await first.filter({ hasText: /research1 agent, 30\d kB/ }).waitFor();
+  await page.getByRole("link", { name: "Agents", exact: true }).click();
+  await page.getByText("The largest namespace is").getByRole("link", { name: "research" }).click();
+  await page.getByRole("row", { name: "crawler" }).waitFor();
   assert.deepEqual(faults, []);
 });
 
@@ -81,7 +122,11 @@ test("a token signs in", async () => {
     await restricted.page.getByText("step").first().waitFor();
     assert.equal((await (await judged).json()).allowed, false);
     assert.equal(await restricted.page.getByRole("button", { name: /Fork|Pin/ }).count(), 0);
-    assert.equal(asked.includes("/v1/audit"), false, "a refused question would be noted in the audit trail");
+    assert.equal(
+      asked.includes("/v1/audit") || asked.includes("/v1/cluster/trend"),
+      false,
+      "a refused question would be noted in the audit trail",
+    );
 
     const eve = await (await call("POST", "access/tokens", { identity: "eve", ttl_ms: 0, admin: false }, alice.token)).json();
     const stranger = await openConsole(browser, hawser.url, "#/agents");

@@ -3,7 +3,7 @@
 
 // One agent in time: its versions, and what differs between any two.
 
-import { useEffect } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { Actions } from "../actions";
 import { type Agent, ask, type Effect, type Holding, type Message, path, type Version } from "../api";
 import { load as loadPast } from "../deeds";
@@ -11,11 +11,11 @@ import { columnOf } from "../lanes";
 import type { Past } from "../moments";
 import { Odd, useOdd } from "../odd";
 import { Ago, Failure, Lasting, Name, Pending, Way } from "../parts";
-import { change, go, href, type Place } from "../route";
+import { change, go, here, href, type Place } from "../route";
 import { capital, clock, count, digits } from "../text";
 import { Timeline, useColumns } from "../timeline";
 import { useEvents, useLoad } from "../use";
-import { VersionView } from "../version";
+import { type Chosen, VersionView } from "../version";
 import { versionAt } from "../versions";
 
 const lately = 3; // moments
@@ -67,6 +67,11 @@ export function AgentScreen({ place }: { place: Place }) {
     return () => end.abort();
   }, [when, head > 0]);
 
+  // The version that is read stays, also when the newest versions have left it behind, or retention has removed it.
+  const held = useRef<Chosen>(undefined);
+  const firstHead = useRef(0);
+  firstHead.current ||= head;
+
   if (!agent.data) {
     return (
       <>
@@ -76,8 +81,16 @@ export function AgentScreen({ place }: { place: Place }) {
     );
   }
   const selected = versions.find((version) => version.version === asked) ?? (asked === 0 ? versions.at(-1) : undefined);
-  const before =
-    Number(place.query.from) || versions[versions.indexOf(selected as Version) - 1]?.version || selected?.parent || 0;
+  if (selected) {
+    const before = Number(place.query.from) || versions[versions.indexOf(selected) - 1]?.version || selected.parent;
+    held.current = { version: selected, before, effects: effectsOf(selected, versions, isLive, shown.data?.effects ?? []) };
+  }
+  const chosen = selected || held.current?.version.version === asked ? held.current : undefined;
+  const hold = (read: Chosen) => {
+    if (here().query.at) return;
+    held.current = read;
+    go(change(here(), { at: String(read.version.version) }), true);
+  };
   // What came later would move the versions away from below the pointer.
   const parts = [shown, claim, inbox, odd, ...(versions.length > 0 ? [past] : [])];
   const isWhole = head === 0 || parts.every(({ data, error }) => data || error);
@@ -112,24 +125,29 @@ export function AgentScreen({ place }: { place: Place }) {
           versions={versions}
           effects={shown.data?.effects ?? []}
           waiting={isLive ? (inbox.data?.messages.length ?? 0) : undefined}
-          at={selected?.version ?? 0}
+          at={chosen?.version.version ?? 0}
           from={Number(place.query.from) || 0}
           pick={pick}
         />
       )}
       {head > columns && <Travel place={place} head={head} end={isLive ? head : end} columns={columns} />}
-      {isWhole && selected ? (
+      {isWhole && chosen ? (
         <VersionView
-          key={selected.version}
           place={place}
-          version={selected}
-          before={before}
-          effects={effectsOf(selected, versions, isLive, shown.data?.effects ?? [])}
-        >
-          <Actions place={place} version={selected} head={head} claim={claim.data} />
-        </VersionView>
+          chosen={chosen}
+          head={head}
+          isFollowing={asked === 0 && isLive && !when}
+          hold={hold}
+          actions={(version) => <Actions place={place} version={version} head={head} claim={claim.data} />}
+        />
       ) : (
         shown.data && asked > 0 && <p>Version {asked} is not there any more.</p>
+      )}
+      {asked > 0 && head > Math.max(asked, firstHead.current) && (
+        <p class="newer">
+          The agent is at version {head}.{" "}
+          <a href={change(place, { at: undefined, from: undefined, end: undefined })}>Follow it</a>
+        </p>
       )}
     </>
   );
@@ -218,14 +236,17 @@ function Lately({ place: { name }, past }: { place: Place; past: Lived }) {
   const earlier = past.moments.length - lately;
   return (
     <ol class="moments lately" aria-label="What happened to it">
-      {past.moments.slice(-lately).map((moment) => (
-        <li key={moment.sequence}>
-          <a href={address(moment.sequence)}>
-            <time dateTime={moment.time}>{clock(moment.time)}</time>
-          </a>
-          <Name>{moment.text}</Name>
-        </li>
-      ))}
+      {past.moments
+        .slice(-lately)
+        .reverse()
+        .map((moment) => (
+          <li key={moment.sequence}>
+            <a href={address(moment.sequence)}>
+              <time dateTime={moment.time}>{clock(moment.time)}</time>
+            </a>
+            <Name>{moment.text}</Name>
+          </li>
+        ))}
       {earlier > 0 && (
         <li>
           <a href={address()}>{digits(earlier)} earlier</a>

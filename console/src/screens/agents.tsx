@@ -6,7 +6,8 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Agent, ask, type HealthAnswer, type HealthState, isForbidden } from "../api";
 import type { LiveEvent } from "../live";
-import { AgentLink, Ago, Commands, Failure, Name, Pending, Shortfall, useSeesAll, Way } from "../parts";
+import { Larger } from "../namespaces";
+import { AgentLink, Ago, Commands, Failure, Find, Name, Pending, Shortfall, useSeesAll, Way } from "../parts";
 import { change, go, href, type Place } from "../route";
 import { Rows } from "../rows";
 import { about, bytes, capital, command, count, digits } from "../text";
@@ -65,12 +66,13 @@ export function Agents({ place }: { place: Place }) {
         {loaded.data && total > 1 && <Most largest={loaded.data.largest[0]} stored={stored} />}
       </h1>
       <Shortfall error={loaded.error} seesAll={seesAll} />
+      {!place.name && <Larger current={ns} />}
       <Groups groups={(sums?.groups ?? []).filter((group) => group.agents > 1 && group.name !== place.name)} stored={stored} />
       {place.name && total > 0 && <Undo place={place} done={loaded.reload} />}
       {!isForbidden(loaded.error) && (
         <>
           <form class="filter" onSubmit={(event) => event.preventDefault()}>
-            <Find place={place} />
+            <Find also={{ sort: undefined }} />
             <label>
               Order{" "}
               <select value={sort ?? ""} onChange={(event) => go(change(place, { sort: event.currentTarget.value }), true)}>
@@ -104,21 +106,6 @@ function Most({ largest, stored }: { largest: Agent | undefined; stored: number 
 function share(part: number, all: number): string {
   const percent = Math.floor((100 * part) / Math.max(1, all));
   return percent > 0 ? `${percent}\u00a0%` : "";
-}
-
-function Find({ place }: { place: Place }) {
-  const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
-  useEffect(() => () => clearTimeout(timer.current), []);
-  const find = (event: { currentTarget: HTMLInputElement }) => {
-    const { value } = event.currentTarget;
-    clearTimeout(timer.current);
-    timer.current = setTimeout(() => go(change(place, { find: value, sort: undefined }), true), 250);
-  };
-  return (
-    <label>
-      Find <input type="search" defaultValue={place.query.find ?? ""} onInput={find} autocomplete="off" spellcheck={false} />
-    </label>
-  );
 }
 
 interface Group {

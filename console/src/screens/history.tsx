@@ -6,8 +6,8 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { isForbidden } from "../api";
 import { load } from "../deeds";
-import { around, close, incidents, lanes, lastTime, type Moment, markdown, sumUp } from "../moments";
-import { Commands, Failure, Name, Pending } from "../parts";
+import { around, close, incidents, lanes, lastTime, type Moment, markdown, matching, sumUp } from "../moments";
+import { Commands, Failure, Find, Name, Pending } from "../parts";
 import { change, go, href, type Place } from "../route";
 import { about, capital, clock, command, digits, zone } from "../text";
 import { useLoad } from "../use";
@@ -22,7 +22,7 @@ const listed = 200;
 
 /** The screen of what happened. */
 export function History({ place }: { place: Place }) {
-  const { ns: namespace, last, from, to, only } = place.query;
+  const { ns: namespace, last, from, to, only, find = "" } = place.query;
   const [title, length] = spans.get(last ?? "") ?? (spans.get("day") as [string, number]);
   const isFixed = Boolean(Date.parse(from ?? "") && Date.parse(to ?? ""));
   const isBackwards = isFixed && Date.parse(from ?? "") > Date.parse(to ?? "");
@@ -38,6 +38,7 @@ export function History({ place }: { place: Place }) {
     isFixed ? 0 : 5000,
   );
   const { data } = past;
+  const moments = matching(data?.moments ?? [], find);
   return (
     <>
       <h1 class="sentence" tabIndex={-1}>
@@ -49,14 +50,18 @@ export function History({ place }: { place: Place }) {
       </h1>
       {data ? <Failure error={past.error} /> : <Pending error={past.error} />}
       <Choice place={place} from={data?.from} to={data?.to} isFixed={isFixed} />
-      {data && data.moments.length > 0 && (
+      <search class="filter">
+        <Find />
+        <span class="pale" role="status">
+          {data && find && `${digits(moments.length)} of ${digits(data.moments.length)} moments`}
+        </span>
+      </search>
+      {data && moments.length > 0 && <Axis place={place} moments={moments} from={data.from} to={data.to} />}
+      {data?.isCut && <p>Too much happened to show it all: the oldest moments are missing. Choose a shorter time to see them.</p>}
+      {data && moments.length > 0 && (
         <>
-          <Axis place={place} moments={data.moments} from={data.from} to={data.to} />
-          {data.isCut && (
-            <p>These are the first {digits(data.moments.length)} moments. Choose a shorter time to see the others.</p>
-          )}
-          <Handover place={place} moments={data.moments} from={data.from} to={data.to} />
-          <List place={place} moments={data.moments} from={data.from} to={data.to} />
+          <Handover place={place} moments={moments} from={data.from} to={data.to} />
+          <List place={place} moments={moments} from={data.from} to={data.to} />
         </>
       )}
     </>
@@ -75,7 +80,7 @@ function Handover({ place, moments, from, to }: ListProps) {
           <Commands lines={[markdown(moments, from, to)]} />
           <p>This page, as a link:</p>
           <Commands lines={[new URL(momentAddress(place, undefined, from, to), location.href).href]} />
-          {place.query.only === undefined && (
+          {!place.query.only && !place.query.find && (
             <>
               <p>What happened by itself, and what somebody did, in a terminal:</p>
               <Commands lines={exportCommands(place, from, to)} />
@@ -256,24 +261,20 @@ interface ListProps {
   to: number;
 }
 
+/** Lists the moments, the newest first. */
 function List({ place, moments, from, to }: ListProps) {
-  const all = incidents(moments);
+  const all = incidents(moments).reverse();
   const [limit, setLimit] = useState(listed);
   const selected = all.findIndex((alike) => alike.some(({ sequence }) => String(sequence) === place.query.at));
-  const first = Math.max(0, Math.min(all.length - limit, selected < 0 ? all.length : selected));
+  const end = Math.max(limit, selected + 1);
   const mark = useRef<HTMLLIElement>(null);
   useEffect(() => mark.current?.scrollIntoView({ block: "center" }), [place.query.at]);
   return (
     <>
-      {first > 0 && (
-        <button type="button" onClick={() => setLimit(limit + 5 * listed)}>
-          {digits(first)} earlier
-        </button>
-      )}
       <ol class="moments">
-        {all.slice(first).map((alike, i) => {
+        {all.slice(0, end).map((alike, i) => {
           const [one, ...others] = alike as [Moment, ...Moment[]];
-          const isSelected = first + i === selected;
+          const isSelected = i === selected;
           return (
             <li
               key={one.sequence}
@@ -293,6 +294,11 @@ function List({ place, moments, from, to }: ListProps) {
           );
         })}
       </ol>
+      {all.length > end && (
+        <button type="button" class="earlier" onClick={() => setLimit(end + 5 * listed)}>
+          {digits(all.length - end)} earlier
+        </button>
+      )}
     </>
   );
 }

@@ -6,13 +6,15 @@
 import { Fragment } from "preact";
 import { useEffect } from "preact/hooks";
 import { ask, type Cluster, type Health, type HealthAnswer, type Member } from "../api";
+import { Charts } from "../charts";
 import { around, load as loadPast, type Moment, orphans, sumUp } from "../moments";
+import { Namespaces } from "../namespaces";
 import { Odd, useOdd } from "../odd";
 import { AgentLink, Name, type Need, Needs, Pending, Shortfall, useSeesAll } from "../parts";
 import { href, type Place } from "../route";
-import { about, bytes, capital, command, count, digits, inWords } from "../text";
+import { about, bytes, capital, command, count, digits, inWords, things } from "../text";
 import { useEvents, useLoad } from "../use";
-import { load as loadWaiting, type Waiting } from "../waiting";
+import { type Known, useWaiting } from "../waiting";
 
 const mostAgents = 20; // that are unhealthy and listed one by one
 const mostNames = 5; // of agents that one process has lost
@@ -28,7 +30,7 @@ export function Now({ place }: { place: Place }) {
     [namespace],
     10_000,
   );
-  const waiting = useLoad((signal) => loadWaiting(namespace, "", signal), [namespace], 10_000);
+  const waiting = useWaiting(namespace, "", 10_000);
   const odd = useOdd(namespace);
   const seesAll = useSeesAll(namespace, "");
   const past = useLoad(lastDay, [], 30_000);
@@ -37,16 +39,17 @@ export function Now({ place }: { place: Place }) {
   if (!cluster.data) return <Pending error={cluster.error} />;
 
   const left = orphans(past.data?.moments ?? []).filter((moment) => moment.namespace === (namespace ?? "default"));
-  const things = [...conditions(cluster.data), ...unhealthy(health.data?.instances ?? [], namespace), ...abandoned(left)];
-  const needs = [...things, ...waits(waiting.data ?? [])];
-  const total = things.length + (waiting.data?.length ?? 0);
-  const isKnown = seesAll && !health.error && !waiting.error; // a role may not show all that needs somebody
+  const troubles = [...conditions(cluster.data), ...unhealthy(health.data?.instances ?? [], namespace), ...abandoned(left)];
+  const needs = [...troubles, ...waits(waiting.known)];
+  const total = troubles.length + (waiting.known?.all.length ?? 0);
+  const isWhole = waiting.known?.lookedTo === undefined;
+  const isKnown = seesAll && waiting.known && isWhole && !health.error && !waiting.error; // a role may not show all that needs somebody
   const owners = Object.values(health.data?.owners ?? {}).reduce((sum, n) => sum + n, 0);
   return (
     <>
       <h1 class="sentence" tabIndex={-1}>
         {nodesSentence(cluster.data)} {agentsSentence(cluster.data.agents, owners)}{" "}
-        {(total > 0 || isKnown) && <em class={total > 0 ? "needed" : ""}>{needsSentence(total)}</em>}
+        {(total > 0 || isKnown) && <em class={total > 0 ? "needed" : ""}>{needsSentence(total, isWhole)}</em>}
       </h1>
       <Shortfall error={cluster.error ?? health.error ?? waiting.error} seesAll={seesAll} />
       {needs.length > 0 && (
@@ -65,6 +68,8 @@ export function Now({ place }: { place: Place }) {
           </p>
         )}
       </section>
+      <Charts members={cluster.data.members} />
+      <Namespaces current={namespace} />
     </>
   );
 }
@@ -99,10 +104,11 @@ function abandoned(left: readonly Moment[]): Need[] {
 }
 
 /** What waits for a person has a screen of its own, to which one line leads. */
-function waits(waiting: readonly Waiting[]): Need[] {
-  const [oldest] = waiting;
+function waits(known: Known | undefined): Need[] {
+  const waiting = known?.all ?? [];
+  const [oldest] = waiting.toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
   if (!oldest) return [];
-  const cause = `${capital(count(waiting.length, "thing"))} ${waiting.length === 1 ? "waits" : "wait"} for your answer`;
+  const cause = `${things(waiting.length, known?.lookedTo === undefined)} ${waiting.length === 1 ? "waits" : "wait"} for your answer`;
   return [
     {
       id: "waiting",
@@ -175,8 +181,8 @@ function agentsSentence(agents: number, owners: number): string {
   return `${capital(count(agents, "agent"))}${owners === 0 ? "" : `, ${inWords(owners)} at work`}.`;
 }
 
-function needsSentence(needs: number): string {
-  return needs === 0 ? "Nothing needs you." : `${capital(count(needs, "thing"))} ${needs === 1 ? "needs" : "need"} you.`;
+function needsSentence(needs: number, isWhole: boolean): string {
+  return needs === 0 ? "Nothing needs you." : `${things(needs, isWhole)} ${needs === 1 ? "needs" : "need"} you.`;
 }
 
 function conditions(cluster: Cluster): Need[] {

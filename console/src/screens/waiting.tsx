@@ -9,7 +9,7 @@ import { ask, path } from "../api";
 import { Do, Fields, Line } from "../deed";
 import { AgentLink, Commands, Failure, Guard, Lasting, Name, Pending, Shortfall, useSeesAll } from "../parts";
 import type { Place } from "../route";
-import { capital, count, digits } from "../text";
+import { digits, things } from "../text";
 import { ThreadForm } from "../thread";
 import { useEvents, useLoad } from "../use";
 import {
@@ -19,11 +19,11 @@ import {
   type Deed,
   idOf,
   isRun,
-  load,
   type Waiting as One,
   type Outcome,
   release,
   resolveEffect,
+  useWaiting,
 } from "../waiting";
 
 const listed = 100;
@@ -34,25 +34,27 @@ const kinds = ["EFFECT_RESOLVED", "RUNTIME_RECOVERY", "TXN_RESOLVED"];
 export function Waiting({ place }: { place: Place }) {
   const namespace = place.query.ns;
   const [limit, setLimit] = useState(listed);
-  const waiting = useLoad((signal) => load(namespace, place.name, signal), [namespace, place.name], 5000);
+  const waiting = useWaiting(namespace, place.name, 5000);
   useEvents({ namespace, prefix: place.name, kinds }, waiting.reload, waiting.reload);
-  const all = waiting.data;
+  const { all, lookedTo, isCut } = waiting.known ?? {};
+  const isWhole = lookedTo === undefined;
   const seesAll = useSeesAll(namespace, place.name);
   const top = useRef<HTMLHeadingElement>(null);
   const [settled, setSettled] = useState<{ agent: string; deed: Deed }>();
-  const done = (agent: string) => (deed: Deed) => {
-    setSettled({ agent, deed });
+  const done = (one: One) => (deed: Deed) => {
+    setSettled({ agent: one.agent, deed });
+    waiting.drop(one);
     top.current?.focus(); // the form goes
     waiting.reload();
   };
   return (
     <>
       <h1 ref={top} class="sentence" tabIndex={-1}>
-        {all ? (
+        {all && (isWhole || all.length > 0) ? (
           <em class={all.length > 0 ? "needed" : ""}>
             {all.length === 0
               ? "Nothing waits for you."
-              : `${capital(count(all.length, "thing"))} ${all.length === 1 ? "waits" : "wait"} for you.`}
+              : `${things(all.length, isWhole)} ${all.length === 1 ? "waits" : "wait"} for you.`}
           </em>
         ) : (
           "What waits for you"
@@ -60,7 +62,14 @@ export function Waiting({ place }: { place: Place }) {
       </h1>
       <div role="status">{settled && <Settled {...settled} />}</div>
       {all ? <Shortfall error={waiting.error} seesAll={seesAll} /> : <Pending error={waiting.error} />}
-      {all?.length === 0 && (
+      {!isWhole && (
+        <p class="aside pale">
+          {isCut ? "The search has stopped" : "The search goes on. It has looked"} {isCut ? "at" : "as far as"}{" "}
+          <Name>{lookedTo || "the first agents"}</Name>, in the order of names.{" "}
+          {isCut && "Settle these, or add a prefix to the address, to see the others."}
+        </p>
+      )}
+      {isWhole && all?.length === 0 && (
         <p class="empty">
           Questions of agents come here, effects of which nobody knows how they ended, decisions that nobody has acted on, and
           agents in quarantine.
@@ -72,7 +81,7 @@ export function Waiting({ place }: { place: Place }) {
             key={idOf(one)}
             namespace={namespace}
             one={one}
-            done={done(one.agent)}
+            done={done(one)}
             isOpened={one.kind === "question" && i < opened}
           />
         ))}

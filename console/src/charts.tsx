@@ -1,0 +1,129 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Saves, their latency and the disk over the last day.
+
+import { useState } from "preact/hooks";
+import { ask, type Member, may } from "./api";
+import { Name } from "./parts";
+import { bytes, digits, duration } from "./text";
+import { useLoad } from "./use";
+
+const shortest = 3_600_000; // ms that a chart spans; it grows to the day that nodes keep
+const [width, height] = [288, 48]; // of a chart, which is stretched to its place
+
+interface Point {
+  time: string;
+  saves: number;
+  save_p99_ms: number;
+  used_bytes: number;
+  free_bytes: number;
+}
+
+interface Trend {
+  step_ms: number;
+  points: Point[];
+  missing: string[];
+}
+
+/** Shows three charts to those who may read the whole cluster. A node of an older release has none. */
+export function Charts({ members }: { members: readonly Member[] }) {
+  const { data, error } = useLoad(
+    async (signal) => ((await may("trend", signal)) ? ask<Trend>("cluster/trend", { signal }) : undefined),
+    [members.filter(({ liveness }) => liveness === "alive").length],
+    30_000,
+  );
+  const last = data?.points.at(-1);
+  if (!data || !last) return null;
+  const { points, missing } = data;
+  const worst = Math.max(...points.map((point) => point.save_p99_ms));
+  return (
+    <section aria-labelledby="day">
+      <h2 id="day">The last day</h2>
+      <div class="charts">
+        <Chart
+          trend={data}
+          title="Saves"
+          sum={`${digits(points.reduce((sum, point) => sum + point.saves, 0))} in all`}
+          of={(point) => point.saves}
+          tell={(point) => `${digits(point.saves)} in ${data.step_ms / 60_000} min`}
+        />
+        <Chart
+          trend={data}
+          title="Latency, p99"
+          sum={worst > 0 ? `${latency(worst)} at worst` : "no saves"}
+          of={(point) => point.save_p99_ms}
+          tell={(point) => (point.saves > 0 ? latency(point.save_p99_ms) : "no saves")}
+        />
+        <Chart trend={data} title="Disk" sum={disk(last)} of={(point) => point.used_bytes} tell={disk} />
+      </div>
+      {missing.length > 0 && (
+        <p class="pale">
+          The numbers of <Name>{missing.map((id) => members.find((member) => member.id === id)?.name || id).join(", ")}</Name> are
+          missing.
+        </p>
+      )}
+      {error && <p class="pale">The charts are not up to date.</p>}
+    </section>
+  );
+}
+
+function latency(ms: number): string {
+  return ms < 1000 ? `${ms.toFixed(ms < 10 ? 1 : 0)} ms` : `${(ms / 1000).toFixed(1)} s`;
+}
+
+function disk({ used_bytes: used, free_bytes: free }: Point): string {
+  return `${bytes(used)}${free > 0 ? `, ${bytes(free)} free` : ""}`;
+}
+
+interface ChartProps {
+  trend: Trend;
+  title: string;
+  /** The day in a few words. */
+  sum: string;
+  of: (point: Point) => number;
+  /** One step in a few words, for who points at it. */
+  tell: (point: Point) => string;
+}
+
+/** Draws a bar for each step, from zero. The newest step is at the right edge, whatever the browser's clock says. */
+function Chart({ trend: { points, step_ms: step }, title, sum, of, tell }: ChartProps) {
+  const [pointed, setPointed] = useState<Point>();
+  const end = Date.parse(points.at(-1)?.time ?? "") + step;
+  const span = Math.max(shortest, end - Date.parse(points[0]?.time ?? ""));
+  const left = (point: Point) => width * (1 - (end - Date.parse(point.time)) / span);
+  const most = Math.max(...points.map(of)) || 1;
+  const bar = (point: Point) => {
+    const top = of(point) > 0 ? Math.max(1, (height * of(point)) / most) : 0;
+    return `M${left(point).toFixed(2)} ${height}v${-top.toFixed(1)}h${(width * step) / span}V${height}z`;
+  };
+  const aim = (event: PointerEvent) => {
+    const box = (event.currentTarget as Element).getBoundingClientRect();
+    const distance = (point: Point) =>
+      Math.abs(left(point) + (width * step) / span / 2 - (width * (event.clientX - box.left)) / box.width);
+    setPointed(points.reduce((best, point) => (distance(point) < distance(best) ? point : best)));
+  };
+  const time = (at: number) => new Date(at).toLocaleTimeString("en-GB", { timeStyle: "short" });
+  return (
+    <figure>
+      <figcaption>
+        <b>{title}</b> <span class="pale">{pointed ? `${time(Date.parse(pointed.time))}: ${tell(pointed)}` : sum}</span>
+      </figcaption>
+      <svg
+        viewBox={`0 0 ${width} ${height}`}
+        preserveAspectRatio="none"
+        aria-hidden="true"
+        onPointerMove={aim}
+        onPointerLeave={() => setPointed(undefined)}
+      >
+        <path d={points.map(bar).join("")} />
+        {pointed && <path class="pointed" d={bar(pointed)} />}
+      </svg>
+      <div class="clock" aria-hidden="true">
+        <span>{duration(span)} ago</span>
+        <span>{time(end - span / 2)}</span>
+        <span>now</span>
+      </div>
+    </figure>
+  );
+}

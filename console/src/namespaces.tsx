@@ -1,0 +1,87 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// What each namespace stores, so that the one that fills the disk can be seen from any other.
+
+import { useState } from "preact/hooks";
+import { ask } from "./api";
+import { Name } from "./parts";
+import { href } from "./route";
+import { bytes, digits } from "./text";
+import { useLoad } from "./use";
+
+const shown = 4; // at first
+const mostPages = 10;
+
+interface Size {
+  namespace: string;
+  agents: number;
+  stored_size: number;
+  /** What deleted agents still hold. */
+  deleted_size: number;
+}
+
+const held = (size: Size) => size.stored_size + size.deleted_size;
+const address = (size: Size) => href("agents", "", { ns: size.namespace, sort: "size" });
+
+async function load(signal: AbortSignal): Promise<Size[]> {
+  const found: Size[] = [];
+  let page = "";
+  for (let pages = 0; pages < mostPages; pages++) {
+    const query = { sizes: true, limit: 1000, page };
+    const answer = await ask<{ sizes?: Size[]; next: string }>("namespaces", { query, signal });
+    found.push(...(answer.sizes ?? []));
+    page = answer.next;
+    if (!page) break;
+  }
+  return found.sort((a, b) => held(b) - held(a));
+}
+
+/** Names the largest namespace, unless it is the current one. */
+export function Larger({ current = "default" }: { current: string | undefined }) {
+  const [largest] = useLoad(load, [], 30_000).data ?? [];
+  if (!largest || largest.namespace === current) return null;
+  return (
+    <p class="aside">
+      The largest namespace is{" "}
+      <a href={address(largest)}>
+        <Name>{largest.namespace}</Name>
+      </a>
+      , with {bytes(held(largest))}.
+    </p>
+  );
+}
+
+/** Lists the namespaces that the person may read whole, the largest first. It shows nothing if there is only the current one. */
+export function Namespaces({ current = "default" }: { current: string | undefined }) {
+  const sizes = useLoad(load, [], 30_000).data ?? [];
+  const [isWhole, setWhole] = useState(false);
+  if (sizes.every(({ namespace }) => namespace === current)) return null;
+  const total = sizes.reduce((sum, size) => sum + held(size), 0);
+  return (
+    <section aria-labelledby="namespaces">
+      <h2 id="namespaces">Namespaces store {bytes(total)}</h2>
+      <ul class="groups">
+        {sizes.slice(0, isWhole ? undefined : shown).map((size) => (
+          <li key={size.namespace}>
+            <a href={address(size)}>
+              <b>
+                <Name>{size.namespace}</Name>
+              </b>
+              <span class="pale">
+                {digits(size.agents)} agent{size.agents !== 1 && "s"}, {bytes(size.stored_size)}
+                {size.deleted_size > 0 && `, and ${bytes(size.deleted_size)} deleted`}
+              </span>
+              <meter min={0} max={total || 1} value={held(size)} aria-label="Share of what is stored" />
+            </a>
+          </li>
+        ))}
+      </ul>
+      {sizes.length > shown && !isWhole && (
+        <button type="button" onClick={() => setWhole(true)}>
+          {digits(sizes.length - shown)} more
+        </button>
+      )}
+    </section>
+  );
+}

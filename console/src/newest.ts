@@ -1,0 +1,45 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The newest entries of a list that nodes give only from the oldest on.
+
+/** Returns up to limit entries after a sequence, the oldest first, and whether more follow. */
+export type Pager<T> = (after: number | undefined, limit: number) => Promise<{ entries: T[]; more: boolean }>;
+
+const pageSize = 1000;
+
+/** Returns all entries if they fit into so many pages. Else it returns the newest entries, and says that it has cut. */
+export async function newest<T extends { sequence: number }>(
+  page: Pager<T>,
+  pages: number,
+): Promise<{ entries: T[]; isCut: boolean }> {
+  const from = async (after: number | undefined) => {
+    const entries: T[] = [];
+    let more = true;
+    for (let i = 0; more && i < pages; i++) {
+      const next = await page(entries.at(-1)?.sequence ?? after, pageSize);
+      entries.push(...next.entries);
+      more = next.more;
+    }
+    return { entries, more };
+  };
+  const { entries, more } = await from(undefined);
+  if (!more) return { entries, isCut: false };
+
+  // Search for the end: an entry follows low, and none follows high.
+  const follows = async (sequence: number) => (await page(sequence, 1)).entries.length > 0;
+  let low = (entries.at(-1)?.sequence ?? 1) - 1;
+  let high = low + pageSize;
+  while (await follows(high)) [low, high] = [high, high + 2 * (high - low)];
+  while (high - low > pageSize / 2) {
+    const middle = Math.floor((low + high) / 2);
+    if (await follows(middle)) low = middle;
+    else high = middle;
+  }
+  const start = Math.max(0, high - (pages - 1) * pageSize); // a page is left for what happens meanwhile
+  const latest = await from(start);
+  // Sequences have gaps, so the first reading may still hold some of the newest entries.
+  const overlaps = start <= (entries.at(-1)?.sequence ?? 0);
+  const all = [...entries.filter(({ sequence }) => overlaps && sequence <= start), ...latest.entries];
+  return { entries: all.slice(-pages * pageSize), isCut: true };
+}

@@ -1,0 +1,138 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The steps of a durable run, from its state. The Python package writes it (durable/step.py).
+
+import { useState } from "preact/hooks";
+import { Name } from "./parts";
+import { href } from "./route";
+import { capital, clock, count, digits, duration } from "./text";
+import { useNow } from "./use";
+import { Value } from "./value";
+
+const listed = 100;
+const lineLength = 300; // characters of an error
+
+/** A step as the table shows it. */
+export interface Step {
+  key: string;
+  state: "done" | "failed" | "begun" | "retries" | "sleeps" | "is in doubt" | "was cancelled";
+  /** The attempts that have begun. */
+  attempts: number;
+  /** When the next attempt is due or the sleep ends, in milliseconds. */
+  next?: number;
+  /** The last error. */
+  error: string;
+  result: unknown;
+}
+
+const textOf = (value: unknown) => (typeof value === "string" ? value : "");
+const numberOf = (value: unknown) => (typeof value === "number" ? value : 0);
+
+/** Returns the steps of a run's state, whatever its form: first the open ones, then the others as they ended. */
+export function stepsOf(run: unknown): Step[] {
+  const isCancelled = "cancelled" in Object(run);
+  const steps = Object.entries(Object(Object(run).steps)).map(([key, found]): Step => {
+    const record = Object(found);
+    const step = { key, attempts: numberOf(record.failures) + 1, error: "", result: record.result };
+    if ("result" in record) return { ...step, state: "done" };
+    if ("error" in record) {
+      const { classes, message } = Object(record.error);
+      const kind = textOf(classes?.[0]).split(/[.:]/).at(-1);
+      return { ...step, state: "failed", error: [kind, textOf(message)].filter(Boolean).join(": ") };
+    }
+    if ("unkept" in record) return { ...step, state: "is in doubt", error: textOf(record.unkept) };
+    if ("began" in record) return { ...step, state: "begun" };
+    const attempts = numberOf(record.failures);
+    const waiting = { ...step, attempts, error: textOf(record.last) };
+    if (isCancelled) return { ...waiting, state: "was cancelled" };
+    return { ...waiting, state: attempts > 0 ? "retries" : "sleeps", next: 1000 * numberOf(record.next) };
+  });
+  const hasEnded = ({ state }: Step) => Number(state === "done" || state === "failed");
+  return steps.sort((a, b) => hasEnded(a) - hasEnded(b));
+}
+
+const statuses = new Map([
+  ["open", "is under way"],
+  ["sleeping", "sleeps"],
+  ["waiting", "waits for a person"],
+  ["done", "is done"],
+  ["cancelled", "was cancelled"],
+]);
+
+/** Shows how a run stands, and its steps. Only the newest version counts down. */
+export function Steps({ run, labels, isNewest }: { run: unknown; labels: Record<string, string>; isNewest: boolean }) {
+  const [limit, setLimit] = useState(listed);
+  const steps = stepsOf(run);
+  const done = steps.filter(({ state }) => state === "done").length;
+  const questions = Object.entries(Object(Object(run).questions)).filter(([, asked]) => !("answer" in Object(asked)));
+  return (
+    <>
+      <p>
+        The run {statuses.get(labels.run ?? "") ?? "has no known status"}. {capital(count(done, "step"))}{" "}
+        {done === 1 ? "is" : "are"} done.
+      </p>
+      {labels.run === "waiting" &&
+        questions.slice(0, listed).map(([question]) => (
+          <p key={question} class="facts">
+            It asks: <Name>{question}</Name> {isNewest && <a href={href("waiting", "runs")}>Answer</a>}
+          </p>
+        ))}
+      {steps.length > 0 && (
+        <table class="steps">
+          <thead>
+            <tr>
+              <th scope="col">Step</th>
+              <th scope="col">Attempts</th>
+              <th scope="col">Status</th>
+            </tr>
+          </thead>
+          <tbody>
+            {steps.slice(0, limit).map((step) => (
+              <Row key={step.key} step={step} isNewest={isNewest} />
+            ))}
+          </tbody>
+        </table>
+      )}
+      {steps.length > limit && (
+        <button type="button" onClick={() => setLimit(limit + 5 * listed)}>
+          {digits(steps.length - limit)} more
+        </button>
+      )}
+    </>
+  );
+}
+
+function Row({ step: { key, state, attempts, next, error, result }, isNewest }: { step: Step; isNewest: boolean }) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <tr>
+      <th scope="row">
+        <Name>{key}</Name>
+      </th>
+      <td>{attempts > 0 && digits(attempts)}</td>
+      <td>
+        {result === undefined || result === null ? (
+          <span class={error ? "needed" : ""}>{state}</span>
+        ) : (
+          <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
+            <summary>done</summary>
+            {isOpen && <Value value={result} />}
+          </details>
+        )}
+        {next ? ` ${state === "sleeps" ? "until" : "at"} ${clock(next)}` : ""}
+        {next && isNewest ? <Left until={next} /> : ""}
+        {error && (
+          <div class="pale">
+            <Name>{error.slice(0, lineLength)}</Name>
+          </div>
+        )}
+      </td>
+    </tr>
+  );
+}
+
+function Left({ until }: { until: number }) {
+  const left = until - useNow();
+  return <>, {left > 0 ? `in ${duration(left)}` : "which is due"}</>;
+}
