@@ -13,148 +13,180 @@ import (
 	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/histogram"
 	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/proctable"
 )
 
 var (
-	growthAgents   = flag.Int("growth.agents", 1000, "agents in the end of TestGrowth")
+	growthAgents   = flag.Int("growth.agents", 1000, "agents that TestGrowth compares with a thousand")
 	growthVersions = flag.Int("growth.versions", 2, "versions of each agent")
 	growthSize     = flag.Int("growth.size", 600, "bytes of each state")
 	growthClients  = flag.Int("growth.clients", 16, "clients that save and restore")
-	growthRestored = flag.Bool("growth.restored", false, "begin with all agents, restored from an archive")
-	growthTime     = flag.Duration("growth.duration", 200*time.Millisecond, "how long saves, and restores, are measured after each step")
+	growthTime     = flag.Duration("growth.duration", 200*time.Millisecond, "how long saves are measured")
+	growthStores   = flag.String("growth.stores", "", "keep the filled stores in this directory, for later runs")
+	growthProgram  = flag.String("growth.program", "", "measure this program, not the one that is built from here")
+	growthLevel    = flag.Int("growth.level", int(fsm.MaxLevel), "feature level of the stores; the program must know it")
 )
 
-// growing is a cluster whose agents become more.
+// growing is a cluster with many agents.
 type growing struct {
 	*fleet
 	conns []*client.Client
-	// agents is how many there are.
-	agents int
+	// heads has the newest number of each agent. Only one client saves an agent.
+	heads []uint64
 }
 
 // Claim: saves, restores and starts take no longer with many agents than with few, and nodes
-// need no more memory. Method: the agents become ten times as many in each step; after it,
-// clients save and restore some by chance; in the end all nodes are killed, and start again.
-// `make growth` goes up to a million agents, and prints what it measures.
+// need no more memory. Method: three nodes start from a filled store; clients save and restore
+// agents by chance; in the end all nodes are killed, and start again. `make growth` does that with
+// a thousand and a million agents, and prints what it measures.
 func TestGrowth(t *testing.T) {
 	long.Trial(t)
-	g := &growing{fleet: startFleet(t, 3)}
+	if *growthProgram != "" {
+		build = func() (string, error) { return *growthProgram, nil }
+	}
+	for _, agents := range slices.Compact([]int{1000, *growthAgents}) {
+		t.Run(fmt.Sprint(agents), func(t *testing.T) {
+			g := startGrowing(t, agents)
+			g.measureSaves(t)
+			restores := g.measure(t, *growthTime/10, g.restore)
+			memory, disk := g.size(t)
+			t.Logf("%.0f restores/s, p99 %v; %d MiB of memory, %d MiB on disk",
+				float64(restores.Count())/(*growthTime/10).Seconds(), restores.Quantile(0.99), memory, disk)
+			noError(t, g.KillAll())
+			begin := time.Now()
+			noError(t, g.StartAll())
+			g.waitReady(t)
+			t.Logf("killed, and all ready again after %v", time.Since(begin).Round(time.Millisecond))
+			g.verify(t)
+		})
+	}
+}
+
+// startGrowing starts three nodes with so many agents, and waits until they have read them into memory.
+func startGrowing(t *testing.T, agents int) *growing {
+	t.Helper()
+	store := grownStore(t, agents)
+	g := &growing{fleet: startFleet(t, 3), heads: slices.Repeat([]uint64{uint64(*growthVersions)}, agents)} //nolint:gosec // a count
+	noError(t, g.StopAll(t.Context()))
+	g.adopt(t, store)
+	begin := time.Now()
+	noError(t, g.StartAll())
+	g.waitReady(t)
 	for range 4 {
 		g.conns = append(g.conns, g.dial(t, "growth"))
 	}
-	t.Logf("%10s %12s %10s %10s %10s %10s %10s %10s %12s", "agents", "versions", "saves/s", "p50", "p99", "restores/s", "p99", "MiB", "MiB on disk")
-	first := min(1000, *growthAgents)
-	if *growthRestored {
-		first = *growthAgents
-		g.restore(t, first)
-	}
-	for n := first; ; n = min(10*n, *growthAgents) {
-		g.grow(t, n)
-		states := make([]byte, *growthClients**growthSize)
-		saves := g.measure(t, func(ctx context.Context, i, _ int) error {
-			state := states[i**growthSize:][:*growthSize]
-			_, _ = rand.Read(state) // documented never to fail
-			_, err := g.any().Save(ctx, state, client.Overwrite())
-			return err
-		})
-		restores := g.measure(t, func(ctx context.Context, _, _ int) error {
-			checkpoint, err := g.any().Restore(ctx)
-			if err == nil && len(checkpoint.State) != *growthSize {
-				err = fmt.Errorf("%d bytes, saved were %d", len(checkpoint.State), *growthSize)
-			}
-			return err
-		})
-		memory, disk := g.size(t)
-		t.Logf("%10d %12d %10.0f %10v %10v %10.0f %10v %10d %12d", n, n**growthVersions, perSecond(saves), saves.Quantile(0.5), saves.Quantile(0.99),
-			perSecond(restores), restores.Quantile(0.99), memory, disk)
-		if n == *growthAgents {
+	// Nodes begin to read after 3 s, and take half a core for it.
+	for before, look := time.Duration(0), 4*time.Second; agents > 1000; look = time.Second {
+		time.Sleep(look)
+		now := g.cost(t, 0).processor
+		if now-before < look/8 {
+			t.Logf("the nodes were idle %v after their start", time.Since(begin).Round(time.Second))
 			break
 		}
+		before = now
 	}
-	if err := g.KillAll(); err != nil {
-		t.Fatal(err)
-	}
-	begin := time.Now()
-	if err := g.StartAll(); err != nil {
-		t.Fatal(err)
-	}
-	g.waitReady(t)
-	t.Logf("killed, and all ready again after %v", time.Since(begin).Round(time.Millisecond))
-	g.verify(t)
+	return g
 }
-
-func perSecond(h *load.Tally) float64 { return float64(h.Count()) / growthTime.Seconds() }
 
 func growthName(agent int) string { return fmt.Sprintf("growth/%d", agent) }
 
-// any returns an agent by chance.
-func (g *growing) any() *client.Agent {
-	return g.conns[mathrand.IntN(len(g.conns))].Agent(growthName(mathrand.IntN(g.agents)))
+func (g *growing) agent(n int) *client.Agent { return g.conns[n%len(g.conns)].Agent(growthName(n)) }
+
+// save saves one of the agents of a client, by a new handle. Such a handle has seen no version, so
+// the node looks for an earlier attempt among all of them. Beyond 64 versions that would take two
+// more calls, and only with few agents; so the save names the head there.
+func (g *growing) save(ctx context.Context, caller int, state []byte) error {
+	n := mathrand.IntN(len(g.heads) / *growthClients)**growthClients + caller
+	_, _ = rand.Read(state) // documented never to fail
+	var condition client.SaveOption = client.Overwrite()
+	if g.heads[n] >= 64 {
+		condition = client.ExpectVersion(g.heads[n])
+	}
+	v, err := g.agent(n).Save(ctx, state, condition)
+	if err == nil {
+		g.heads[n] = v.Number
+	}
+	return err
 }
 
-// grow adds agents until there are n, with all their versions. Those of one agent are not
-// saved one after the other, so that the store has to gather them.
-func (g *growing) grow(t *testing.T, n int) {
-	t.Helper()
-	const together = 64
-	for range *growthVersions {
-		var next atomic.Int64
-		next.Store(int64(g.agents))
-		var group sync.WaitGroup
-		for i := range *growthClients {
-			group.Go(func() {
-				state := make([]byte, together**growthSize)
-				for {
-					end := int(next.Add(together))
-					begin := end - together
-					if begin >= n || t.Failed() {
-						return
-					}
-					_, _ = rand.Read(state) // documented never to fail
-					var saves []client.Saving
-					for agent := begin; agent < min(end, n); agent++ {
-						one := state[(agent-begin)**growthSize:][:*growthSize]
-						saves = append(saves, client.SaveOf(g.conns[i%len(g.conns)].Agent(growthName(agent)), one, client.Overwrite()))
-					}
-					if _, err := g.conns[i%len(g.conns)].SaveAll(t.Context(), saves...); err != nil {
-						t.Error(err)
-					}
-				}
-			})
-		}
-		group.Wait()
+func (g *growing) restore(ctx context.Context, _ int, _ []byte) error {
+	checkpoint, err := g.agent(mathrand.IntN(len(g.heads))).Restore(ctx)
+	if err == nil && len(checkpoint.State) != *growthSize {
+		err = fmt.Errorf("%d bytes, saved were %d", len(checkpoint.State), *growthSize)
 	}
-	if t.Failed() {
+	return err
+}
+
+// measureSaves prints the rate of saves, and what one costs. It first saves for half the time without
+// measuring, because nodes verify and merge what was saved only later.
+func (g *growing) measureSaves(t *testing.T) {
+	t.Helper()
+	g.measure(t, *growthTime/2, g.save)
+	leader := g.leader(t)
+	nodes := []int{leader, (leader + 1) % 3}
+	before := []nodeCost{g.cost(t, nodes[0]), g.cost(t, nodes[1])}
+	saves := g.measure(t, *growthTime, g.save)
+	t.Logf("%.0f saves/s, p50 %v, p99 %v", float64(saves.Count())/growthTime.Seconds(), saves.Quantile(0.5), saves.Quantile(0.99))
+	count := int64(saves.Count()) //nolint:gosec // a count
+	for i, role := range []string{"leader", "follower"} {
+		now := g.cost(t, nodes[i])
+		t.Logf("a save costs the %s %v; it reads %d bytes from disk and writes %d", role,
+			((now.processor - before[i].processor) / time.Duration(count)).Round(time.Microsecond),
+			(now.read-before[i].read)/count, (now.written-before[i].written)/count)
+	}
+}
+
+// measure has all clients do a call again and again, and at least once.
+func (g *growing) measure(t *testing.T, duration time.Duration, call func(ctx context.Context, caller int, state []byte) error) *histogram.Histogram {
+	t.Helper()
+	latencies, end := &histogram.Histogram{}, time.Now().Add(duration)
+	var group sync.WaitGroup
+	for caller := range *growthClients {
+		group.Go(func() {
+			state := make([]byte, *growthSize)
+			for more := true; more; more = time.Now().Before(end) {
+				begin := time.Now()
+				if err := call(t.Context(), caller, state); err != nil {
+					t.Error(err)
+					return
+				}
+				latencies.Add(time.Since(begin))
+			}
+		})
+	}
+	if group.Wait(); t.Failed() {
 		t.FailNow()
 	}
-	g.agents = n
+	return latencies
 }
 
-// measure has all clients do a call again and again.
-func (g *growing) measure(t *testing.T, call load.Call) *load.Tally {
+// nodeCost is what a node has used since its start: processor time, and bytes from and to the disk.
+type nodeCost struct {
+	processor     time.Duration
+	read, written int64
+}
+
+func (g *growing) cost(t *testing.T, node int) nodeCost {
 	t.Helper()
-	var calls load.Tally
-	calls.Run(t.Context(), *growthClients, call, min(*growthTime, benchWarmUp), func() { time.Sleep(*growthTime) })
-	if calls.Failed() > 0 {
-		t.Errorf("%d calls failed: %v", calls.Failed(), calls.Err())
-	}
-	return &calls
+	pid := g.Process(node).PID()
+	return nodeCost{proctable.Computed(pid), procNumber(t, pid, "io", "read_bytes"), procNumber(t, pid, "io", "write_bytes")}
 }
 
 // size returns the memory of the largest node and the disk space of all, in MiB.
 func (g *growing) size(t *testing.T) (memory, disk int64) {
 	t.Helper()
 	for i, node := range g.Nodes() {
-		memory = max(memory, resident(t, g.Process(i).PID()))
+		memory = max(memory, procNumber(t, g.Process(i).PID(), "status", "RssAnon")<<10) // without mapped files
 		err := filepath.WalkDir(node.Dir, func(_ string, entry fs.DirEntry, err error) error {
 			if errors.Is(err, fs.ErrNotExist) {
 				return nil // removed meanwhile
@@ -174,35 +206,26 @@ func (g *growing) size(t *testing.T) (memory, disk int64) {
 	return memory >> 20, disk >> 20
 }
 
-// resident returns the memory of a process that is its own: pages of files that it has
-// mapped, which the system can take back, do not count.
-func resident(t *testing.T, pid int) (bytes int64) {
+// procNumber returns a number from a file that Linux has for a process.
+func procNumber(t *testing.T, pid int, file, name string) (number int64) {
 	t.Helper()
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		t.Fatal(err)
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
+	noError(t, err)
+	_, value, found := strings.Cut(string(text), "\n"+name+":")
+	if _, err := fmt.Sscan(value, &number); !found || err != nil {
+		t.Fatalf("no %s in %s", name, text)
 	}
-	_, value, found := strings.Cut(string(status), "RssAnon:")
-	if _, err := fmt.Sscan(value, &bytes); !found || err != nil {
-		t.Fatalf("no RssAnon in %s", status)
-	}
-	return bytes << 10
+	return number
 }
 
-// verify checks that every agent is there, with its versions.
+// verify checks that a thousand agents have the version that was saved last.
 func (g *growing) verify(t *testing.T) {
 	t.Helper()
-	agents := 0
-	for agent, err := range g.conns[0].Agents(t.Context(), "growth") {
-		if err != nil {
-			t.Fatal(err)
+	for n := 0; n < len(g.heads); n += max(1, len(g.heads)/1000) {
+		checkpoint, err := g.agent(n).Restore(t.Context())
+		noError(t, err)
+		if checkpoint.Version.Number != g.heads[n] {
+			t.Errorf("%s has version %d, want %d", growthName(n), checkpoint.Version.Number, g.heads[n])
 		}
-		if agent.Versions < uint64(*growthVersions) { //nolint:gosec // a small count
-			t.Errorf("%s has %d versions, want at least %d", agent.ID, agent.Versions, *growthVersions)
-		}
-		agents++
-	}
-	if agents != *growthAgents {
-		t.Errorf("%d agents, want %d", agents, *growthAgents)
 	}
 }

@@ -1,0 +1,156 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/record"
+)
+
+// grownStore returns the directory of a store with so many agents, and fills the store if it is not there yet.
+func grownStore(t *testing.T, agents int) string {
+	t.Helper()
+	dir := filepath.Join(cmp.Or(*growthStores, t.TempDir()), fmt.Sprintf("%dx%dx%d-level%d", agents, *growthVersions, *growthSize, *growthLevel))
+	if _, err := os.Stat(dir); err == nil {
+		return dir
+	}
+	begin, unfinished := time.Now(), dir+".new"
+	noError(t, os.RemoveAll(unfinished))
+	m, err := fsm.Open(unfinished, fsm.Options{})
+	noError(t, err)
+	newFiller(t, m).fill(agents)
+	noError(t, errors.Join(m.Close(), os.Rename(unfinished, dir)))
+	t.Logf("the store was filled in %v", time.Since(begin).Round(time.Second))
+	return dir
+}
+
+// filler applies saves to a state machine, without a log.
+type filler struct {
+	t      *testing.T
+	m      *fsm.Machine
+	random *rand.ChaCha8
+	// states are saved in turn. They are too many for one to be twice in a block of the engine.
+	states  [4096]history.Save
+	saves   int
+	index   uint64
+	waiting [][]byte
+}
+
+func newFiller(t *testing.T, m *fsm.Machine) *filler {
+	t.Helper()
+	f := &filler{t: t, m: m, random: rand.NewChaCha8([32]byte{1}), index: 1000} // beyond the log of a new cluster
+	for i := range f.states {
+		state := make([]byte, *growthSize)
+		_, _ = f.random.Read(state) // documented never to fail
+		f.states[i] = history.Save{Instance: "growth", SHA256: sha256.Sum256(state), Content: record.EncodeKeyframe(state)}
+	}
+	return f
+}
+
+// fill saves the older versions in the order of the keys, which costs few merges. It saves the newest
+// version of each agent in random order. So the engine's upper levels have parts of all agents, as in a
+// store that has grown.
+func (f *filler) fill(agents int) {
+	f.apply(&fsm.RaiseLevel{Level: uint32(*growthLevel)}) //nolint:gosec // a small number
+	names := make([]string, agents)
+	for i := range names {
+		names[i] = growthName(i)
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		for seen := range *growthVersions - 1 {
+			f.save(name, seen)
+		}
+	}
+	for _, i := range rand.New(f.random).Perm(agents) {
+		f.save(names[i], *growthVersions-1)
+	}
+	f.apply(&fsm.TrimEvents{Before: f.m.Info().Revision + 1})
+	noError(f.t, f.m.Flush())
+	for merges := int64(-1); ; time.Sleep(time.Duration(f.saves) * time.Microsecond) {
+		m, err := f.m.Metrics()
+		noError(f.t, err)
+		if m.Compactions == merges {
+			return
+		}
+		merges = m.Compactions
+	}
+}
+
+func (f *filler) save(name string, seen int) {
+	s := &f.states[f.saves%len(f.states)]
+	s.Agent, s.Request.Seen = hawser.AgentID{Namespace: hawser.DefaultNamespace, Name: name}, uint64(seen) //nolint:gosec // a count
+	_, _ = f.random.Read(s.Request.Nonce[:])
+	f.waiting = append(f.waiting, fsm.AppendCommand(make([]byte, 0, *growthSize+600), s))
+	if f.saves++; f.saves%4000 == 0 {
+		f.apply(&fsm.TrimEvents{Before: f.m.Info().Revision + 1})
+	} else if len(f.waiting) == 100 {
+		f.apply(nil)
+	}
+}
+
+// apply applies the saves that wait, and then last unless it is nil. The entry is a day old.
+func (f *filler) apply(last fsm.Command) {
+	if last != nil {
+		f.waiting = append(f.waiting, fsm.AppendCommand(nil, last))
+	}
+	f.index++
+	data := fsm.AppendBatch(nil, fsm.BatchID{}, time.Now().Add(-24*time.Hour).UnixNano(), f.waiting)
+	out, err := f.m.Apply([]fsm.Entry{{Index: f.index, Term: 1, Kind: fsm.EntryCommand, Data: data}})
+	noError(f.t, err)
+	for i := range out[0].Results {
+		if err := out[0].Results[i].Err; err != nil {
+			f.t.Fatal(err)
+		}
+	}
+	f.waiting = f.waiting[:0]
+}
+
+// adopt gives each node, which is stopped, a checkpoint of the store. The tables are hard links, and
+// the operating system has none of them in memory afterwards.
+func (g *growing) adopt(t *testing.T, store string) {
+	t.Helper()
+	source, err := fsm.Open(store, fsm.Options{})
+	noError(t, err)
+	var founded fsm.Meta
+	for i, node := range g.Nodes() {
+		m, err := fsm.Open(filepath.Join(node.Dir, "state"), fsm.Options{})
+		noError(t, err)
+		if i == 0 {
+			founded, err = m.Meta()
+			noError(t, err)
+		}
+		checkpoint := filepath.Join(node.Dir, "grown")
+		meta, err := source.Checkpoint(checkpoint)
+		noError(t, err)
+		founded.Index = meta.Index
+		err = consensus.Adopt(consensus.Config{Dir: node.Dir, Machine: m, Logger: slog.New(slog.DiscardHandler)}, checkpoint, founded)
+		noError(t, errors.Join(err, m.Close()))
+	}
+	noError(t, source.Close())
+	tables, err := filepath.Glob(filepath.Join(store, "*", "*.sst"))
+	noError(t, err)
+	for _, name := range tables {
+		f, err := os.Open(name)
+		noError(t, err)
+		noError(t, errors.Join(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())) //nolint:gosec // a descriptor
+	}
+}
