@@ -17,10 +17,6 @@ import (
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
-// maxUploads bounds the saves in parts that a node works on at a time, in a
-// megabyte or two each, and 8 MiB more while it unpacks or for a delta.
-const maxUploads = 16
-
 // SaveParts implements hawserv1.StateServer. The save is executed at the leader
 // only when all parts are there: until the end was sent, every error means that
 // it was not. This node relays what it cannot take itself and repeats nothing:
@@ -30,12 +26,12 @@ func (s *Service) SaveParts(stream grpc.ClientStreamingServer[hawserv1.SaveParts
 	if err != nil {
 		return err
 	}
-	release, err := occupy(s.uploads, "save in parts")
+	sender, err := s.admit(stream)
 	if err != nil {
 		return err
 	}
-	defer release()
-	first, err := stream.Recv()
+	defer sender.close()
+	first, err := sender.next()
 	if err != nil {
 		return cutShort(err)
 	}
@@ -50,7 +46,7 @@ func (s *Service) SaveParts(stream grpc.ClientStreamingServer[hawserv1.SaveParts
 	if err != nil {
 		return err
 	}
-	resp, err := b.saveParts(stream.Context(), incoming{first: first, command: command, vote: vote, id: id, next: stream.Recv})
+	resp, err := b.saveParts(stream.Context(), incoming{first: first, command: command, vote: vote, id: id, next: sender.next})
 	if err != nil {
 		return err
 	}

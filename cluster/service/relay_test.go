@@ -138,9 +138,9 @@ func TestRelay_SavePartsAtAnyNode(t *testing.T) {
 	if _, err := send(t, client, inParts("b", state, 0)); !errors.Is(err, hawser.ErrStorageFull) {
 		t.Errorf("no room: %v", err)
 	}
-	for end := time.Now().Add(30 * time.Second); len(s.uploads)+len(follower.uploads) > 0; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(30 * time.Second); uploading(s)+uploading(follower) > 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d and %d streams are left", len(s.uploads), len(follower.uploads))
+			t.Fatalf("%d and %d streams are left", uploading(s), uploading(follower))
 		}
 	}
 }
@@ -223,9 +223,9 @@ func TestRelay_CallerGoesAway(t *testing.T) {
 	}
 	wait := func(n int) {
 		t.Helper()
-		for end := time.Now().Add(30 * time.Second); len(s.uploads) != n || len(follower.uploads) != n; time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(30 * time.Second); uploading(s) != n || uploading(follower) != n; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
-				t.Fatalf("%d and %d streams, want %d", len(s.uploads), len(follower.uploads), n)
+				t.Fatalf("%d and %d streams, want %d", uploading(s), uploading(follower), n)
 			}
 		}
 	}

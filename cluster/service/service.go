@@ -118,9 +118,9 @@ type Service struct {
 	sizes   sizes
 	stopped atomic.Bool
 	waiting func() string
-	// These hold a token each for a save in parts, for a big state of a save
+	// These hold a token each for a save in parts, for one whose sender is slow, for a big state of a save
 	// that is being verified, for a Verify, an Impact, an Export and an Import.
-	uploads, unpacking, verifying, impacts, exporting, importing chan struct{}
+	uploads, slowUploads, unpacking, verifying, impacts, exporting, importing chan struct{}
 	// choosing holds a token while the agents for a ClaimAny are chosen and claimed. Who has it may use free.
 	choosing chan struct{}
 	free     *freeAgents
@@ -130,8 +130,8 @@ type Service struct {
 // for until Start is called.
 func New(waiting func() string) *Service {
 	return &Service{
-		waiting: waiting, uploads: make(chan struct{}, maxUploads), unpacking: make(chan struct{}, maxUnpacking),
-		verifying: make(chan struct{}, maxVerifying), impacts: make(chan struct{}, maxImpacts),
+		waiting: waiting, uploads: make(chan struct{}, maxUploads), slowUploads: make(chan struct{}, maxUploads),
+		unpacking: make(chan struct{}, maxUnpacking), verifying: make(chan struct{}, maxVerifying), impacts: make(chan struct{}, maxImpacts),
 		exporting: make(chan struct{}, maxExports), importing: make(chan struct{}, 1),
 		choosing: make(chan struct{}, 1), free: &freeAgents{},
 	}
