@@ -4,11 +4,13 @@
 package scrub
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
 )
 
 // maxAgenda is the most agents whose new versions wait to be verified. One
@@ -20,11 +22,33 @@ type task struct {
 	agent    hawser.AgentID
 	from, to uint64
 	due      time.Time
+	// wholes are the newest of these versions, newVersions at most, as far as they are short keyframes.
+	wholes []whole
+}
+
+// whole is a version that is stored as one short keyframe. It can be verified without its records.
+type whole struct {
+	at   table.Place
+	size int64
+	sha  hawser.Hash
+}
+
+// add notes the next version: w, or the zero value for a version of another kind.
+func (t *task) add(w whole) {
+	switch {
+	case w == whole{}:
+		t.wholes = nil
+	case len(t.wholes) == newVersions:
+		t.wholes = append(slices.Delete(t.wholes, 0, 1), w)
+	default:
+		t.wholes = append(t.wholes, w)
+	}
 }
 
 // agenda has the versions that wait to be verified, one task an agent. A task is due a fixed
 // time after its first version was noted, with all that came meanwhile: so an
-// agent that saves without a pause costs one walk in that time.
+// agent that saves without a pause costs one walk in that time. While the agenda is more than
+// half full, its oldest tasks are due at once.
 type agenda struct {
 	delay time.Duration
 
@@ -43,10 +67,16 @@ func newAgenda(delay time.Duration) *agenda {
 
 // note notes a version. It keeps no part of id's memory.
 func (a *agenda) note(id hawser.AgentID, number uint64, now time.Time) {
+	a.noteWhole(id, number, whole{}, now)
+}
+
+// noteWhole is note for a version that may be a short keyframe.
+func (a *agenda) noteWhole(id hawser.AgentID, number uint64, w whole, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if t, ok := a.tasks[id]; ok {
 		t.from, t.to = min(t.from, number), max(t.to, number)
+		t.add(w)
 		return
 	}
 	if len(a.tasks) >= maxAgenda {
@@ -55,6 +85,7 @@ func (a *agenda) note(id hawser.AgentID, number uint64, now time.Time) {
 	}
 	id = hawser.AgentID{Namespace: strings.Clone(id.Namespace), Name: strings.Clone(id.Name)}
 	a.tasks[id] = &task{agent: id, from: number, to: number, due: now.Add(a.delay)}
+	a.tasks[id].add(w)
 	a.order = append(a.order, id)
 }
 
@@ -66,7 +97,7 @@ func (a *agenda) next(now time.Time) (task, bool) {
 		return task{}, false
 	}
 	t := a.tasks[a.order[0]]
-	if t.due.After(now) {
+	if t.due.After(now) && len(a.tasks) <= maxAgenda/2 {
 		return task{}, false
 	}
 	delete(a.tasks, t.agent)

@@ -76,6 +76,21 @@ func TestAgenda_Bound(t *testing.T) {
 	}
 }
 
+// Claim: an agenda that is more than half full does not wait for the delay, so that it misses nothing.
+func TestAgenda_HurriesWhenHalfFull(t *testing.T) {
+	a := newAgenda(time.Hour)
+	now := time.Now()
+	for i := range maxAgenda/2 + 1 {
+		a.note(agentID(fmt.Sprint(i)), 1, now)
+	}
+	if first, ok := a.next(now); !ok || first.agent != agentID("0") {
+		t.Errorf("got %+v, want the oldest task", first)
+	}
+	if second, ok := a.next(now); ok {
+		t.Errorf("%+v is due too", second)
+	}
+}
+
 // Claim: a suspect is asked for again after a time that doubles, until it is
 // settled, and counted once.
 func TestSuspects(t *testing.T) {

@@ -76,6 +76,8 @@ func (v hangingView) Agent(id hawser.AgentID) (hawser.Agent, error) {
 	return hawser.Agent{ID: id, Head: 1}, nil
 }
 
+func (v hangingView) HasKeyframe(table.Place, int64, hawser.Hash) bool { return false }
+
 func (v hangingView) AgentsAfter(hawser.AgentID, int) ([]hawser.AgentID, error) { return nil, nil }
 
 func (v hangingView) Verify(id hawser.AgentID, number, _ uint64, yield func(history.Verdict) bool) (uint64, error) {
@@ -157,6 +159,21 @@ func TestScrubber_HangingVoterDelaysNoHead(t *testing.T) {
 		}
 		if len(h.asked) != len(suspects) || s.Stats().Suspects != len(suspects) {
 			t.Errorf("asked about %v, %d suspects left", h.asked, s.Stats().Suspects)
+		}
+	})
+}
+
+// Claim: the scrubber keeps up with 5,000 agents that save in each second.
+func TestScrubber_KeepsUpWithManyAgents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const agents = 5000
+		_, s := startHanging(t, nil)
+		for i := range agents {
+			s.agenda.note(agentID(fmt.Sprint("a", i)), 1, time.Now())
+		}
+		time.Sleep(DefaultDelay + idle + time.Second)
+		if got := s.Stats(); got.Verified != agents {
+			t.Errorf("%+v, want %d verified", got, agents)
 		}
 	})
 }

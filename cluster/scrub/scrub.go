@@ -15,6 +15,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/rebuild"
 	"github.com/hawserdb/hawser/internal/record"
@@ -28,6 +29,7 @@ const DefaultDelay = 20 * time.Second
 type View interface {
 	rebuild.View
 	Info() fsm.Info
+	HasKeyframe(at table.Place, size int64, sha hawser.Hash) bool
 	AgentsAfter(after hawser.AgentID, limit int) ([]hawser.AgentID, error)
 	Sums(id hawser.AgentID, number uint64) (hawser.Version, []history.Sum, error)
 	Version(id hawser.AgentID, number uint64) (hawser.Version, error)
@@ -141,11 +143,20 @@ func (s *Scrubber) OnApplied(applied []fsm.Applied) {
 		for i := range a.Results {
 			for _, e := range a.Results[i].Events {
 				if e.Kind == hawser.EventVersionSaved {
-					s.agenda.note(e.Name, e.Number, now)
+					s.agenda.noteWhole(e.Name, e.Number, wholeOf(&a.Results[i], e.Name, e.Number), now)
 				}
 			}
 		}
 	}
+}
+
+// wholeOf describes a version if it is the one of a result and a short keyframe, else it returns the zero value.
+func wholeOf(r *fsm.Result, id hawser.AgentID, number uint64) whole {
+	v := &r.Version
+	if r.Place == (table.Place{}) || r.Chain.Deltas > 0 || v.Agent != id || v.Number != number || v.Size > rebuild.Large || v.StoredSize > record.MaxInline {
+		return whole{}
+	}
+	return whole{at: r.Place, size: v.Size, sha: v.SHA256}
 }
 
 // Stats returns numbers about the Scrubber.
@@ -167,6 +178,10 @@ const (
 	newVersions = 8
 	// maxRate bounds what is read and rebuilt, in bytes a second.
 	maxRate = 64 << 20
+	// stepTime and stepTasks bound the tasks between two rests. With a rest after each task, a
+	// node would verify a thousand agents a second at most.
+	stepTime  = time.Millisecond
+	stepTasks = 256
 )
 
 // run does one thing after another, and rests in between so that it takes a
@@ -199,8 +214,15 @@ func (s *Scrubber) suspect(ctx context.Context) time.Duration {
 func (s *Scrubber) step(ctx context.Context) time.Duration {
 	start := time.Now()
 	if t, ok := s.agenda.next(start); ok {
-		done := s.verify(ctx, t.agent, max(t.from, t.to-min(t.to, newVersions-1)), t.to)
-		return rest(time.Since(start), done, headShare(start.Sub(t.due)))
+		share, done := headShare(start.Sub(t.due)), work{}
+		for n := 1; ok; n++ {
+			s.verify(ctx, t, &done)
+			if n == stepTasks || time.Since(start) >= stepTime {
+				break
+			}
+			t, ok = s.agenda.next(start)
+		}
+		return rest(time.Since(start), done, share)
 	}
 	if s.agenda.takeMissed() {
 		s.recent.begin()
@@ -238,19 +260,35 @@ func rest(took time.Duration, done work, share int) time.Duration {
 	return max(time.Duration(share)*took, byRate, time.Millisecond)
 }
 
-// verify verifies versions of an agent, notes those that do not verify as
-// suspects.
-func (s *Scrubber) verify(ctx context.Context, id hawser.AgentID, from, to uint64) (done work) {
-	err := s.view(func(v View) (err error) {
-		_, done.waited, err = s.cfg.Gate.Verify(ctx, v, id, from, to, func(found history.Verdict) bool {
+// verify verifies the newest versions of a task, and adds the cost to done. It notes the versions that
+// do not verify as suspects.
+func (s *Scrubber) verify(ctx context.Context, t task, done *work) {
+	from := max(t.from, t.to-min(t.to, newVersions-1))
+	err := s.view(func(v View) error {
+		if uint64(len(t.wholes)) == t.to-from+1 && areIntact(v, t.wholes, done) {
+			s.counts.verified.Add(int64(len(t.wholes)))
+			return nil
+		}
+		_, waited, err := s.cfg.Gate.Verify(ctx, v, t.agent, from, t.to, func(found history.Verdict) bool {
 			done.bytes += found.Bytes
 			s.found(found)
 			return true
 		})
+		done.waited += waited
 		return err
 	})
 	s.failed("verify new versions", err)
-	return done
+}
+
+// areIntact reads keyframes and compares their hashes. New keyframes lie side by side in the store,
+// while the records of many agents are spread over all of its files.
+func areIntact(v View, wholes []whole, done *work) bool {
+	for _, w := range wholes {
+		if done.bytes += 2 * w.size; !v.HasKeyframe(w.at, w.size, w.sha) { // read, and rebuilt
+			return false
+		}
+	}
+	return true
 }
 
 func (s *Scrubber) found(v history.Verdict) {

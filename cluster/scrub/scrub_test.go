@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/halt"
 	"github.com/hawserdb/hawser/internal/record"
 )
@@ -182,7 +183,7 @@ func TestScrubber_WaitsForTheOthers(t *testing.T) {
 	r.down[0].Store(true)
 	r.down[2].Store(true)
 	s := r.scrubbers[1]
-	s.verify(t.Context(), id, 1, 5)
+	s.verify(t.Context(), task{agent: id, from: 1, to: 5}, &work{})
 	for range 3 {
 		s.investigate(t.Context(), hawser.VersionRef{Agent: id, Number: 5})
 	}
@@ -215,10 +216,66 @@ func TestScrubber_StopsWhenItsRecordIsAltered(t *testing.T) {
 		return value
 	})
 	s := r.scrubbers[1]
-	s.verify(t.Context(), id, 3, 3)
+	s.verify(t.Context(), task{agent: id, from: 3, to: 3}, &work{})
 	s.investigate(t.Context(), hawser.VersionRef{Agent: id, Number: 3})
 	if e, ok := errors.AsType[*halt.Error](r.halted[1]); !ok || e.Reason != halt.Damaged {
 		t.Errorf("halted with %v", r.halted[1])
+	}
+}
+
+// withoutRecords is a view in which no record can be read.
+type withoutRecords struct {
+	View
+
+	keyframes View
+}
+
+func (v withoutRecords) HasKeyframe(at table.Place, size int64, sha hawser.Hash) bool {
+	return v.keyframes.HasKeyframe(at, size, sha)
+}
+
+func (v withoutRecords) Close() error { return v.keyframes.Close() }
+
+// Claim: new keyframes are verified without their records. A keyframe that is altered on disk, or
+// was saved with a wrong hash, becomes a suspect all the same.
+func TestScrubber_VerifiesKeyframesWithoutRecords(t *testing.T) {
+	r := newReplicas(t, 1)
+	s := r.scrubbers[0]
+	state := []byte("a state")
+	for _, name := range []string{"altered", "intact", "intact", "lie"} {
+		save := &history.Save{
+			Agent: agentID(name), Request: history.Request{Nonce: hawser.NewNonce()}, SHA256: sha256.Sum256(state), Content: record.EncodeKeyframe(state),
+		}
+		if name == "lie" {
+			save.SHA256[0]++
+		}
+		if res := r.apply(save); res.Err != nil {
+			t.Fatal(res.Err)
+		}
+	}
+	r.alter(0, func(key, value []byte) []byte {
+		if key[0] != 's' || len(key) != 1+8+4 || key[8] != 1 {
+			return nil
+		}
+		value[len(value)-1] ^= 1
+		return value
+	})
+	for later := time.Now().Add(time.Hour); ; {
+		next, ok := s.agenda.next(later)
+		if !ok {
+			break
+		}
+		s.cfg.View = func() (View, error) {
+			v, err := r.machine(0).View()
+			if next.agent == agentID("intact") {
+				return withoutRecords{keyframes: v}, err
+			}
+			return v, err
+		}
+		s.verify(t.Context(), next, &work{})
+	}
+	if got := s.Stats(); got.Verified != 2 || got.Suspects != 2 {
+		t.Errorf("%+v, want 2 verified and 2 suspects", got)
 	}
 }
 

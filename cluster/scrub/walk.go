@@ -22,7 +22,7 @@ const (
 	// passVersions is how many versions it looks at in one view, walkAgents how
 	// many agents are looked at in one.
 	passVersions = 64
-	walkAgents   = 500
+	walkAgents   = 100
 	// recentTime is how far back a look for new versions goes, of the cluster's
 	// time: what is older was noted by another run, or by other nodes.
 	recentTime = 3 * time.Minute

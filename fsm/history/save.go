@@ -319,7 +319,7 @@ func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced b
 	}
 	c.Emit(e)
 	res := c.Result()
-	res.Version, res.Number = rec.Version(a.ID), rec.Number
+	res.Version, res.Number, res.Place = rec.Version(a.ID), rec.Number, rec.Place()
 	var err error
 	res.Chain, err = c.ChainOf(rec)
 	return res, err

@@ -71,10 +71,24 @@ func (v *View) Verify(id hawser.AgentID, from, to uint64, yield func(Verdict) bo
 	return next, nil
 }
 
+// HasKeyframe reports whether the content at a place is an inline keyframe of so many bytes with
+// that hash. It reads no record. If it reports false, [View.Verify] tells why.
+func (v *View) HasKeyframe(at table.Place, size int64, sha hawser.Hash) bool {
+	content, err := v.content(at)
+	return err == nil && content.Parts == 0 && record.Verify(content, sha, size) == nil
+}
+
 // live returns the records of the live versions from..to, oldest first.
 func (v *View) live(id hawser.AgentID, from, to uint64) ([]*table.VersionRecord, error) {
 	if from > to {
 		return nil, nil
+	}
+	if from == to { // an iterator can use no filters, and reads a block in every level of the engine
+		rec, err := table.ReadVersion(v.Snap, new([]byte), id, to)
+		if rec == nil || rec.State != hawser.VersionLive {
+			return nil, err
+		}
+		return []*table.VersionRecord{rec}, nil
 	}
 	it, err := v.Snap.Iter(table.VersionKey(nil, id, to), append(table.VersionKey(nil, id, from), 0))
 	if err != nil {

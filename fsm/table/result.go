@@ -23,6 +23,8 @@ type Result struct {
 	// Chain sums up how that version is stored, or what a vote has staged; zero
 	// when it is gone.
 	Chain record.Chain
+	// Place is where the content of a new version is stored; zero for a repeat.
+	Place Place
 	// Number in the agent's chain was given to the save or delete.
 	Number uint64
 	// Pruned is how many versions a Prune removed.
