@@ -31,6 +31,11 @@ func (m *Machine) CompactPiece(ctx context.Context, piece engine.Range) error {
 	return m.withStore(func(db *engine.DB) error { return db.Compact(ctx, piece) })
 }
 
+// Settle is [engine.DB.Settle] for the store of this replica.
+func (m *Machine) Settle(ctx context.Context) error {
+	return m.withStore(func(db *engine.DB) error { return db.Settle(ctx) })
+}
+
 // withStore runs use on the store, which stays open meanwhile.
 func (m *Machine) withStore(use func(*engine.DB) error) error {
 	s, err := m.acquire()

@@ -32,6 +32,7 @@ type Store interface {
 	Metrics() (engine.Metrics, error)
 	Flush() error
 	Preload() (more bool, err error)
+	Settle(ctx context.Context) error
 	Pieces(size uint64) ([]engine.Range, error)
 	CompactPiece(ctx context.Context, piece engine.Range) error
 }
@@ -41,6 +42,7 @@ type Store interface {
 // retention that may be never. It works piece by piece, at a quarter of a core.
 //
 // Before each look it has the store preload its agents, at half a core, if that is due.
+// A look that finds nothing to free has the store settle its new tables.
 //
 // Every node has one, whoever leads. It owns one goroutine.
 type Compactor struct {
@@ -98,7 +100,7 @@ func (c *Compactor) look(ctx context.Context) error {
 		return c.compact(ctx, m)
 	case wait:
 	}
-	return nil
+	return c.store.Settle(ctx)
 }
 
 func (c *Compactor) compact(ctx context.Context, before engine.Metrics) error {

@@ -157,8 +157,8 @@ func TestSight(t *testing.T) {
 
 // fakeStore has garbage that a compaction of all its pieces frees.
 type fakeStore struct {
-	garbage, compacted, flushed, unloaded atomic.Int64
-	fail                                  atomic.Bool
+	garbage, compacted, flushed, unloaded, settled atomic.Int64
+	fail                                           atomic.Bool
 }
 
 func (s *fakeStore) Metrics() (engine.Metrics, error) {
@@ -168,6 +168,8 @@ func (s *fakeStore) Metrics() (engine.Metrics, error) {
 func (s *fakeStore) Flush() error { s.flushed.Add(1); return nil }
 
 func (s *fakeStore) Preload() (bool, error) { return s.unloaded.Add(-1) > 0, nil }
+
+func (s *fakeStore) Settle(context.Context) error { s.settled.Add(1); return nil }
 
 func (s *fakeStore) Pieces(uint64) ([]engine.Range, error) { return make([]engine.Range, 10), nil }
 
@@ -196,6 +198,9 @@ func TestCompactor(t *testing.T) {
 		}
 		if left := s.unloaded.Load(); left > 0 {
 			t.Errorf("%d steps of the preload are left", left)
+		}
+		if s.settled.Load() == 0 {
+			t.Error("the store was never settled")
 		}
 		s.garbage.Store(8 << 20)
 		s.fail.Store(true)

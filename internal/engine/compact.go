@@ -96,18 +96,23 @@ const wholePiece = 64 << 20
 // one table where that is larger. Together they hold every key that was
 // flushed.
 func (d *DB) Pieces(size uint64) ([]Range, error) {
+	levels, err := d.tables()
+	return cut(slices.Concat(levels...), size), err
+}
+
+// tables lists the tables of each level, the unsorted ones first.
+func (d *DB) tables() (levels [][]pebble.SSTableInfo, err error) {
 	if err := d.check(); err != nil {
 		return nil, err
 	}
-	var levels [][]pebble.SSTableInfo
-	err := guard(func() (err error) {
+	err = guard(func() (err error) {
 		levels, err = pebbleDB(d).SSTables()
 		return err
 	})
 	if err != nil {
 		return nil, d.read("list tables", err)
 	}
-	return cut(slices.Concat(levels...), size), nil
+	return levels, nil
 }
 
 // cut cuts where tables end. The tables of all levels overlap, so it goes by
