@@ -76,11 +76,14 @@ func (c *Compactor) run(ctx context.Context) {
 }
 
 func (c *Compactor) preload(ctx context.Context) {
-	for {
+	for start, steps := time.Now(), 0; ; steps++ {
 		began := time.Now()
 		more, err := c.store.Preload()
 		if err != nil && ctx.Err() == nil {
 			c.logger.Warn("reading agents into memory failed", "error", err)
+		}
+		if err == nil && !more && steps > 0 {
+			c.logger.Info("agents were read into memory", "duration", time.Since(start).Round(time.Millisecond))
 		}
 		if !more || !sleep.For(ctx, time.Since(began)) {
 			return

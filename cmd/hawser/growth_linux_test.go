@@ -21,7 +21,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/histogram"
+	"github.com/hawserdb/hawser/internal/load"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/proctable"
 )
@@ -85,16 +85,18 @@ func startGrowing(t *testing.T, agents int) *growing {
 	for range 4 {
 		g.conns = append(g.conns, g.dial(t, "growth"))
 	}
-	// Nodes begin to read after 3 s, and take half a core for it.
-	for before, look := time.Duration(0), 4*time.Second; agents > 1000; look = time.Second {
-		time.Sleep(look)
-		now := g.cost(t, 0).processor
-		if now-before < look/8 {
-			t.Logf("the nodes were idle %v after their start", time.Since(begin).Round(time.Second))
-			break
-		}
-		before = now
+	if agents < 10_000 || *growthLevel < 3 { // such nodes read nothing
+		return g
 	}
+	for i := range g.Nodes() {
+		for !strings.Contains(g.Process(i).Tail(1<<20), "agents were read into memory") {
+			if time.Since(begin) > 5*commandLimit {
+				t.Fatalf("node %d has not read its agents into memory", i)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
+	t.Logf("the agents were in memory %v after the start", time.Since(begin).Round(time.Second))
 	return g
 }
 
@@ -147,9 +149,9 @@ func (g *growing) measureSaves(t *testing.T) {
 }
 
 // measure has all clients do a call again and again, and at least once.
-func (g *growing) measure(t *testing.T, duration time.Duration, call func(ctx context.Context, caller int, state []byte) error) *histogram.Histogram {
+func (g *growing) measure(t *testing.T, duration time.Duration, call func(ctx context.Context, caller int, state []byte) error) *load.Histogram {
 	t.Helper()
-	latencies, end := &histogram.Histogram{}, time.Now().Add(duration)
+	latencies, end := &load.Histogram{}, time.Now().Add(duration)
 	var group sync.WaitGroup
 	for caller := range *growthClients {
 		group.Go(func() {

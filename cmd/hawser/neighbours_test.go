@@ -58,7 +58,9 @@ var works = []work{
 	{"a large state is saved", nil, func(_ context.Context, t *testing.T, n *neighbourhood) {
 		t.Helper()
 		n.saved++
+		begin := time.Now()
 		n.hawser(t, "state", "save", fmt.Sprintf("large/%d", n.saved), "-f", n.large, "--timeout", "50s")
+		t.Logf("the large state was saved in %v", time.Since(begin).Round(100*time.Millisecond))
 	}},
 	{"an archive is saved", nil, func(_ context.Context, t *testing.T, n *neighbourhood) {
 		t.Helper()
