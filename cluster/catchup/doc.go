@@ -18,9 +18,10 @@
 // When the leader's log does not reach back far enough, the leader offers its state, and package
 // consensus asks the [CatchUp]. The CatchUp refuses the offer and fetches the state itself, while
 // raft keeps running and voting. It asks the members how far their logs reach, and tells them to
-// keep the logs. It fetches a follower's checkpoint if possible. When all files are verified,
-// consensus.Adopt swaps the machine; raft stops only for the swap. At the leader's next offer, the
-// node answers that it needs no state, and the leader continues from the checkpoint's index.
+// keep the logs. The members include those of a newer configuration that the node has heard of. The
+// node fetches a follower's checkpoint if possible. When all files are verified, consensus.Adopt
+// swaps the machine; raft stops only for the swap. At the leader's next offer, the node answers
+// that it needs no state, and the leader continues from the checkpoint's index.
 //
 // In the directory of a fetch:
 //
