@@ -9,5 +9,6 @@
 // stopped itself has one of its own (internal/halt).
 //
 // This package turns arguments into calls and results into text. It is the
-// only one that exits or prints, and each command is in its own file.
+// only one that exits or prints. app.go lists the commands, and a command's file is
+// named after it. JSON that the HTTP API gives too is described in internal/view.
 package main
