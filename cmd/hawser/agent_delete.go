@@ -84,15 +84,11 @@ func (p *program) deleteAgent(ctx context.Context, c *cli.Context, agent *client
 	if err := agent.Delete(ctx, options...); err != nil {
 		return err
 	}
-	if wantsJSON(c) {
-		return p.writeJSON(struct {
-			Namespace string `json:"namespace"`
-			Agent     string `json:"agent"`
-			Deleted   bool   `json:"deleted"`
-		}{agent.ID().Namespace, agent.ID().Name, true})
-	}
-	_, err = fmt.Fprintf(p.stdout, "deleted %s\n", escape(agent.ID().String()))
-	return err
+	return p.result(c, struct {
+		Namespace string `json:"namespace"`
+		Agent     string `json:"agent"`
+		Deleted   bool   `json:"deleted"`
+	}{agent.ID().Namespace, agent.ID().Name, true}, "deleted %s\n", escape(agent.ID().String()))
 }
 
 // deleteMany deletes the agents below --prefix. A purge includes the deleted agents that could come back.

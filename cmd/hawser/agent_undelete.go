@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -51,18 +50,14 @@ Examples:
 				if err != nil { // the agent is back all the same, and a long history may never be listed in time
 					say(p.stderr, "hawser: not all versions were searched for earlier deletes: %s\n", escape(err.Error()))
 				}
-				if wantsJSON(c) {
-					return p.writeJSON(struct {
-						versionView
-						BeforeDeletes []uint64 `json:"before_deletes"`
-					}{viewVersion(v), before})
-				}
-				lines := []string{fmt.Sprintf("%s is there, the newest version is %d\n", escape(v.Agent.String()), v.Number)}
+				text := fmt.Sprintf("%s is there, the newest version is %d\n", escape(v.Agent.String()), v.Number)
 				for _, number := range before {
-					lines = append(lines, continueFrom(c, v.Agent.Name, number))
+					text += continueFrom(c, v.Agent.Name, number)
 				}
-				_, err = fmt.Fprint(p.stdout, strings.Join(lines, ""))
-				return err
+				return p.result(c, struct {
+					versionView
+					BeforeDeletes []uint64 `json:"before_deletes"`
+				}{viewVersion(v), before}, "%s", text)
 			})
 		},
 	}

@@ -99,11 +99,7 @@ func (p *program) runMessageAsk(c *cli.Context) error {
 		if err != nil {
 			return explain(err, endpoints(c))
 		}
-		if wantsJSON(c) {
-			return p.writeJSON(viewMessage(answer))
-		}
-		_, err = p.stdout.Write(answer.Payload)
-		return err
+		return p.result(c, viewMessage(answer), "%s", answer.Payload)
 	})
 }
 
@@ -130,11 +126,8 @@ func (p *program) runMessageSend(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		if wantsJSON(c) {
-			m.Payload = payload
-			return p.writeJSON(viewMessage(m))
-		}
-		return p.printf("sent message %d to %s: %d bytes\n", m.Number, escape(m.Agent.String()), len(payload))
+		m.Payload = payload
+		return p.result(c, viewMessage(m), "sent message %d to %s: %d bytes\n", m.Number, escape(m.Agent.String()), len(payload))
 	})
 }
 
@@ -153,11 +146,7 @@ Examples:
 			if err != nil {
 				return err
 			}
-			in, err := p.openInput(c.String(flagFile), "answer", hawser.MaxMessage)
-			if err != nil {
-				return err
-			}
-			payload, err := in.read()
+			payload, err := p.readInput(c.String(flagFile), "answer", hawser.MaxMessage)
 			if err != nil {
 				return err
 			}
@@ -213,14 +202,10 @@ func (p *program) runMessageWait(c *cli.Context) error {
 		defer cancel()
 		agent := conn.Agent(c.Args().First())
 		for m, err := range agent.Inbox(ctx, client.AfterMessage(c.Uint64(flagAfter))) {
-			switch {
-			case err != nil:
+			if err != nil {
 				return explain(err, endpoints(c))
-			case wantsJSON(c):
-				return p.writeJSON(viewMessage(m))
 			}
-			_, err = p.stdout.Write(m.Payload)
-			return err
+			return p.result(c, viewMessage(m), "%s", m.Payload)
 		}
 		return &hawser.Error{Code: hawser.CodeDeadline, Op: "message", Key: agent.ID().String(), Msg: fmt.Sprintf("none came in %s", c.Duration(flagWait)), Err: ctx.Err()}
 	})

@@ -25,22 +25,20 @@ Examples:
    hawser message end-sessions ci-runner
    hawser message end-sessions --anonymous`,
 		Flags: []cli.Flag{&cli.BoolFlag{Name: flagAnonymous, Usage: "end the sessions that were opened without an identity"}},
-		Action: func(c *cli.Context) error {
+		Action: online(func(ctx context.Context, c *cli.Context, conn *client.Client) (err error) {
 			if c.Bool(flagAnonymous) == c.Args().Present() {
 				return usageErrorf("name either an identity, or give --%s", flagAnonymous)
 			}
-			return withClient(c, func(ctx context.Context, conn *client.Client) (err error) {
-				var ended uint64
-				if c.Bool(flagAnonymous) {
-					ended, err = conn.EndAnonymousSessions(ctx)
-				} else {
-					ended, err = conn.EndSessions(ctx, c.Args().First())
-				}
-				if err != nil {
-					return err
-				}
-				return p.result(c, map[string]uint64{"ended": ended}, "ended %s\n", plural(ended, "session"))
-			})
-		},
+			var ended uint64
+			if c.Bool(flagAnonymous) {
+				ended, err = conn.EndAnonymousSessions(ctx)
+			} else {
+				ended, err = conn.EndSessions(ctx, c.Args().First())
+			}
+			if err != nil {
+				return err
+			}
+			return p.result(c, map[string]uint64{"ended": ended}, "ended %s\n", plural(ended, "session"))
+		}),
 	}
 }
