@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -48,46 +49,28 @@ Examples:
 
 func (p *program) runServer(c *cli.Context) error {
 	faults := p.readSettings(c)
-	if c.Bool(flagCheck) {
-		return p.checkServer(c, faults)
+	if c.Bool(flagCheck) && slices.ContainsFunc(faults, isUnread) {
+		return mistakes(faults) // what a node lacks without its file is no news
+	}
+	level := &logLevel{given: c.String(flagLogLevel)}
+	cfg, origins, wrong := p.readServerFlags(c, level)
+	if faults = append(faults, wrong...); c.Bool(flagCheck) {
+		return p.checkServer(c, cfg, faults)
 	}
 	if len(faults) > 0 {
 		return usageError(errors.Join(faults...).Error())
 	}
-	level := &logLevel{given: c.String(flagLogLevel)}
-	if err := level.read(); err != nil {
-		return usageError(err.Error())
-	}
-	logger, err := newLogger(p.stderr, level, c.String(flagLogFormat))
-	if err != nil {
-		return err
-	}
-	port := c.Int(flagPprof)
-	origins, badOrigin := originsOf(c)
-	if err := errors.Join(badOrigin, checkProfilerPort(port), checkTraceTo(c.String(flagTraceTo))); err != nil {
-		return err
-	}
-	cfg := serverConfig(c)
-	cfg.Logger = logger
-	if cfg.HoldUpgrade, err = holdOf(c); err != nil {
-		return err
-	}
-	backup, faults := backupConfig(c)
-	if len(faults) > 0 {
-		return faults[0]
-	}
-	cfg.Backup = backup
 	if err := cfg.Validate(); err != nil {
 		return usageError(err.Error())
 	}
-	logConfig(logger, cfg)
+	logConfig(cfg.Logger, cfg)
 	ctx, cancel := context.WithCancel(c.Context)
 	defer cancel()
 	if p.getenv("GOMEMLIMIT") == "" {
 		defer boundGarbage(ctx)()
 	}
-	if port != 0 {
-		defer openProfiler(ctx, port, logger)()
+	if port := c.Int(flagPprof); port != 0 {
+		defer openProfiler(ctx, port, cfg.Logger)()
 	}
 	endTraces, err := openTraces(ctx, c.String(flagTraceTo), p.getenv, &cfg)
 	if err != nil {
@@ -101,6 +84,18 @@ func (p *program) runServer(c *cli.Context) error {
 		}()
 	}
 	return serve(ctx, cfg, origins, level)
+}
+
+// readServerFlags returns what the flags say, and all that is wrong with them. It also sets level.
+func (p *program) readServerFlags(c *cli.Context, level *logLevel) (cfg cluster.Config, origins []string, faults []error) {
+	cfg = serverConfig(c)
+	var badFormat, badHold, badOrigin error
+	cfg.Logger, badFormat = newLogger(p.stderr, level, c.String(flagLogFormat))
+	cfg.HoldUpgrade, badHold = holdOf(c)
+	origins, badOrigin = originsOf(c)
+	cfg.Backup, faults = backupConfig(c)
+	faults = append([]error{level.read(), badFormat, badHold, badOrigin, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))}, faults...)
+	return cfg, origins, slices.DeleteFunc(faults, func(err error) bool { return err == nil })
 }
 
 // serve runs a node until ctx ends or the node stops itself.

@@ -7,13 +7,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser/cluster"
 )
 
 // checkTimeout bounds the questions to the DNS.
@@ -21,27 +21,8 @@ const checkTimeout = 10 * time.Second
 
 // checkServer prints whether a node can start. The error lists all that is wrong, faults of
 // the environment and the configuration file first.
-func (p *program) checkServer(c *cli.Context, faults []error) error {
-	if slices.ContainsFunc(faults, isUnread) {
-		return mistakes(faults) // what a node lacks without its file is no news
-	}
-	level := &logLevel{given: c.String(flagLogLevel)}
-	if err := level.read(); err != nil {
-		faults = append(faults, err)
-	}
-	if _, err := newLogger(io.Discard, level, c.String(flagLogFormat)); err != nil {
-		faults = append(faults, err)
-	}
-	_, badHold := holdOf(c)
-	_, badOrigin := originsOf(c)
-	for _, err := range []error{badHold, badOrigin, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))} {
-		if err != nil {
-			faults = append(faults, err)
-		}
-	}
-	cfg := serverConfig(c)
-	backup, wrong := backupConfig(c)
-	cfg.Backup, faults = backup, append(faults, wrong...)
+func (p *program) checkServer(c *cli.Context, cfg cluster.Config, faults []error) error {
+	cfg.Logger = nil // a check logs nothing
 	ctx, cancel := context.WithTimeout(c.Context, checkTimeout)
 	defer cancel()
 	faults = append(faults, cfg.Check(ctx)...)

@@ -23,8 +23,8 @@ Examples:
    hawser state verify crew/`,
 		Action: func(c *cli.Context) error {
 			return withAnswers(c, func(_ context.Context, conn *client.Client) error {
-				// A node of an earlier release says nothing before an agent is done.
-				return p.verify(c, conn, c.Args().First()) //nolint:contextcheck // the other one ends after a while of silence
+				// verify has no time limit: a node of an earlier release says nothing before an agent is done.
+				return p.verify(c, conn, c.Args().First())
 			})
 		},
 	}
