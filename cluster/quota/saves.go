@@ -65,7 +65,7 @@ func (m *meter) countSaves(req any, n time.Duration) error {
 	for _, id := range agents {
 		if wait := m.rested[id].Sub(now.Add(time.Second - cost)); n > 0 && wait > 0 {
 			return &hawser.Error{Code: hawser.CodeOverloaded, Op: wire.OpLimitSaves, Key: id.String(), Msg: fmt.Sprintf(
-				"%s allows each agent %d saves a second; try again in %s", m.name, m.limits.Saves, max(wait.Round(time.Millisecond), time.Millisecond))}
+				"%s limits the saves of each agent to %d a second; try again in %s", m.name, m.limits.Saves, max(wait.Round(time.Millisecond), time.Millisecond))}
 		}
 	}
 	for _, id := range agents {

@@ -209,6 +209,5 @@ func (p *program) printMany(c *cli.Context, m many, changed int) error {
 	if len(left) > membersShown {
 		say(p.stderr, "hawser: left out %d more (-o json lists all)\n", len(left)-membersShown)
 	}
-	_, err := fmt.Fprintf(p.stdout, "%s %s below %s\n", m.done, plural(changed, "agent"), escape(below(c)))
-	return err
+	return p.printf("%s %s below %s\n", m.done, plural(changed, "agent"), escape(below(c)))
 }

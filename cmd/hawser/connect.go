@@ -168,6 +168,8 @@ func explain(err error, endpoints []string) error {
 		return nil
 	case errors.Is(err, hawser.ErrOutcomeUnknown):
 		return err
+	case hawser.CodeOf(err) == hawser.CodeOverloaded:
+		return err // a node has answered, and says which limit was reached
 	case errors.Is(err, hawser.ErrUnauthenticated):
 		return hint(err, "--%s or HAWSER_TOKEN_FILE names the file of your token; an administrator makes one: hawser token create NAME", flagTokenFile)
 	case errors.Is(err, hawser.ErrWrongCluster):

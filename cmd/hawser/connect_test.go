@@ -4,12 +4,14 @@
 package main
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/setting"
 )
 
@@ -45,5 +47,13 @@ func TestSplitAddresses(t *testing.T) {
 		if got := setting.Addresses(list); !slices.Equal(got, want) {
 			t.Errorf("%q gives %q", list, got)
 		}
+	}
+}
+
+// Claim: a save that a limit has refused until --timeout gets no advice to look for missing nodes.
+func TestExplain_LeavesOverloadAlone(t *testing.T) {
+	err := &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Err: context.DeadlineExceeded}
+	if advice := adviceFor(explain(err, nil)); strings.Contains(advice, "nodes run") {
+		t.Errorf("the advice is %q", advice)
 	}
 }

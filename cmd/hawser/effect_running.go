@@ -60,7 +60,7 @@ func (p *program) enterEffect(c *cli.Context, conn *client.Client, call caller, 
 		case lock != nil:
 			return keepLock(c, conn, name, lock), nil
 		case running != nil && policy != hawser.OnUnknownRetry:
-			return nil, hint(running, "repeat the command later: it prints the recorded output")
+			return nil, hint(running, "repeat the command later to learn the outcome")
 		case running != nil && !told:
 			told = true
 			say(p.stderr, "hawser: %s; waiting for its end\n", escape(running.Error()))

@@ -64,11 +64,7 @@ func (p *program) runMessageDrop(c *cli.Context) error {
 		if err := agent.DropMessage(ctx, number, client.Drop{Reason: c.String(flagReason), Force: c.Bool(flagForce)}); err != nil {
 			return err
 		}
-		if wantsJSON(c) {
-			return p.writeJSON(viewMessage(m))
-		}
-		_, err = fmt.Fprintf(p.stdout, "dropped message %d of %s: %d bytes\n", number, escape(m.Agent.String()), len(m.Payload))
-		return err
+		return p.result(c, viewMessage(m), "dropped message %d of %s: %d bytes\n", number, escape(m.Agent.String()), len(m.Payload))
 	})
 }
 

@@ -1,0 +1,48 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/wire"
+)
+
+// Claim: after an overloaded node's refusals a client sends fewer saves at once. After refusals by one agent's
+// own limit it sends as many as before, so that the agent's crew keeps its speed.
+func TestSave_AnAgentsLimitDoesNotSlowItsCrew(t *testing.T) {
+	for op, want := range map[string]int32{"propose": 4, wire.OpLimitSaves: 16} {
+		bubble(t, func(t *testing.T) {
+			cluster, c := start(t, 1)
+			refuse := func(context.Context, scripted.Call) (any, error) {
+				return nil, wire.ToStatus(&hawser.Error{Code: hawser.CodeOverloaded, Op: op}, wire.Leader{})
+			}
+			cluster.SetFault(scripted.Script("Save", refuse, refuse, refuse, refuse))
+			save(t, c.Agent("loop"))
+			var arrived atomic.Int32
+			cluster.SetFault(func(ctx context.Context, call scripted.Call) (any, error) {
+				arrived.Add(1)
+				return scripted.Hang(ctx, call)
+			})
+			ctx, cancel := context.WithCancel(t.Context())
+			var crew sync.WaitGroup
+			for i := range 32 {
+				crew.Go(func() { _, _ = c.Agent(fmt.Sprint(i)).Save(ctx, nil) })
+			}
+			synctest.Wait()
+			if got := arrived.Load(); got > want || got < want-1 { // a save weighs a little more than its place
+				t.Errorf("after refusals of %q the client sends %d saves at once, want %d", op, got, want)
+			}
+			cancel()
+			crew.Wait()
+		})
+	}
+}
