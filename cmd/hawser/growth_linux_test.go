@@ -21,7 +21,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/histogram"
 	"github.com/hawserdb/hawser/internal/long"
 	"github.com/hawserdb/hawser/internal/proctable"
 )
@@ -149,9 +149,9 @@ func (g *growing) measureSaves(t *testing.T) {
 }
 
 // measure has all clients do a call again and again, and at least once.
-func (g *growing) measure(t *testing.T, duration time.Duration, call func(ctx context.Context, caller int, state []byte) error) *load.Histogram {
+func (g *growing) measure(t *testing.T, duration time.Duration, call func(ctx context.Context, caller int, state []byte) error) *histogram.Histogram {
 	t.Helper()
-	latencies, end := &load.Histogram{}, time.Now().Add(duration)
+	latencies, end := &histogram.Histogram{}, time.Now().Add(duration)
 	var group sync.WaitGroup
 	for caller := range *growthClients {
 		group.Go(func() {
