@@ -99,6 +99,9 @@ func (p *program) changeMany(c *cli.Context, call caller, m many) (changed int, 
 		}
 		changed, err = p.runMany(call, m)
 	}
+	if errors.Is(err, hawser.ErrOutcomeUnknown) {
+		err = hint(err, "a repeat needs no --%s", flagRequestID) // in place of the advice for one agent
+	}
 	if err != nil {
 		err = fmt.Errorf("stopped after %s; repeat the command to %s the rest: %w", plural(changed, "agent"), m.verb, err)
 	}
