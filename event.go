@@ -70,6 +70,10 @@ const (
 	// EventRuntimeRecovery is a decision of what supervises an agent: Reason says what
 	// is done and on which evidence.
 	EventRuntimeRecovery
+	// EventSignal says that a person is needed. Reason has the name of the signal, a colon and a
+	// text. Number is the version or message concerned. The signal of a token is in the default
+	// namespace, with an empty name.
+	EventSignal
 )
 
 var eventNames = [...]string{
@@ -82,6 +86,7 @@ var eventNames = [...]string{
 	EventCutMade: "CUT_MADE", EventCutRolledBack: "CUT_ROLLED_BACK",
 	EventEffectBegun: "EFFECT_BEGUN", EventEffectDone: "EFFECT_DONE", EventEffectResolved: "EFFECT_RESOLVED",
 	EventHealthChanged: "HEALTH_CHANGED", EventRuntimeStateBad: "RUNTIME_STATE_BAD", EventRuntimeRecovery: "RUNTIME_RECOVERY",
+	EventSignal: "SIGNAL",
 }
 
 // EventKinds returns every kind, in order.

@@ -143,6 +143,13 @@ func tokenEnds(s *sight) []condition.Finding {
 		len(due), due[0].UTC().Format(time.DateTime))}}
 }
 
+func webhookFails(s *sight) []condition.Finding {
+	if s.webhookFailure == "" {
+		return nil
+	}
+	return s.own("it cannot post signals to the webhook: %s", s.webhookFailure)
+}
+
 func clientsFull(s *sight) []condition.Finding {
 	if !s.clientsFull {
 		return nil

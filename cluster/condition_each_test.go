@@ -59,6 +59,7 @@ var hurting = map[string]struct {
 	"leader-missing":    {func(s *sight) { s.leads, s.leader, s.missed = false, "", []string{"n2", "n3"} }, "n1", "misses n2, n3. Start them"},
 	"certificate-ends":  {func(s *sight) { s.certificate = lastDay() }, "n1", "renew the files of --tls-cert"},
 	"token-ends":        {func(s *sight) { s.tokens, s.now = []condition.Token{{Lifetime: lastDay()}}, time.Now() }, "", "have just ended: 1,"},
+	"webhook-fails":     {func(s *sight) { s.webhookFailure = "the receiver answers 404" }, "n1", "answers 404"},
 	"clients-full":      {func(s *sight) { s.clientsFull = true }, "n1", "it has 100 clients"},
 	"disk-low":          {func(s *sight) { s.space.free = 1 << 30 }, "n1", "1024 MiB free, less than the mark of 2048 MiB"},
 	"disk-slow":         {func(s *sight) { s.disk.Slowest = time.Second }, "n1", "takes up to 1s for an entry"},

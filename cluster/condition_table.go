@@ -59,6 +59,13 @@ var conditions = []watched{
 		More:    "access.md#replace-a-token",
 	}, true, tokenEnds},
 	{condition.Kind{
+		Name: "webhook-fails", After: 10 * time.Second,
+		Help:    "The leader cannot post signals to the URL in its --webhook-file.",
+		Follows: "People do not hear of questions and of agents that stand still. The leader retries at least once a minute.",
+		Do:      "hawser server --config /etc/hawser/hawser.yaml --check   # on its machine; a corrected file needs no restart",
+		More:    "alerts.md#webhook",
+	}, true, webhookFails},
+	{condition.Kind{
 		Name:    "clients-full",
 		Help:    "A node has as many clients as it may.",
 		Follows: "New clients and calls are refused there.",

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/webhook"
 )
 
 // Defaults of [Config].
@@ -87,6 +88,8 @@ type Config struct {
 	EncryptionKeyFile, EncryptionKeyCommand string
 	// Backup has the cluster write archives of itself.
 	Backup Backup
+	// WebhookFile holds the URL to which the node posts signals while it leads. Default: no webhook.
+	WebhookFile string
 	// Traces takes what the node did for calls that are traced; default: nobody.
 	Traces trace.TracerProvider
 	// Logger takes the node's log; default: none.
@@ -169,6 +172,9 @@ func (c Config) Validate() error {
 		fault("neither --bootstrap-expect nor --join is given: a node founds a cluster (--bootstrap-expect 1 for one alone) or joins one")
 	}
 	if err := c.Backup.validate(); err != nil {
+		faults = append(faults, err)
+	}
+	if err := webhook.Check(c.WebhookFile); err != nil {
 		faults = append(faults, err)
 	}
 	faults = append(faults, c.checkSecurity()...)

@@ -23,8 +23,10 @@ import (
 	"github.com/hawserdb/hawser/cluster/read"
 	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/service"
+	"github.com/hawserdb/hawser/cluster/signal"
 	"github.com/hawserdb/hawser/cluster/trail"
 	"github.com/hawserdb/hawser/cluster/watch"
+	"github.com/hawserdb/hawser/cluster/webhook"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/gossip"
 	"github.com/hawserdb/hawser/internal/halt"
@@ -71,6 +73,9 @@ type core struct {
 	leases *lease.Manager
 	health *health.Manager
 	hub    *watch.Hub
+	// signals finds what needs a person, and webhook posts it, while the node leads.
+	signals signal.Finder
+	webhook webhook.Sender
 
 	// scrubber works from belong on, and notes what is applied from the start.
 	scrubber *scrub.Scrubber
@@ -188,6 +193,7 @@ func (c *core) applied(applied []fsm.Applied) {
 	c.digests.OnApplied(applied)
 	if c.leads() {
 		c.node.busiest.onApplied(applied)
+		c.signals.OnApplied(applied)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 func (c *core) startJobs() {
 	n := c.node
 	c.janitor = &janitor.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return c.upgrade().due() }, Full: c.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
+	c.signals.Tokens, c.webhook.File = n.guard.Ending, n.cfg.WebhookFile
 	c.jobs = lead.Start(lead.Config{
 		Await: c.proposer.AwaitTerm, Submit: c.proposer.Submit, View: n.machine.View, Now: c.now, Logger: n.log,
 	}, lead.Jobs{
@@ -26,5 +27,7 @@ func (c *core) startJobs() {
 		"quota":    quota.Count,
 		"health":   c.health.Run,
 		"lease":    c.leases.Run,
+		"signals":  c.signals.Run,
+		"webhook":  c.webhook.Run,
 	})
 }

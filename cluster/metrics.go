@@ -269,7 +269,7 @@ func (n *Node) metrics() (*callMetrics, exported, error) {
 		}, read))
 	}
 	registry.MustRegister(conditionMetrics(n.board)...)
-	registry.MustRegister(memberMetrics{n}, n.busiest, n.writes)
+	registry.MustRegister(memberMetrics{n}, signalMetrics{n.machine}, n.busiest, n.writes)
 	calls := &callMetrics{
 		total: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "hawser_calls_total", Help: "Calls on the client port by method and outcome.",

@@ -23,6 +23,9 @@ func TestMetrics_AreDocumented(t *testing.T) {
 	for _, v := range memberValues {
 		rows[v.name+"{member}"] = v.help
 	}
+	for _, v := range signalValues {
+		rows[v.name+"{name}"] = v.help
+	}
 	for _, m := range busiestMeasures {
 		rows[m.name+"{agent}"] = m.help
 	}

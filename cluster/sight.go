@@ -54,6 +54,8 @@ type sight struct {
 	// tokens are those that end and have no successor, and now is the cluster's clock. Only a leader has them.
 	tokens []condition.Token
 	now    time.Time
+	// webhookFailure says why the webhook does not take the leader's signals.
+	webhookFailure string
 	// timeAhead is how far now is ahead of the leader's own clock.
 	timeAhead time.Duration
 	// unencrypted bytes, of sealable, are not under the newest encryption key.
@@ -104,7 +106,7 @@ func (c *core) see() *sight {
 	}
 	if s.leads {
 		s.plans, s.members, s.upgrade = c.controller.Notes(), c.others(), c.upgrade()
-		s.tokens, s.now = n.guard.Ending(), c.now()
+		s.tokens, s.now, s.webhookFailure = n.guard.Ending(), c.now(), c.webhook.Failure()
 		s.timeAhead = s.now.Sub(n.cfg.Tuning.Wall.Now())
 	}
 	return s

@@ -22,6 +22,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/fsm/signal"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/trail"
 	words "github.com/hawserdb/hawser/internal/access"
@@ -112,6 +113,10 @@ var (
 		&quota.SetLimits{Limited: quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 306}}},
 		&inbox.DropMessage{Agent: sampleSave.Agent, Number: 300, Generation: 301, Reason: "r", Force: true},
 		&quota.Count{Namespace: "n"},
+		&signal.Set{
+			Begin: []signal.Signal{{Key: signal.Key{Agent: sampleSave.Agent, Kind: signal.Hang, Number: 300}, Text: "t"}},
+			End:   []signal.Key{{Agent: signal.Cluster, Kind: signal.Token, Number: 1e18}}, Sent: []signal.Key{{Agent: sampleRef.Agent, Kind: signal.Question}},
+		},
 		&metric.Observe{Agent: sampleSave.Agent, Why: "w", Far: 300, Sets: []metric.Set{{Odd: true, Values: map[string]float64{"a": -1.5, "b": 300}}}},
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Keep: true},
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Purge: true},

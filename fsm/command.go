@@ -16,6 +16,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/fsm/signal"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/fsm/trail"
 )
@@ -107,6 +108,7 @@ var commandTypes = [...]struct {
 	64: {table.Level2, newCommand[archive.ImportWork]},
 	65: {table.Level3, newCommand[metric.Observe]},
 	66: {table.Level3, newCommand[inbox.DropMessage]},
+	67: {table.Level3, newCommand[signal.Set]},
 }
 
 func newCommand[T any, P interface {

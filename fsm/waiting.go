@@ -8,13 +8,13 @@ import (
 	"errors"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/inbox"
+	"github.com/hawserdb/hawser/fsm/signal"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/engine"
 )
@@ -29,14 +29,6 @@ const (
 	inboxMessages, inboxBytes, allMessages = 1000, 1 << 20, 10_000
 	// mayRun is for how long an effect that was begun without a claim may still run.
 	mayRun = time.Minute
-	// lineLength is how much of a message is shown.
-	lineLength = 200
-
-	// Agents below the first name are durable runs. Below the second one are the records of supervised
-	// agents, under their names. Labels of their newest versions say how they do.
-	runs, records       = "runs/", "recovery/"
-	runLabel, isWaiting = "run", "waiting"
-	actionLabel, isKept = "action", "quarantine"
 )
 
 // Waiting lists what waits for a person at the agents of a namespace below a prefix, in the order of their
@@ -194,7 +186,7 @@ func (w *waits) effects(id hawser.AgentID, owner *claim.Holder) (found []hawser.
 	return found, err
 }
 
-// asks returns what an agent asks, by the labels of its newest version. The state of a durable run says the question.
+// asks returns what an agent asks, by the labels of its newest version.
 func (w *waits) asks(id hawser.AgentID, number uint64) ([]hawser.Waiting, error) {
 	if number == 0 {
 		return nil, nil
@@ -206,8 +198,8 @@ func (w *waits) asks(id hawser.AgentID, number uint64) ([]hawser.Waiting, error)
 	if version == nil {
 		return nil, table.DamagedKey("record", id, number)
 	}
-	question, asks := version.Labels[hawser.LabelAsks]
-	if !asks && (!strings.HasPrefix(id.Name, runs) || version.Labels[runLabel] != isWaiting) {
+	question, asks := signal.Labels(version.Labels).Question(id.Name)
+	if !asks {
 		return nil, nil
 	}
 	return []hawser.Waiting{{
@@ -217,13 +209,13 @@ func (w *waits) asks(id hawser.AgentID, number uint64) ([]hawser.Waiting, error)
 
 // quarantine tells if nobody is to run an agent.
 func (w *waits) quarantine(id hawser.AgentID) ([]hawser.Waiting, error) {
-	record := hawser.AgentID{Namespace: id.Namespace, Name: records + id.Name}
+	record := hawser.AgentID{Namespace: id.Namespace, Name: signal.Records + id.Name}
 	w.key = table.AgentKey(w.key[:0], table.PrefixAgent, record)
 	if _, known, err := w.kept.Get(w.key); err != nil || !known {
 		return nil, err
 	}
 	version, err := w.v.Version(record, 0)
-	if err != nil || version.Labels[actionLabel] != isKept {
+	if err != nil || !signal.Labels(version.Labels).IsQuarantine() {
 		return nil, err
 	}
 	return []hawser.Waiting{{Kind: hawser.WaitingQuarantine, Agent: id, Since: version.CreatedAt, Instance: version.Instance}}, nil
@@ -242,18 +234,8 @@ func (w *waits) questions(id hawser.AgentID) (found []hawser.Waiting, err error)
 			continue
 		}
 		found = append(found, hawser.Waiting{
-			Kind: hawser.WaitingMessage, Agent: id, Number: m.Number, Since: m.SentAt, Text: firstLine(m.Payload), Instance: m.Labels[hawser.LabelAnswerTo],
+			Kind: hawser.WaitingMessage, Agent: id, Number: m.Number, Since: m.SentAt, Text: signal.FirstLine(m.Payload), Instance: m.Labels[hawser.LabelAnswerTo],
 		})
 	}
 	return found, err
-}
-
-// firstLine is the beginning of a text, empty for other bytes.
-func firstLine(payload []byte) string {
-	line, _, _ := strings.Cut(string(payload[:min(len(payload), lineLength)]), "\n")
-	line = strings.ToValidUTF8(line, "") // a character may be cut
-	if !utf8.Valid(payload) {
-		return ""
-	}
-	return line
 }

@@ -20,11 +20,12 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/fsm/signal"
 )
 
 const (
-	// A run has stalled when it has recorded nothing for runSilence, and probably hangs after runHang.
-	runSilence, runHang = 30 * time.Second, 10 * time.Minute
+	// A run has stalled when it has recorded nothing for runSilence.
+	runSilence = 30 * time.Second
 	// An agent has stalled after agentSilence. If it reports nothing, its last habitSaves saves must
 	// have come habitFactor times as fast.
 	agentSilence            = time.Minute
@@ -33,8 +34,7 @@ const (
 	manySaves     = 20
 	savesWindow   = time.Second
 	countedAgents = 100_000
-	// runPrefix is below what durable runs are kept. largestRun is the largest that is read for its steps.
-	runPrefix  = "runs/"
+	// largestRun is the size of the largest run that is read for its steps.
 	largestRun = 1 << 20
 )
 
@@ -111,7 +111,7 @@ func (s *survey) lookAtRecords(ctx context.Context, conn *client.Client) error {
 			return err
 		}
 		name, isRecord := strings.CutPrefix(a.ID.Name, agent.RecordPrefix)
-		if !isRecord || a.Version == nil || a.Version.Labels["action"] != "quarantine" {
+		if !isRecord || a.Version == nil || !signal.Labels(a.Version.Labels).IsQuarantine() {
 			continue
 		}
 		id := hawser.AgentID{Namespace: a.ID.Namespace, Name: name}
@@ -167,13 +167,13 @@ func (s *survey) lookAtOwners(ctx context.Context, conn *client.Client) error {
 func (s *survey) lookAtClaims(ctx context.Context, conn *client.Client, ofRuns bool) error {
 	prefix := ""
 	if ofRuns {
-		prefix = strings.TrimSuffix(runPrefix, "/")
+		prefix = strings.TrimSuffix(signal.Runs, "/")
 	}
 	for h, err := range conn.Holdings(ctx, hawser.ResourceClaim, prefix) {
 		if err != nil {
 			return err
 		}
-		if strings.HasPrefix(h.Resource.Name.Name, runPrefix) != ofRuns {
+		if strings.HasPrefix(h.Resource.Name.Name, signal.Runs) != ofRuns {
 			continue
 		}
 		if len(h.Holders) == 0 || h.Holders[0].Health != hawser.HealthUnknown || s.now.Sub(h.Holders[0].Since) < runSilence {
@@ -200,7 +200,7 @@ func (s *survey) judgeOwner(ctx context.Context, conn *client.Client, owner haws
 	silence := min(s.now.Sub(last.CreatedAt), s.now.Sub(owner.Since))
 	if isOpenRun(&last) && silence >= runSilence {
 		d := s.about("run-stalled", last.Agent, fmt.Sprintf("its worker %s has recorded nothing for %s", owner.Instance, spanText(silence)))
-		if silence >= runHang {
+		if silence >= signal.HangAfter && signal.Labels(last.Labels).MayHang() {
 			d.Severity = isWarning
 		}
 		s.tellWith(d, func() string { return openSteps(ctx, conn, last) })
@@ -215,7 +215,7 @@ func (s *survey) judgeOwner(ctx context.Context, conn *client.Client, owner haws
 
 // isOpenRun reports whether a version is that of a durable run which has not ended and waits for no person.
 func isOpenRun(v *hawser.Version) bool {
-	return v != nil && strings.HasPrefix(v.Agent.Name, runPrefix) && v.Labels["run"] == "open"
+	return v != nil && strings.HasPrefix(v.Agent.Name, signal.Runs) && signal.Labels(v.Labels).IsOpen()
 }
 
 // openSteps returns words about the steps of a run that have no outcome, "" if it cannot tell.
@@ -241,18 +241,36 @@ func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text
 	return text
 }
 
-// lookAtRuns finds open runs that nobody owns.
+// lookAtRuns finds runs that are due, and that nobody owns. It names one run of each workflow that no worker knows.
 func (s *survey) lookAtRuns(ctx context.Context, conn *client.Client) error {
-	for a, err := range conn.Agents(ctx, runPrefix) {
+	known, named := map[string]bool{}, map[string]bool{} // by the locks of workflows
+	for h, err := range conn.Holdings(ctx, hawser.ResourceLock, signal.Workers) {
+		if err != nil && !errors.Is(err, hawser.ErrPermissionDenied) {
+			return err
+		}
+		known[h.Resource.Name.Name] = true
+	}
+	for a, err := range conn.Agents(ctx, signal.Runs) {
 		if errors.Is(err, hawser.ErrPermissionDenied) {
 			return nil // rights-missing says so
 		}
 		if err != nil {
 			return err
 		}
-		if a.Owner == "" && isOpenRun(a.Version) && s.now.Sub(a.Version.CreatedAt) >= runSilence {
+		if a.Owner != "" || a.Version == nil {
+			continue
+		}
+		labels := signal.Labels(a.Version.Labels)
+		due, isDue := labels.Due()
+		waited := min(s.now.Sub(a.Version.CreatedAt), s.now.Sub(due))
+		switch lock := labels.WorkersLock(); {
+		case !isDue || waited < runSilence || named[lock]:
+		case lock != "" && !known[lock]:
+			named[lock] = true
+			s.tell(s.about("worker-missing", a.ID, fmt.Sprintf("no worker knows the workflow %q, and this run has waited for %s", labels.Workflow(), spanText(waited))))
+		default:
 			d := s.about("run-stalled", a.ID, fmt.Sprintf("no worker has it, and nothing was recorded for %s: the workers of the workflow %q are busy or missing",
-				spanText(s.now.Sub(a.Version.CreatedAt)), a.Version.Labels["workflow"]))
+				spanText(waited), labels.Workflow()))
 			d.Do = []string{"python -m hawserdb.durable work MODULE   # the module of the workflow"}
 			s.tell(d)
 		}

@@ -117,6 +117,12 @@ func TestSurvey_Standstill(t *testing.T) {
 			noError(t, err)
 		}
 	}
+	for name, workflow := range map[string]string{"runs/new-1": "jobs:gone", "runs/new-2": "jobs:gone", "runs/queued": "jobs:known"} {
+		_, err := conn.Agent(name).Save(ctx, []byte("{}"), client.Overwrite(), client.Label("run", "open"), client.Label("workflow", workflow))
+		noError(t, err)
+	}
+	_, err := conn.Lock(ctx, "runs/workflows/jobs:known", client.TTL(time.Minute))
+	noError(t, err)
 	first, err := conn.Agent("runs/hangs").ShowVersion(ctx, 0)
 	noError(t, err)
 	look := func(now time.Time) (found []string) {
@@ -133,7 +139,10 @@ func TestSurvey_Standstill(t *testing.T) {
 	if found := look(first.CreatedAt.Add(-time.Hour)); len(found) > 0 {
 		t.Errorf("before any time has passed: %q", found)
 	}
-	want := []string{"hint agent-stalled default/silent", `warning run-stalled default/runs/hangs step "ask" has not ended`, "hint run-stalled default/runs/left"}
+	want := []string{
+		"hint agent-stalled default/silent", `warning run-stalled default/runs/hangs step "ask" has not ended`,
+		"hint run-stalled default/runs/left", "hint run-stalled default/runs/queued", "warning worker-missing default/runs/new-1",
+	}
 	if found := look(first.CreatedAt.Add(time.Hour)); !slices.Equal(found, want) {
 		t.Errorf("after an hour: %q, want %q", found, want)
 	}

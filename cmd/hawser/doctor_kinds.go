@@ -26,7 +26,9 @@ var ailments = []condition.Kind{
 	{
 		Name: "majority-lost", Critical: true, Help: "No node serves, and too few voters answer to elect a leader.",
 		Follows: "Agents cannot save until a majority of the voters runs again.",
-		Do:      "systemctl restart hawser   # on each machine whose node does not answer", More: "troubleshooting.md#losing-a-majority",
+		Do:      "systemctl restart hawser   # on each machine whose node does not answer\n" +
+			"hawser cluster recover DIR   # only if their disks are lost: stop a node that is left, and name its data directory",
+		More: "troubleshooting.md#losing-a-majority",
 	},
 	{
 		Name: "member-cut-off", Help: "A member runs, but has no contact with the leader that the other nodes follow.",
@@ -69,12 +71,18 @@ var ailments = []condition.Kind{
 		Follows: "No process starts the agent until a person ends the quarantine.",
 		Do:      "hawser agent decisions AGENT\nhawser agent unquarantine AGENT --reason TEXT   # when the cause is gone", More: "troubleshooting.md#agents-stand-still",
 	},
+	{
+		Name: "worker-missing", Help: "A durable run has been due for 30 s, and no worker knows its workflow.",
+		Follows: "All runs of the workflow wait. Its workers have ended, or the workflow has another name in them.",
+		Do:      "python -m hawserdb.durable work MODULE   # the module of the workflow\nhawser lock list runs/workflows   # the workflows that workers know",
+		More:    "durable.md#names-of-workflows",
+	},
 }
 
 // hints are ailments that nobody has to act on.
 var hints = []condition.Kind{
 	{
-		Name: "run-stalled", Help: "A durable run has recorded nothing for 30 s. If a process owns the run, this is a warning after ten minutes.",
+		Name: "run-stalled", Help: "A durable run has recorded nothing for 30 s. If a process owns the run, this is a warning after ten minutes, unless all running steps have a timeout.",
 		Follows: "The run does not go on until its step ends, or a worker takes it.",
 		Do:      "hawser state restore AGENT   # its steps; give a step that hangs a timeout", More: "durable.md#retries-and-timeouts",
 	},

@@ -46,6 +46,7 @@ const (
 	flagAwaitArchive    = "await-archive"
 	flagPprof           = "pprof"
 	flagTraceTo         = "trace-to"
+	flagWebhookFile     = "webhook-file"
 	flagStopWithStdin   = "stop-with-stdin"
 	flagConfig          = "config"
 	flagCheck           = "check"
@@ -84,6 +85,7 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: flagBackupTo, Usage: "back up the cluster to `PLACE`: a directory, ideally shared by all nodes, or s3://BUCKET/PREFIX"},
 		&cli.StringFlag{Name: flagBackupEvery, Value: defaultBackupEvery, Usage: "`TIME` from one archive to the next, such as 6h or 1d"},
 		&cli.StringFlag{Name: flagBackupKeep, Value: defaultBackupKeep, Usage: "remove archives after this `TIME`, but never the three newest good ones; 0 keeps all"},
+		&cli.StringFlag{Name: flagWebhookFile, Usage: "`FILE` with a URL, such as a webhook of Slack, to which the leader posts questions and other signals for people"},
 		&cli.StringFlag{Name: flagLogLevel, Value: "info", Usage: "`LEVEL` of the log on stderr: debug, info, warn, error, or a file that holds it"},
 		&cli.StringFlag{Name: flagLogFormat, Value: "text", Usage: "`FORMAT` of the log, text or json"},
 		&cli.IntFlag{Name: flagPprof, Usage: "open Go's profiler at this `PORT` of 127.0.0.1, which only this machine reaches", DefaultText: "it is closed"},
@@ -120,6 +122,7 @@ func serverConfig(c *cli.Context) cluster.Config {
 		AdminTokenFile: setting.InHome(c.String(flagAdminTokenFile)),
 		OpenProbes:     c.Bool(flagOpenProbes),
 		HTTPHosts:      c.StringSlice(flagHTTPHost),
+		WebhookFile:    setting.InHome(c.String(flagWebhookFile)),
 		Version:        thisBuild().short(),
 	}
 }
@@ -145,7 +148,7 @@ func logConfig(logger *slog.Logger, cfg cluster.Config) {
 		"tls_cert", cfg.TLSCert, "tls_key", cfg.TLSKey,
 		"tls_client_ca", cfg.TLSClientCA, "tls_client_required", cfg.TLSClientRequired, "insecure", cfg.Insecure,
 		"backup_to", backupTo, "backup_every", cfg.Backup.Every, "backup_keep", cfg.Backup.Keep,
-		"admin_token_file", cfg.AdminTokenFile, "open_probes", cfg.OpenProbes,
+		"admin_token_file", cfg.AdminTokenFile, "open_probes", cfg.OpenProbes, "webhook_file", cfg.WebhookFile,
 		"encryption_key_file", cfg.EncryptionKeyFile, "has_encryption_key_command", cfg.EncryptionKeyCommand != "", "version", cfg.Version)
 }
 

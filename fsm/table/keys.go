@@ -68,6 +68,9 @@ import (
 //	M ns 0 name              metrics of an agent: their counters, and what was odd
 //	M ns 1 time name         agents with metrics, by when they last had some
 //	M ns 2 name 0 place      set of metrics
+//	S                        counts of signals
+//	S n|s ns 0 name 0 kind number
+//	                         open signal: new, or sent to the webhook
 //	U ns                     what a namespace has of what is limited there
 //	P ns 0 txn               committed transaction that is over
 //	P ns 0 0 place           which of them has a place among those that are remembered
@@ -108,6 +111,7 @@ const (
 	PrefixGrave    = 'G'
 	PrefixMetric   = 'M'
 	PrefixPast     = 'P'
+	PrefixSignal   = 'S'
 	PrefixUsage    = 'U'
 	PrefixPurge    = 'V'
 )

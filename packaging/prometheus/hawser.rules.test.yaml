@@ -236,3 +236,50 @@ tests:
             exp_annotations:
               summary: 'No backup was restored in the last drill, or there was none for 8 days'
               runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserbackupdrill'
+
+  - name: a standstill is told once, although every node counts it
+    interval: 1m
+    input_series:
+      - series: 'hawser_signals_open{job="hawser",instance="a:7480",name="worker-missing"}'
+        values: '0 1 1 0'
+      - series: 'hawser_signals_open{job="hawser",instance="b:7480",name="worker-missing"}'
+        values: '0 1 1 0'
+      - series: 'hawser_signals_open{job="hawser",instance="a:7480",name="agent-waits"}'
+        values: '5x3'
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: HawserStandstill
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "hawser", name: "worker-missing"}
+            exp_annotations:
+              summary: 'Runs or agents stand still: worker-missing'
+              description: 'Run "hawser doctor".'
+              runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserstandstill'
+      - eval_time: 3m
+        alertname: HawserStandstill
+        exp_alerts: []
+
+  - name: a question is told while it is new and open
+    interval: 1m
+    input_series:
+      - series: 'hawser_signals_open{job="hawser",instance="a:7480",name="agent-waits"}'
+        values: '1 1 2x15 3 0 0'
+      - series: 'hawser_signals_begun_total{job="hawser",instance="a:7480",name="agent-waits"}'
+        values: '7 7 8x15 9 9 9'
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: HawserQuestion
+        exp_alerts: []
+      - eval_time: 2m
+        alertname: HawserQuestion
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "hawser"}
+            exp_annotations:
+              summary: 'There is a new question for a person; 2 wait in all'
+              runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserquestion'
+      - eval_time: 15m
+        alertname: HawserQuestion
+        exp_alerts: []
+      - eval_time: 20m
+        alertname: HawserQuestion
+        exp_alerts: []

@@ -83,6 +83,23 @@ groups:
           summary: "{{ $value }} processes of agents fail, or make no progress"
           runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawseragentsunhealthy"
 
+      - alert: HawserStandstill
+        expr: max by (job, cluster, name) (hawser_signals_open{name=~"run-stalled|worker-missing|agent-quarantined"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Runs or agents stand still: {{ $labels.name }}"
+          description: 'Run "hawser doctor".'
+          runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserstandstill"
+
+      - alert: HawserQuestion
+        expr: |
+          max by (job, cluster) (hawser_signals_open{name="agent-waits"}) > 0
+            and max by (job, cluster) (increase(hawser_signals_begun_total{name="agent-waits"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "There is a new question for a person; {{ $value }} wait in all"
+          runbook_url: "https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserquestion"
+
       - alert: HawserBackupDrill
         expr: hawser_backup_drill_success == 0 or time() - hawser_backup_drill_timestamp_seconds > 8 * 24 * 3600
         labels: {severity: warning}

@@ -144,6 +144,8 @@ def main(folder: Path) -> None:
         (folder / "large").unlink()
         expect("HawserLeaderChanges", lambda: hawser("cluster", "transfer"))
         expect("HawserAgentsUnhealthy", fail_as_agent())
+        expect("HawserStandstill", lambda: hawser("agent", "quarantine", "a", "--reason", "a trial"))
+        expect("HawserQuestion", lambda: hawser("state", "save", "asks", "--label", "hawser.asks=Go on?"))
         expect("HawserVersionsBad")
         expect("HawserSavesSlow", lambda: pause_during_saves(nodes))
         os.kill(nodes[2], signal.SIGKILL)

@@ -53,6 +53,8 @@ const (
 	EventKind_EVENT_KIND_HEALTH_CHANGED    EventKind = 21
 	EventKind_EVENT_KIND_RUNTIME_STATE_BAD EventKind = 22
 	EventKind_EVENT_KIND_RUNTIME_RECOVERY  EventKind = 23
+	// A person is needed. reason is the name of the signal, a colon and a text.
+	EventKind_EVENT_KIND_SIGNAL EventKind = 24
 )
 
 // Enum value maps for EventKind.
@@ -82,6 +84,7 @@ var (
 		21: "EVENT_KIND_HEALTH_CHANGED",
 		22: "EVENT_KIND_RUNTIME_STATE_BAD",
 		23: "EVENT_KIND_RUNTIME_RECOVERY",
+		24: "EVENT_KIND_SIGNAL",
 	}
 	EventKind_value = map[string]int32{
 		"EVENT_KIND_UNSPECIFIED":       0,
@@ -108,6 +111,7 @@ var (
 		"EVENT_KIND_HEALTH_CHANGED":    21,
 		"EVENT_KIND_RUNTIME_STATE_BAD": 22,
 		"EVENT_KIND_RUNTIME_RECOVERY":  23,
+		"EVENT_KIND_SIGNAL":            24,
 	}
 )
 
@@ -463,7 +467,7 @@ const file_hawser_v1_watch_proto_rawDesc = "" +
 	" \x01(\tR\x06reason\x12\x14\n" +
 	"\x05lease\x18\v \x01(\fR\x05lease\x12\x10\n" +
 	"\x03txn\x18\f \x01(\tR\x03txn\x12\x16\n" +
-	"\x06effect\x18\r \x01(\tR\x06effect*\xd6\x05\n" +
+	"\x06effect\x18\r \x01(\tR\x06effect*\xed\x05\n" +
 	"\tEventKind\x12\x1a\n" +
 	"\x16EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18EVENT_KIND_VERSION_SAVED\x10\x01\x12\x1d\n" +
@@ -489,7 +493,8 @@ const file_hawser_v1_watch_proto_rawDesc = "" +
 	"\x1aEVENT_KIND_EFFECT_RESOLVED\x10\x14\x12\x1d\n" +
 	"\x19EVENT_KIND_HEALTH_CHANGED\x10\x15\x12 \n" +
 	"\x1cEVENT_KIND_RUNTIME_STATE_BAD\x10\x16\x12\x1f\n" +
-	"\x1bEVENT_KIND_RUNTIME_RECOVERY\x10\x17\"\x04\b\x18\x10(2E\n" +
+	"\x1bEVENT_KIND_RUNTIME_RECOVERY\x10\x17\x12\x15\n" +
+	"\x11EVENT_KIND_SIGNAL\x10\x18\"\x04\b\x19\x10(2E\n" +
 	"\x05Watch\x12<\n" +
 	"\x05Watch\x12\x17.hawser.v1.WatchRequest\x1a\x18.hawser.v1.WatchResponse0\x01B3Z1github.com/hawserdb/hawser/api/hawser/v1;hawserv1b\x06proto3"
 

@@ -1,0 +1,120 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/simtest"
+)
+
+// chat is the receiver of a webhook. It answers no request while hangs is set.
+type chat struct {
+	hangs atomic.Bool
+	mu    sync.Mutex
+	lines []string
+}
+
+func (c *chat) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+	var m struct{ Text string }
+	if err := json.NewDecoder(r.Body).Decode(&m); err != nil || c.hangs.Load() {
+		<-r.Context().Done()
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lines = append(c.lines, m.Text)
+}
+
+func (c *chat) has(want ...string) func() error {
+	return func() error {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if !slices.Equal(c.lines, want) {
+			return fmt.Errorf("it has %q", c.lines)
+		}
+		return nil
+	}
+}
+
+// Claim: a question reaches the events, the metrics and the webhook. A receiver that hangs is a
+// condition, and the next leader posts only what the receiver has not taken.
+func TestSignals_SurviveTheLeader(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		file, receiver := filepath.Join(t.TempDir(), "webhook"), &chat{}
+		c := simtest.PrepareCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.WebhookFile = file }))
+		listener, err := c.Config(0).Tuning.Ports.Listen(t.Context(), "tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := &http.Server{Handler: receiver, ReadHeaderTimeout: time.Minute}
+		go func() { _ = server.Serve(listener) }()
+		defer func() { _ = server.Close() }()
+		if err := os.WriteFile(file, []byte("http://"+listener.Addr().String()+"/hook\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 3 {
+			c.StartNode(i)
+		}
+		for i := range 3 {
+			c.AwaitReady(i)
+		}
+		ask := func(name, question string) {
+			if _, err := c.Client().Agent(name).Save(t.Context(), []byte("{}"), client.Overwrite(), client.Label(hawser.LabelAsks, question)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		shows := func(node int, line string) func() error {
+			return func() error {
+				if !strings.Contains(string(metricsOf(t, c.Node(node), "")), "\n"+line+"\n") {
+					return errors.New("no " + line)
+				}
+				return nil
+			}
+		}
+
+		for batch, err := range c.Client().Watch(t.Context(), client.Kinds(hawser.EventSignal)) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(batch.Events) == 0 {
+				ask("a", "Ship it?")
+				continue
+			}
+			if e := batch.Events[0]; e.Name.Name != "a" || e.Reason != "agent-waits: Ship it?" {
+				t.Errorf("the event is %+v", e)
+			}
+			break
+		}
+		const first, second = "Hawser agent-waits (a): Ship it?", "Hawser agent-waits (b): Pay it?"
+		c.Eventually("the chat has the question", receiver.has(first))
+
+		receiver.hangs.Store(true)
+		ask("b", "Pay it?")
+		time.Sleep(20 * time.Second)
+		c.Eventually("the leader complains", shows(c.Leader(), `hawser_condition{name="webhook-fails"} 1`))
+		old := c.KillLeader()
+		receiver.hangs.Store(false)
+		c.Eventually("the chat has both questions once", receiver.has(first, second))
+		c.Eventually("a node counts both", shows((old+1)%3, `hawser_signals_open{name="agent-waits"} 2`))
+		time.Sleep(5 * time.Second)
+		c.Eventually("nothing was repeated", receiver.has(first, second))
+		c.Eventually("nothing has begun again", shows(c.Leader(), `hawser_signals_begun_total{name="agent-waits"} 2`))
+	})
+}
