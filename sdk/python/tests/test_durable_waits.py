@@ -402,6 +402,7 @@ def test_the_guide_runs(db: Any) -> None:
     names: dict[str, Any] = {"durable": durable, "__name__": "guide"}
     for block in re.findall(r"```python\n(.*?)```", guide[guide.index("## Waits") : guide.index("## Agents")], re.DOTALL):
         exec(block, names)
-    today = datetime.date.today()
-    assert names["nightly"].run(f"nightly/{today}", today, skip_time=True) is None
-    assert [run.id for run in durable.list("nightly")] == [f"nightly/{today + DAY}"]
+    series, report = names["report"]._series["nightly"], names["report"]
+    for day in (25, 26):
+        series.advance(db, report.run, datetime.datetime(2026, 12, day, 12, tzinfo=datetime.timezone.utc))
+    assert durable.status("nightly/2026-12-26T02:00:00Z").state == "done"

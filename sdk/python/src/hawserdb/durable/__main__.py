@@ -21,7 +21,7 @@ from ..hold import TTL
 from . import steer
 from .journal import PREFIX, WAITING, answer
 from .worker import Worker
-from .workflow import WorkflowFunction
+from .workflow import AnyWorkflow, WorkflowFunction
 
 
 def main() -> None:
@@ -77,7 +77,7 @@ def work(module: str, threads: int, ttl: float) -> None:
         if not error.name or not f"{module}.".startswith(f"{error.name}."):
             raise  # the module is there, and imports one that is not
         sys.exit(f"there is no module {module!r} in this folder or among the installed ones; for orders.py write orders")
-    found: dict[str, WorkflowFunction] = {}
+    found: dict[str, AnyWorkflow] = {}
     for item in names.values():
         if isinstance(item, WorkflowFunction) and found.setdefault(item.full_name, item) is not item:
             sys.exit(f"module {module!r} has two workflows {item.full_name!r}; give one of them another name=")

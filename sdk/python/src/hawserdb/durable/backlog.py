@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from ..hold import now
-from .workflow import WorkflowFunction
+from .workflow import AnyWorkflow
 
 LOOK = 1.0  # seconds between two looks at the clock, which may be set
 MOST = 10_000  # due runs of a workflow that are kept; also the sleeping runs that stay when there are twice as many
@@ -27,18 +27,18 @@ class Backlog:
     Two threads never have the same run, because they would compete for it after an outage.
     """
 
-    def __init__(self, workflows: Sequence[WorkflowFunction], threads: int, look_again: Callable[[], object]) -> None:
+    def __init__(self, workflows: Sequence[AnyWorkflow], threads: int, look_again: Callable[[], object]) -> None:
         self._threads, self._look_again = threads, look_again
         self._changed = threading.Condition()  # guards all below
         self._due = {workflow: collections.OrderedDict[str, float]() for workflow in workflows}  # runs, and since when
-        self._later: dict[str, tuple[float, WorkflowFunction]] = {}  # runs, and when they wake
+        self._later: dict[str, tuple[float, AnyWorkflow]] = {}  # runs, and when they wake
         self._wakes: list[tuple[float, str]] = []  # a heap of _later, and of entries that were replaced
-        self._dropped: dict[WorkflowFunction, float] = {}  # when the first dropped run is due
-        self._busy: dict[str, WorkflowFunction] = {}
+        self._dropped: dict[AnyWorkflow, float] = {}  # when the first dropped run is due
+        self._busy: dict[str, AnyWorkflow] = {}
         self._again: set[str] = set()  # busy runs that were found again
         self._is_closed = False
 
-    def add(self, name: str, workflow: WorkflowFunction, wake: float = 0) -> None:
+    def add(self, name: str, workflow: AnyWorkflow, wake: float = 0) -> None:
         """Note a run that is to be continued at a time, in seconds since 1970, or now."""
         with self._changed:
             if wake <= time.time():
@@ -97,7 +97,7 @@ class Backlog:
             self._is_closed = True
             self._changed.notify_all()
 
-    def _queue(self, name: str, workflow: WorkflowFunction) -> None:
+    def _queue(self, name: str, workflow: AnyWorkflow) -> None:
         if name in self._busy:
             self._again.add(name)
         elif len(self._due[workflow]) < MOST and self._dropped.get(workflow, math.inf) > time.time():  # else it would overtake
@@ -105,10 +105,10 @@ class Backlog:
         elif name not in self._due[workflow]:
             self._drop(0, workflow)
 
-    def _drop(self, wake: float, workflow: WorkflowFunction) -> None:
+    def _drop(self, wake: float, workflow: AnyWorkflow) -> None:
         self._dropped[workflow] = min(wake, self._dropped.get(workflow, math.inf))
 
-    def _next(self) -> WorkflowFunction | None:
+    def _next(self) -> AnyWorkflow | None:
         """Return the workflow whose oldest run comes next: by priority, then by the fewest threads, then by age."""
         while self._wakes and self._wakes[0][0] <= time.time():
             wake, name = heapq.heappop(self._wakes)

@@ -24,6 +24,8 @@ from .claim import LAST_PAUSE, Claim, log
 PREFIX = "runs/"
 STATUS, WORKFLOW = "run", "workflow"  # labels of each version
 WAKE = "wake"  # the label with the time at which a run that sleeps or waits goes on, in seconds since 1970
+QUESTION, STEP, TIMED = "question", "step", "timed"  # labels by which the nodes tell people of questions and of steps that hang
+LINE = 300  # bytes of such a label
 OPEN, SLEEPING, WAITING, DONE, CANCELLED = "open", "sleeping", "waiting", "done", "cancelled"
 OFFER = 3600.0  # seconds for which a process tries to record an outcome in a run that it has lost
 
@@ -32,6 +34,12 @@ def labels_of(workflow: str, status: str, wake: float = math.inf) -> dict[str, s
     """Return the labels by which workers find a run."""
     more = {FINISHED: "true"} if status in (DONE, CANCELLED) else {WAKE: str(wake)} if wake < math.inf else {}
     return {STATUS: status, WORKFLOW: workflow, **more}
+
+
+def line_of(text: str) -> str:
+    """Return the beginning of a text as the value of a label."""
+    line = " ".join("".join(c if c.isprintable() else " " for c in text[: 2 * LINE]).split()).encode()
+    return line.decode() if len(line) <= LINE else line[: LINE - 3].decode(errors="ignore") + "..."
 
 
 def wake_of(labels: Mapping[str, str]) -> float:
@@ -129,9 +137,19 @@ class Journal:
             if self._saved >= change:
                 return
             with self._changing:
-                change, data, (status, wake) = self._changes, self._data(), self._status
-            self.claim.save(data, labels_of(self.about["workflow"], status, wake))
+                change, data, labels = self._changes, self._data(), self._labels()
+            self.claim.save(data, labels)
             self._saved = change
+
+    def _labels(self) -> dict[str, str]:
+        status, wake = self._status
+        labels = labels_of(self.about["workflow"], status, wake)
+        if status == WAITING:
+            labels[QUESTION] = line_of(" | ".join(self.open_questions()))
+        elif status == OPEN and (running := {key: step for key, (step, _) in self._steps.items() if "began" in step}):
+            untimed = [key for key, step in running.items() if TIMED not in step]
+            labels |= {STEP: line_of(untimed[-1])} if untimed else {TIMED: "true"}
+        return labels
 
     def _data(self) -> bytes:
         head = _encode({**self.about, "questions": self.questions})

@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
+import functools
 import inspect
 import math
 import threading
@@ -61,6 +62,8 @@ def resume(function: Callable[..., Any], journal: Journal, on_begin: Callable[[E
         journal.save(WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN, execution.wake)
         if execution.is_waiting:
             log.info("run %r waits for a person: %s", execution.id, " | ".join(journal.open_questions()))
+        elif execution.wake < math.inf:
+            log.info("run %r sleeps for %.0f s", execution.id, execution.wake - execution.clock())
     raise execution.error or Stopped
 
 
@@ -133,7 +136,10 @@ def _fail(execution: Execution, error: BaseException) -> None:
 
 def _call(function: Callable[..., Any], execution: Execution) -> Any:
     """Call the workflow from its begin."""
-    run, args = Run(execution), execution.restore("input", execution.journal.about)
+    about = execution.journal.about
+    run, args = Run(execution), execution.restore("input", about)
+    if "keywords" in about:
+        function = functools.partial(function, **execution.restore("keywords", about))
     if inspect.iscoroutinefunction(function):
         return asyncio.run(_await(function, AsyncRun(run), args))
     with _ending(execution):

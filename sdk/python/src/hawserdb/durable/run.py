@@ -10,12 +10,17 @@ import contextvars
 import datetime
 import inspect
 import math
-from collections.abc import Callable, Coroutine, Sequence
-from typing import Any, TypeVar, cast
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
 
 from ..errors import Invalid
 from .execution import TICK, Execution, Stopped
 from .step import PAUSE, AsyncStep, Policy, Step
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeVarTuple, Unpack  # type checkers bring it along
+
+    Ts = TypeVarTuple("Ts")
 
 __all__ = ["AsyncRun", "Run", "Stopped"]
 
@@ -39,13 +44,13 @@ class Run:
     def step(
         self,
         key: str,
-        call: Callable[..., Any],
-        *args: Any,
+        call: Callable[[Unpack[Ts]], T],
+        *args: Unpack[Ts],
         once: bool = False,
         retries: int | None = None,
         pause: float = PAUSE,
         timeout: float | None = None,
-    ) -> Any:
+    ) -> T:
         """Return what a call returns, or raise its error. Once that outcome is recorded, the call is not made again.
 
         ``key`` names the step within the run, such as ``f"search {topic}"``. A key that comes up
@@ -65,7 +70,7 @@ class Run:
         """
         if inspect.iscoroutinefunction(call):
             raise TypeError(f"the function of step {key!r} is a coroutine function; make the workflow one too")
-        return self._step(key, call, args, Policy(once, retries, pause, timeout))
+        return cast("T", self._step(key, call, args, Policy(once, retries, pause, timeout)))
 
     def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
         step = Step(self._execution, key, call, args, policy)
@@ -146,11 +151,33 @@ class AsyncRun:
         """The id with which it was started."""
         self._tasks: dict[asyncio.Task[None], Step] = {}
 
+    @overload
     async def step(
         self,
         key: str,
-        call: Callable[..., Any],
-        *args: Any,
+        call: Callable[[Unpack[Ts]], Awaitable[T]],
+        *args: Unpack[Ts],
+        once: bool = False,
+        retries: int | None = None,
+        pause: float = PAUSE,
+        timeout: float | None = None,
+    ) -> T: ...
+    @overload
+    async def step(
+        self,
+        key: str,
+        call: Callable[[Unpack[Ts]], T],
+        *args: Unpack[Ts],
+        once: bool = False,
+        retries: int | None = None,
+        pause: float = PAUSE,
+        timeout: float | None = None,
+    ) -> T: ...
+    async def step(
+        self,
+        key: str,
+        call: Callable[[Unpack[Ts]], Any],
+        *args: Unpack[Ts],
         once: bool = False,
         retries: int | None = None,
         pause: float = PAUSE,

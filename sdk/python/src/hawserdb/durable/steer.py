@@ -20,11 +20,11 @@ from .._values import Values, printable
 from ..agent import Agent, Owned
 from ..client import Hawser, client_of
 from ..errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
-from ..hold import TTL, Hold, now
+from ..hold import SILENT, TTL, Hold, now
 from ..version import Version
 from .claim import log
 from .execution import DIED, FAILED
-from .journal import CANCELLED, DONE, PREFIX, STATUS, WAITING, WORKFLOW, Journal, has_outcome, wake_of
+from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, WAITING, WORKFLOW, Journal, has_outcome, wake_of
 
 MOST_TIMER = 60.0  # seconds between two looks at the clock, which may be set
 ABOVE_OWNERS = 2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1
@@ -112,9 +112,10 @@ def await_result(id: str, timeout: float | None, hawser: Hawser | None, *, waits
         raise Invalid(f"timeout must be a number of seconds from 0 on, not {timeout!r}")
     agent, end = client_of(hawser).agent(PREFIX + id), now() + (math.inf if timeout is None else timeout)
     told = 0  # the last version that the log has named
+    quiet = now() + SILENT if timeout is None else math.inf  # until when the wait says nothing
 
     def patience(version: Version, owner: str) -> float:
-        nonlocal told
+        nonlocal told, quiet
         if version.labels.get(STATUS) in (DONE, CANCELLED):
             return 0
         if version.labels.get(STATUS) == WAITING and version.number != told:
@@ -123,9 +124,13 @@ def await_result(id: str, timeout: float | None, hawser: Hawser | None, *, waits
             if has_failed and not waits_for_again:
                 raise RunFailed(f"run {id!r} has failed: {found.reason}")
             log.log(logging.WARNING if has_failed else logging.INFO, "result() waits: %s", found)
+            quiet = math.inf
+        if now() >= quiet:
+            quiet, is_left = math.inf, version.labels.get(STATUS) == OPEN and not owner
+            log.log(logging.WARNING if is_left else logging.INFO, "result() waits: %s", _status(agent, version, owner))
         if (left := end - now()) <= 0:
             raise TimeoutError(f"there is no result after {timeout:g} s: {_status(agent, version, owner)}")
-        return left
+        return min(left, max(quiet - now(), 0.001))
 
     wait_for(agent, patience)
     state = agent.load()

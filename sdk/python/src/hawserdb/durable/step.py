@@ -10,7 +10,8 @@
     running   began             ready if the attempt may be repeated, else ended or in doubt
     in doubt  began, and once   ended by a late receipt or a person's result, or ready by "again"
               or a question
-    ended     result or error   ready only by a person's answer
+    ended     result or error,  ready only by a person's answer
+              failures
 
 Each state is saved before the program acts on it. The machine is written once, as coroutines.
 Step waits by blocking, so its coroutines never suspend; AsyncStep waits on the event loop.
@@ -40,7 +41,7 @@ from ..run import is_transient
 from .claim import log
 from .execution import CHANGED, LIMIT, TICK, Execution, Stopped
 from .failure import describe, message_of, pack_error, unpack_error
-from .journal import hand_in, has_outcome, in_doubt, is_old_record
+from .journal import TIMED, hand_in, has_outcome, in_doubt, is_old_record
 from .replay import MOST_LEAD
 
 RETRIES, PAUSE, LAST_PAUSE = 5, 1.0, 60.0
@@ -186,7 +187,7 @@ class Step:
         """Make attempts until the step has an outcome, and record it."""
         execution, policy = self._execution, self.policy
         record = self._journal.step(self.key) or {}
-        failures = record.get("failures", 0)
+        failures = 0 if has_outcome(record) else record.get("failures", 0)
         due = record.get("next", execution.clock() + policy.pause_after(failures) if failures else None)
         if policy.due is not None and not record:
             due = policy.due
@@ -197,6 +198,7 @@ class Step:
                     for seconds in pause:
                         await self._wait(Future(), seconds)
             began = {**self._base, "began": secrets.token_hex(8), "failures": failures, **({"once": True} if policy.once else {})}
+            began |= {TIMED: True} if policy.timeout else {}
             await self._block(self._save, began)
             value, error = await self._attempt(began)
             failures += 1
@@ -229,12 +231,13 @@ class Step:
 
     def _ended(self, value: Any, error: BaseException | None, began: dict[str, Any]) -> dict[str, Any]:
         """Return the record of an outcome."""
+        base = {**self._base, "failures": began["failures"]} if began.get("failures") else self._base
         if error is not None:
             inner = sorted(self._execution.culprits(error))
             more = {"once": True} if self.policy.once else {}
-            return {**self._base, **more, "error": pack_error(error), **({"inner": inner} if inner else {})}
+            return {**base, **more, "error": pack_error(error), **({"inner": inner} if inner else {})}
         try:
-            return {**self._base, **self._execution.values.pack("result", value, f"the result of step {self.key!r}")}
+            return {**base, **self._execution.values.pack("result", value, f"the result of step {self.key!r}")}
         except Invalid as refusal:
             return {**began, **self._base, "unkept": printable(refusal.detail)}
 

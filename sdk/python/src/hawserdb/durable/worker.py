@@ -6,10 +6,12 @@
 from __future__ import annotations
 
 import concurrent.futures
+import datetime
+import functools
 import math
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 
 from ..agent import Agent
@@ -23,7 +25,9 @@ from .backlog import Backlog
 from .claim import fire, log
 from .execution import CHANGED, Execution, Stopped
 from .journal import PREFIX, STATUS, WAITING, WORKFLOW, is_old, wake_of
-from .workflow import WorkflowFunction
+from .presence import Presence
+from .series import EPOCH, UTC, Series
+from .workflow import AnyWorkflow
 
 MOST_STRANGERS = 1000  # workflows of other workers that the log names
 PAUSE = 1.0  # seconds until the next connection
@@ -34,10 +38,11 @@ YIELD = 3.0  # seconds for which a run of commit bc06c10a is left to a worker wi
 class Worker:
     """Does runs of some workflows on some threads, until it is stopped."""
 
-    def __init__(self, hawser: Hawser, workflows: Mapping[str, WorkflowFunction], threads: int, ttl: float = TTL) -> None:
+    def __init__(self, hawser: Hawser, workflows: Mapping[str, AnyWorkflow], threads: int, ttl: float = TTL) -> None:
         self._hawser, self._workflows, self._ttl = hawser, list(workflows.values()), ttl
         self._backlog = Backlog(self._workflows, threads, self._end_watch)
         self._threads = [threading.Thread(target=self._work, name=f"run {i}") for i in range(threads)]
+        self._threads.append(threading.Thread(target=self._tend, name="series"))
         self._stopped = threading.Event()
         self._executions: dict[str, Execution] = {}
         self._strangers: set[str] = set()  # workflows that the log has named
@@ -66,6 +71,36 @@ class Worker:
         for execution in list(self._executions.values()):
             _close(execution)
         self._end_watch()
+
+    def _tend(self) -> None:
+        """Hold the locks that show the workflows of this worker, and start the runs of their series."""
+        presence = Presence(self._hawser, (workflow.full_name for workflow in self._workflows))
+        due = {(workflow, series): EPOCH for workflow in self._workflows for series in workflow._series.values()}
+        told: dict[str, str] = {}  # the last error of each chore
+
+        def attempt(chore: str, call: Callable[[], object]) -> None:
+            try:
+                if not self._stopped.is_set():
+                    call()
+                told.pop(chore, None)
+            except HawserError as error:
+                if told.get(chore) != error.code:
+                    log.warning("the worker cannot %s, and keeps trying: %s", chore, error)
+                told[chore] = error.code
+
+        def advance(workflow: AnyWorkflow, series: Series) -> None:
+            start = functools.partial(workflow.start, hawser=self._hawser)
+            while not self._stopped.is_set() and due[workflow, series] <= (moment := datetime.datetime.now(UTC)):
+                due[workflow, series] = series.advance(self._hawser, start, moment)
+
+        try:
+            while not self._stopped.is_set():
+                attempt("announce its workflows", presence.renew)
+                for workflow, series in due:
+                    attempt(f"start the series {series.name!r}", functools.partial(advance, workflow, series))
+                self._stopped.wait(PAUSE - time.time() % PAUSE)  # periods begin at whole seconds
+        finally:
+            presence.close()
 
     def _end_watch(self) -> None:
         """End _find. It begins again unless the worker is stopped."""
@@ -102,7 +137,7 @@ class Worker:
             self._strangers.add(name)
             log.info("run %r is left to other workers, as are all runs of the workflow %r", agent.name, name)
 
-    def _known_as(self, name: str) -> list[WorkflowFunction]:
+    def _known_as(self, name: str) -> list[AnyWorkflow]:
         return [workflow for workflow in self._workflows if name in workflow._names]
 
     def _work(self) -> None:
@@ -154,7 +189,7 @@ class Worker:
             if ended.done():
                 ended.result()
 
-    def _choose(self, agent: Agent, labels: Mapping[str, str], since: float) -> WorkflowFunction | None:
+    def _choose(self, agent: Agent, labels: Mapping[str, str], since: float) -> AnyWorkflow | None:
         """Return the workflow with which to continue a run now."""
         name, is_due = labels.get(WORKFLOW, ":"), wake_of(labels) <= time.time()
         found = self._known_as(name)
@@ -162,7 +197,7 @@ class Worker:
             return self._choose_old(agent, found, not is_due, since)
         return found[0] if found and is_due else None
 
-    def _choose_old(self, agent: Agent, found: list[WorkflowFunction], is_waiting: bool, since: float) -> WorkflowFunction | None:
+    def _choose_old(self, agent: Agent, found: list[AnyWorkflow], is_waiting: bool, since: float) -> AnyWorkflow | None:
         """Return the workflow for a run of commit bc06c10a. A run that has stopped for a changed file is judged anew."""
         state = agent.load()
         was_misjudged = "starts" not in state and any(text.startswith(CHANGED) for text in state["questions"])

@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import datetime
 import hashlib
 import inspect
 import pathlib
 import time
-from collections.abc import Callable
-from typing import Any, overload
+from collections.abc import Callable, Coroutine
+from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from .._names import program_of
 from .._values import Values
@@ -25,12 +26,21 @@ from .claim import log
 from .execution import Clock, Execution, Stopped
 from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, Journal, is_old, labels_of, wake_of
 from .resume import resume
+from .run import AsyncRun, Run
+from .series import Series
 from .steer import RunCancelled, await_result, wait_for
 from .step import PAUSE
 
+P = ParamSpec("P")
+R = TypeVar("R")
 
-class WorkflowFunction:
-    """A function that :func:`durable.workflow` has marked."""
+
+class WorkflowFunction(Generic[P, R]):
+    """A function that :func:`durable.workflow` has marked.
+
+    A type checker knows its result and its arguments. It cannot check the arguments of a call that
+    also has ``hawser``, ``ttl`` or ``skip_time``.
+    """
 
     def __init__(self, function: Callable[..., Any], name: str | None = None, priority: int = 0, limit: int | None = None) -> None:
         if not callable(function):
@@ -49,15 +59,24 @@ class WorkflowFunction:
         self._names = {self.full_name, self.full_name.rpartition(":")[2], function.__name__}  # older runs have a bare name
         self._function = function
         self._code = _code_of(function)
+        self._series: dict[str, Series] = {}
 
-    def start(self, id: str, *args: Any, hawser: Hawser | None = None) -> None:  # noqa: A002
+    @overload
+    def start(self, id: str, *args: P.args, **kwargs: P.kwargs) -> None: ...
+    @overload
+    def start(self, id: str, *args: Any, hawser: Hawser | None, **kwargs: Any) -> None: ...
+    def start(self, id: str, *args: Any, hawser: Hawser | None = None, **kwargs: Any) -> None:  # type: ignore[misc]  # noqa: A002
         """Start a run, and return at once. A worker does it: ``python -m hawserdb.durable work MODULE``.
 
         ``id`` is yours, such as ``"order-17"``. The same run can be started again, which changes
         nothing. The id of a deleted run is free again. The arguments are kept as the results of steps are.
         """
         agent = client_of(hawser).agent(PREFIX + id)
-        begin = {"workflow": self.full_name, **Values().pack("input", args, "the input"), "questions": {}, "steps": {}}
+        if kwargs:  # an argument is the same by name and by position
+            bound = inspect.signature(self._function).bind(None, *args, **kwargs)
+            args, kwargs = bound.args[1:], bound.kwargs
+        keywords = Values().pack("keywords", dict(sorted(kwargs.items())), "the input") if kwargs else {}
+        begin = {"workflow": self.full_name, **Values().pack("input", args, "the input"), **keywords, "questions": {}, "steps": {}}
         labels = labels_of(self.full_name, OPEN)
         with contextlib.suppress(Conflict, Fenced):
             if agent.save(begin, labels=labels).number > 1:  # workers hear of first versions, and of claims that end
@@ -68,11 +87,49 @@ class WorkflowFunction:
             with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=1) as own:
                 if own.load(default=None) is None:
                     own.save(begin, labels=labels)
+        if "input" not in found:
+            raise Invalid(f"agent {agent.name!r} is no durable run; choose another id")
         given = Values(as_json=is_old(found["workflow"])).pack("input", args, "the input")
-        if found["workflow"] not in self._names or found["input"] != given["input"]:
-            raise Invalid(f"there is another run {id!r}, of {found['workflow']!r} with {found['input']!r}")
+        is_same = found["input"] == given["input"] and found.get("keywords") == keywords.get("keywords")
+        if found["workflow"] not in self._names or not is_same:
+            more = f" and {found['keywords']!r}" if "keywords" in found else ""
+            raise Invalid(f"there is another run {id!r}, of {found['workflow']!r} with {found['input']!r}{more}")
 
-    def run(self, id: str, *args: Any, hawser: Hawser | None = None, ttl: float = TTL, skip_time: bool = False) -> Any:  # noqa: A002
+    def every(
+        self: WorkflowFunction[[datetime.datetime], Any],
+        name: str,
+        period: datetime.timedelta,
+        *,
+        since: datetime.datetime | None = None,
+        catch_up: bool = False,
+    ) -> None:
+        """Have the workers of this workflow start one run in each period. Call it where the workflow is defined.
+
+        The run gets the time at which its period begins, and has an id such as ``NAME/2026-12-26T03:00:00Z``.
+        Periods count from ``since``, by default from midnight UTC of 1 January 1970. Periods of whole days
+        keep the local time of ``since``. The first run is that of the first period after a worker has started.
+
+        If no worker ran for several periods, only the newest period gets a run. With ``catch_up`` all of them do.
+        """
+        self._series[name] = Series(name, period, since, catch_up)
+
+    @overload
+    def run(self, id: str, *args: P.args, **kwargs: P.kwargs) -> R: ...
+    @overload
+    def run(self, id: str, *args: Any, hawser: Hawser | None, **kwargs: Any) -> R: ...
+    @overload
+    def run(self, id: str, *args: Any, ttl: float, **kwargs: Any) -> R: ...
+    @overload
+    def run(self, id: str, *args: Any, skip_time: bool, **kwargs: Any) -> R: ...
+    def run(  # type: ignore[misc]
+        self,
+        id: str,  # noqa: A002
+        *args: Any,
+        hawser: Hawser | None = None,
+        ttl: float = TTL,
+        skip_time: bool = False,
+        **kwargs: Any,
+    ) -> Any:
         """Do a run in this process, and return its result. It starts the run, or continues it.
 
         If another process does the run, this one waits and takes over when that dies. While the
@@ -85,7 +142,7 @@ class WorkflowFunction:
         if inspect.iscoroutinefunction(self._function) and _is_in_loop():
             raise TypeError(f"this would stop the event loop; write await asyncio.to_thread({self.name}.run, ...)")
         hawser = client_of(hawser)
-        self.start(id, *args, hawser=hawser)
+        self.start(id, *args, hawser=hawser, **kwargs)
         agent = hawser.agent(PREFIX + id)
         begun: list[Execution] = []
         clock = Clock(skips=skip_time)
@@ -110,12 +167,12 @@ class WorkflowFunction:
                 log.warning("run %r is tried again in a moment: %s", id, error)
                 time.sleep(PAUSE)
 
-    def result(self, id: str, *, timeout: float | None = None, hawser: Hawser | None = None) -> Any:  # noqa: A002
+    def result(self, id: str, *, timeout: float | None = None, hawser: Hawser | None = None) -> R:  # noqa: A002
         """Wait until a run is done, and return its result, as :func:`durable.result` does.
 
         Without a ``timeout`` a failed run raises no error: the call logs a warning, and waits until somebody answers ``again``.
         """
-        return await_result(id, timeout, hawser, waits_for_again=timeout is None)
+        return cast("R", await_result(id, timeout, hawser, waits_for_again=timeout is None))
 
     def _continue(self, own: Owned, on_begin: Callable[[Execution], object] = lambda _: None, *, retry: bool = False) -> Any:
         """Do the rest of a run that this process owns, and return the result."""
@@ -128,17 +185,35 @@ class WorkflowFunction:
         return Values().unpack("result", journal.about, strict=False)
 
 
+AnyWorkflow = WorkflowFunction[..., Any]
+
+
+class Marker(Protocol):
+    """The decorator that :func:`durable.workflow` returns if it gets only options."""
+
+    @overload
+    def __call__(self, function: Callable[Concatenate[AsyncRun, P], Coroutine[Any, Any, R]]) -> WorkflowFunction[P, R]: ...
+    @overload
+    def __call__(self, function: Callable[Concatenate[Run, P], R]) -> WorkflowFunction[P, R]: ...
+
+
 @overload
 def workflow(
-    function: Callable[..., Any], *, name: str | None = None, priority: int = 0, limit: int | None = None
-) -> WorkflowFunction: ...
+    function: Callable[Concatenate[AsyncRun, P], Coroutine[Any, Any, R]],
+    *,
+    name: str | None = None,
+    priority: int = 0,
+    limit: int | None = None,
+) -> WorkflowFunction[P, R]: ...
 @overload
 def workflow(
-    *, name: str | None = None, priority: int = 0, limit: int | None = None
-) -> Callable[[Callable[..., Any]], WorkflowFunction]: ...
+    function: Callable[Concatenate[Run, P], R], *, name: str | None = None, priority: int = 0, limit: int | None = None
+) -> WorkflowFunction[P, R]: ...
+@overload
+def workflow(*, name: str | None = None, priority: int = 0, limit: int | None = None) -> Marker: ...
 def workflow(
     function: Callable[..., Any] | None = None, *, name: str | None = None, priority: int = 0, limit: int | None = None
-) -> WorkflowFunction | Callable[[Callable[..., Any]], WorkflowFunction]:
+) -> WorkflowFunction[..., Any] | Marker:
     """Mark a function of a module as one that is run durably.
 
     Its first argument is a :class:`durable.Run`, or a :class:`durable.AsyncRun` if it is a

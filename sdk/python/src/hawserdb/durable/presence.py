@@ -1,0 +1,50 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Tells the cluster which workflows a worker knows. The nodes report runs of other workflows."""
+
+from __future__ import annotations
+
+import contextlib
+import string
+import urllib.parse
+from collections.abc import Iterable
+
+from ..client import Hawser
+from ..errors import Busy
+from ..hold import Hold
+from .journal import PREFIX
+
+TTL = 10.0
+CAPACITY = 1000  # the most holders of a lock; further workers need not hold it
+LENGTH = 400  # characters of a workflow's name in the name of its lock
+
+
+def lock_of(workflow: str) -> str:
+    """Return the name of the lock that the workers of a workflow share. The nodes compute the same name."""
+    return f"{PREFIX}workflows/{urllib.parse.quote(workflow, safe=string.punctuation.replace('/', ''))[:LENGTH]}"
+
+
+class Presence:
+    """Holds one lock for each workflow."""
+
+    def __init__(self, hawser: Hawser, workflows: Iterable[str]) -> None:
+        self._hawser, self._names = hawser, {lock_of(workflow) for workflow in workflows}
+        self._holds: dict[str, Hold] = {}
+
+    def renew(self) -> None:
+        """Take the locks that this worker does not hold, or has lost."""
+        for name in self._names:
+            if (hold := self._holds.get(name)) and hold.left > 0:
+                continue
+            if hold:
+                self._holds.pop(name).release()
+            hold = Hold(self._hawser, "locks", name, TTL, {"capacity": CAPACITY})
+            with contextlib.suppress(Busy):
+                hold._acquire(0)
+                self._holds[name] = hold
+
+    def close(self) -> None:
+        """Give the locks back."""
+        for hold in self._holds.values():
+            hold.release()

@@ -1,0 +1,52 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""A program for the type checker. Each mistake has a comment, and the checker fails if it needs none."""
+
+from __future__ import annotations
+
+import datetime
+
+from typing_extensions import assert_type
+
+from hawserdb import Hawser, durable
+
+
+def pay(number: int, currency: str = "EUR") -> str:
+    return f"{number} {currency}"
+
+
+async def ship(number: int) -> float:
+    return number
+
+
+@durable.workflow
+def order(run: durable.Run, number: int, note: str = "", *, gift: bool = False) -> str:
+    run.step("wrong", pay, note)  # type: ignore[arg-type]
+    return assert_type(run.step("pay", pay, number, retries=3), str)
+
+
+@durable.workflow(name="parcel", limit=2)
+async def parcel(run: durable.AsyncRun, number: int) -> float:
+    assert_type(await run.step("pay", pay, number), str)
+    await run.step("wrong", ship, "17")  # type: ignore[arg-type]
+    return assert_type(await run.step("ship", ship, number), float)
+
+
+@durable.workflow
+def report(run: durable.Run, day: datetime.datetime) -> None:
+    pass
+
+
+order.start("a", 17)
+order.start("a", number=17, gift=True)
+order.start("a", 17, hawser=Hawser())
+order.start("a", "17")  # type: ignore[call-overload]
+order.start("a")  # type: ignore[call-overload]
+order.start("a", 17, present=True)  # type: ignore[call-overload]
+parcel.run("a", 17, 18)  # type: ignore[call-overload]
+assert_type(order.run("a", 17, "fragile"), str)
+assert_type(order.run("a", 17, skip_time=True), str)
+assert_type(parcel.result("a", timeout=1), float)
+report.every("nightly", datetime.timedelta(days=1))
+order.every("nightly", datetime.timedelta(days=1))  # type: ignore[misc]
