@@ -74,7 +74,7 @@ var ailments = []condition.Kind{
 	{
 		Name: "worker-missing", Help: "A durable run has been due for 30 s, and no worker knows its workflow.",
 		Follows: "All runs of the workflow wait. Its workers have ended, or the workflow has another name in them.",
-		Do:      "python -m hawserdb.durable work MODULE   # the module of the workflow\nhawser lock list runs/workflows   # the workflows that workers know",
+		Do:      "python -m hawserdb.durable work MODULE   # the module of the workflow\nhawser lock list   # workers hold runs/workflows/NAME for each workflow that they know",
 		More:    "durable.md#names-of-workflows",
 	},
 }
