@@ -317,8 +317,13 @@ func (h *hold) Release(ctx context.Context) error {
 // concurrent use. Make one with [Client.Lock].
 type Lock struct{ *hold }
 
+// silentWait is how long a wait for a lock without a deadline logs nothing.
+const silentWait = 5 * time.Second
+
 // Lock waits until the lock of that name is this process's, or ctx ends. Its
 // name follows the rules of those of agents and has nothing to do with them.
+// A caller that holds the lock already waits for itself. If ctx has no deadline,
+// [Config.Logger] names the lock after 5 s.
 //
 // A lock alone protects nothing that does not check its fence: a process that
 // stood still for longer than the TTL goes on where it was, and does not know
@@ -327,6 +332,11 @@ func (c *Client) Lock(ctx context.Context, name string, opts ...HoldOption) (*Lo
 	id, err := hawser.NewAgentID(c.cfg.Namespace, name)
 	if err != nil {
 		return nil, err
+	}
+	if _, ends := ctx.Deadline(); !ends {
+		defer time.AfterFunc(silentWait, func() {
+			c.cfg.Logger.InfoContext(ctx, `waiting for a lock without a deadline; "hawser lock list" names its holders`, "lock", id.String())
+		}).Stop()
 	}
 	h, err := c.acquire(ctx, hawser.Resource{Kind: hawser.ResourceLock, Name: id}, holdOptionsOf(opts))
 	if err != nil {
