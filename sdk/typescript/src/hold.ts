@@ -54,6 +54,7 @@ export const longPoll = 20_000;
 const mostRenewed = 4096; // leases in one request
 const mostReports = 1024;
 const queued = 60_000; // ms that a blocked process keeps its place in a queue: it must not hang with what it is granted
+const silent = 5000; // ms after which a wait without a timeout looks whether it waits for this process
 const mostLate = 3; // grants that come too late, after which a wait whose time is over ends
 
 /** What this process owns: an agent or a lock. */
@@ -179,9 +180,10 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
   const began = now();
   let held = new Hold(name, options.ttl ?? 3000);
   try {
+    let quiet = Number.isFinite(options.timeout) ? Number.POSITIVE_INFINITY : silent;
     for (let late = 0; ; ) {
       const rest = (options.timeout ?? Number.POSITIVE_INFINITY) - since(began);
-      const wait = Math.round(Math.min(Math.max(rest, 0), longPoll));
+      const wait = Math.round(Math.min(Math.max(rest, 0), longPoll, quiet));
       if (held.left <= 0) {
         await release(db, held);
         held = await open(db, name, held.ttl);
@@ -211,10 +213,21 @@ async function acquire(db: Hawser, path: string, name: string, options: HoldOpti
         continue;
       }
       if (rest <= 0) throw new HawserError({ code: "busy", retry: "never", detail: `${name} is owned by somebody else` });
+      if (quiet === silent) await warnOfItself(db, path, name, options.signal);
+      quiet = Number.POSITIVE_INFINITY;
     }
   } catch (error) {
     await release(db, held);
     throw error;
+  }
+}
+
+/** Warns if this process holds what it waits for. */
+async function warnOfItself(db: Hawser, path: string, name: string, signal: AbortSignal | undefined): Promise<void> {
+  const answer = await db.call("GET", path, { signal }).catch(() => undefined); // the wait goes on without the warning
+  const { holders } = (answer?.json() ?? { holders: [] }) as { holders: { instance: string }[] };
+  if (holders.some((holder) => holder.instance === db.instance)) {
+    console.warn(`hawserdb: waiting for ${name}, which this process holds itself; within its own callback the wait never ends`);
   }
 }
 

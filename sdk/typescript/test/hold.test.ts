@@ -16,6 +16,13 @@ before(async () => {
 });
 after(() => hawser.stop());
 
+test("a lock taken within itself says so", async (t) => {
+  const stop = new AbortController();
+  t.mock.method(console, "warn", (text: string) => stop.abort(new Error(text)));
+  const inner = () => hawser.lock("nested", async () => {}, { signal: stop.signal });
+  await assert.rejects(hawser.lock("nested", inner), /nested, which this process holds itself/);
+});
+
 test("several may hold a lock", async () => {
   const options = { capacity: 2, timeout: 0 };
   await hawser.lock(
