@@ -38,8 +38,8 @@ func ordered(t *testing.T, flags string) *orders {
 const tour = "cut-leader@1s+3s,lost-answers@5s+2s,kill-leader@8s+1s,one-way-one@11s+2s,power-all@14s+1s,clock-leader@19s+2s," +
 	"pause-leader@22s+3s,pause-client@26s+2s,kill-client@29s+1s"
 
-// Claim: the cluster keeps its guarantees on the tour, a seed has one history and another order has another, pauses stop
-// their victims, and the simulator sees a loss when there is one.
+// Claim: the cluster keeps its guarantees on the tour, a seed has one history wherever the program is, another order has
+// another, pauses stop their victims, and the simulator sees a loss when there is one.
 func TestWorlds(t *testing.T) {
 	long.Test(t)
 	r := &runner{dir: t.TempDir(), keeps: true}
@@ -59,6 +59,10 @@ func TestWorlds(t *testing.T) {
 	t.Run("one seed, one history", func(t *testing.T) {
 		flags := fmt.Sprintf("-seed %d -duration 30s -drift 9 -faults %s", testseed.Of(t), tour)
 		first := written(t, flags, "history.jsonl")
+		r.dir = filepath.Join(r.dir, "a directory with a longer name")
+		if err := r.build(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 		if written(t, flags, "history.jsonl") != first {
 			t.Errorf("two runs of %s have two histories", flags)
 		}

@@ -52,6 +52,10 @@ var changes = []struct{ file, from, to string }{
 	{"mem.go", "sysMapOS(v, n, vmaName)", "sysMapOS(v, n, vmaName); sysHugePage(v, n)"},
 }
 
+// pathBytes is the length of a program's path. The path's length moves the addresses in the program's memory,
+// and so the order of maps.
+const pathBytes = 200
+
 // Link builds a main package with the changed runtime and with more flags of the go command. It writes
 // the program and other files into dir. In the program testing.Testing is true.
 func Link(ctx context.Context, dir, main string, flags ...string) (program string, err error) {
@@ -72,6 +76,7 @@ func Link(ctx context.Context, dir, main string, flags ...string) (program strin
 	}
 	_, archive, _ := strings.Cut(packages, "packagefile "+main+"=") // the last line
 	list, program := filepath.Join(dir, "importcfg"), filepath.Join(dir, "program")
+	program += strings.Repeat("_", max(0, pathBytes-len(program)))
 	if err := os.WriteFile(list, []byte(packages+"\npackagefile runtime="+changed+"\n"), 0o600); err != nil {
 		return "", err
 	}
