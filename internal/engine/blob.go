@@ -53,6 +53,7 @@ func openPebble(d *DB, opts *pebble.Options) error {
 		return err
 	}
 	d.db = db
+	d.isOpen.Store(true)
 	if needed := int(db.Metrics().BlobFiles.LiveCount); there < needed {
 		// Like every failed engine it stays open: Close would wait for a rewrite that has ended its goroutine.
 		return d.fail(&halt.Error{Reason: halt.Damaged, Where: d.dir, Err: fmt.Errorf("%d of %d blob files are missing", needed-there, needed)})

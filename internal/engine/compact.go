@@ -22,6 +22,13 @@ type Range struct{ From, To []byte }
 // flushed before. It returns the error of ctx when that ends first; what is
 // under way then ends by itself, before the store is closed at the latest.
 func (d *DB) Compact(ctx context.Context, r Range) error {
+	d.compacting.Add(1)
+	defer d.compacting.Add(-1)
+	return d.compact(ctx, r)
+}
+
+// compact is Compact for a caller that lets merges rest meanwhile.
+func (d *DB) compact(ctx context.Context, r Range) error {
 	var ended error
 	err := d.do("compact", func() error {
 		err := pebbleDB(d).Compact(ctx, r.From, r.To, false)

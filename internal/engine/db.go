@@ -32,6 +32,10 @@ type DB struct {
 	sinceFlush atomic.Int64
 	// separates is set by [DB.SeparateLongValues].
 	separates atomic.Bool
+	// isOpen is set once db may be used.
+	isOpen atomic.Bool
+	// compacting counts the calls of [DB.Compact] that are under way.
+	compacting atomic.Int64
 	// rewriting is the blob file that is being rewritten, nil for none.
 	rewriting atomic.Pointer[string]
 	// slow is when the disk was called slow last, nil for never.

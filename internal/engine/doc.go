@@ -18,6 +18,11 @@
 // refer to them. Merges leave the values where they are. Snapshots, checkpoints, encryption and
 // compaction treat blob files like tables.
 //
+// # Merges
+//
+// While the node commits short entries, a merge rests after each 128 KiB that it writes. It does not
+// rest once merges are behind, or during [DB.Compact].
+//
 // # Failure
 //
 // After the first error of a write, flush, compaction or manifest the engine

@@ -44,7 +44,7 @@ func (g *guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fil
 	case err != nil:
 		return nil, err
 	case strings.HasSuffix(name, ".sst"):
-		return &tableFile{File: f}, nil
+		return &tableFile{File: f, merge: g.d.mergeOf(category)}, nil
 	case strings.HasSuffix(name, blobSuffix):
 		return &restingFile{File: f, d: g.d, name: name}, nil
 	}

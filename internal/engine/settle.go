@@ -37,7 +37,7 @@ func (d *DB) Settle(ctx context.Context) error {
 		if slices.ContainsFunc(all, overlaps) {
 			continue
 		}
-		if err := d.Compact(ctx, Range{From: t.Smallest.UserKey, To: append(slices.Clone(t.Largest.UserKey), 0)}); err != nil {
+		if err := d.compact(ctx, Range{From: t.Smallest.UserKey, To: append(slices.Clone(t.Largest.UserKey), 0)}); err != nil {
 			return err
 		}
 	}
