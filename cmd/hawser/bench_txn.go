@@ -74,7 +74,7 @@ func voteYes(ctx context.Context, claim *client.Claim, seed, size int) error {
 		return state, nil
 	}})
 	if ctx.Err() != nil {
-		return nil
+		return nil //nolint:nilerr // the benchmark has ended
 	}
 	return errors.Join(errors.New("an agent does not take part any more"), err)
 }
