@@ -167,7 +167,7 @@ func (n *Node) part(name string) *slog.Logger { return n.log.With("component", n
 
 // open opens the parts in order. Close closes the parts that
 // were open before an error: ctx bounds the opening alone.
-func (n *Node) open(ctx context.Context) error { //nolint:contextcheck // what it starts lives until Close
+func (n *Node) open(ctx context.Context) error {
 	if err := n.openDirectory(); err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (n *Node) open(ctx context.Context) error { //nolint:contextcheck // what i
 	if err := n.openMachine(); err != nil {
 		return errors.Join(err, ports.close())
 	}
-	if err := n.openPort(ports); err != nil { //nolint:contextcheck // as above
+	if err := n.openPort(ports); err != nil { //nolint:contextcheck // what it starts lives until Close
 		return errors.Join(err, ports.close())
 	}
 	if err := n.serve(ports); err != nil { //nolint:contextcheck // as above

@@ -26,6 +26,8 @@ func (g *Group) Context() context.Context {
 
 // Go runs f in a goroutine. f must return soon after its context ends. Call Go before Close, or
 // from a goroutine of the group.
+//
+//nolint:contextcheck,nolintlint // f lives as long as the group, whatever context its caller has
 func (g *Group) Go(f func(ctx context.Context)) {
 	g.running.Go(func() { f(g.Context()) })
 }
