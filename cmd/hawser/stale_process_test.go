@@ -207,6 +207,7 @@ func (f *fleet) followManual(t *testing.T, i int) {
 	}
 	_, section, _ := strings.Cut(string(manual), "\n## Losing a majority\n")
 	section, _, _ = strings.Cut(section, "\n## ")
+	_, section, _ = strings.Cut(section, "\n1. ") // before the steps stands what the doctor prints
 	if err := f.KillAll(); err != nil {
 		t.Fatal(err)
 	}
