@@ -26,7 +26,7 @@ var ailments = []condition.Kind{
 	{
 		Name: "majority-lost", Critical: true, Help: "No node serves, and too few voters answer to elect a leader.",
 		Follows: "Agents cannot save until a majority of the voters runs again.",
-		Do:      "systemctl restart hawser   # on each machine whose node does not answer\n" +
+		Do: "systemctl restart hawser   # on each machine whose node does not answer\n" +
 			"hawser cluster recover DIR   # only if their disks are lost: stop a node that is left, and name its data directory",
 		More: "troubleshooting.md#losing-a-majority",
 	},
