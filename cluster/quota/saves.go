@@ -49,7 +49,7 @@ func giveBackSaves(meters []*meter, req any) {
 
 // countSaves counts n saves for each agent of a request, or for none of them. An agent may use the saves
 // of one second at once. Votes are free, because a late vote holds up other agents.
-func (m *meter) countSaves(req any, n time.Duration) error {
+func (m *meter) countSaves(req any, n int) error {
 	if m.limits.Saves == 0 {
 		return nil
 	}
@@ -69,7 +69,7 @@ func (m *meter) countSaves(req any, n time.Duration) error {
 		}
 	}
 	for _, id := range agents {
-		m.rested[id] = now.Add(max(m.rested[id].Sub(now), 0) + n*cost)
+		m.rested[id] = now.Add(max(m.rested[id].Sub(now), 0) + time.Duration(n)*cost)
 	}
 	if len(m.rested) > m.sweepAt {
 		maps.DeleteFunc(m.rested, func(_ hawser.AgentID, at time.Time) bool { return !at.After(now) })
