@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -50,14 +51,14 @@ Examples:
 				if err != nil { // the agent is back all the same, and a long history may never be listed in time
 					say(p.stderr, "hawser: not all versions were searched for earlier deletes: %s\n", escape(err.Error()))
 				}
-				text := fmt.Sprintf("%s is there, the newest version is %d\n", escape(v.Agent.String()), v.Number)
+				lines := []string{fmt.Sprintf("%s is there, the newest version is %d\n", escape(v.Agent.String()), v.Number)}
 				for _, number := range before {
-					text += continueFrom(c, v.Agent.Name, number)
+					lines = append(lines, continueFrom(c, v.Agent.Name, number))
 				}
 				return p.result(c, struct {
 					versionView
 					BeforeDeletes []uint64 `json:"before_deletes"`
-				}{viewVersion(v), before}, "%s", text)
+				}{viewVersion(v), before}, "%s", strings.Join(lines, ""))
 			})
 		},
 	}
