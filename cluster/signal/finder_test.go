@@ -41,13 +41,14 @@ type leader struct {
 	events []string
 }
 
-func newLeader(t testing.TB, level uint32) *leader {
+func newLeader(tb testing.TB, level uint32) *leader {
+	tb.Helper()
 	m, err := fsm.Open("state", fsm.Options{FS: vfs.NewMem()})
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
-	t.Cleanup(func() { _ = m.Close() })
-	l := &leader{t: t, m: m, now: time.Unix(1_800_000_000, 0), heads: map[string]uint64{}, fences: map[string]uint64{}}
+	tb.Cleanup(func() { _ = m.Close() })
+	l := &leader{t: tb, m: m, now: time.Unix(1_800_000_000, 0), heads: map[string]uint64{}, fences: map[string]uint64{}}
 	l.finder.Tokens = func() []condition.Token { return l.tokens }
 	l.apply(&fsm.LeaderStart{Term: 1, Node: "n1", ClusterID: [16]byte{1}, Generation: 1}, &fsm.RaiseLevel{Level: level})
 	l.elect()
