@@ -79,6 +79,9 @@ http-addr: 127.0.0.1:7480
 # Open Go's profiler at this port of 127.0.0.1.
 #pprof: 6060
 
+# File with a URL, such as a webhook of Slack, to which the leader posts questions and other signals.
+#webhook-file: /etc/hawser/webhook
+
 # Send what calls did here, if their callers trace them, to this OpenTelemetry collector.
 #trace-to: http://127.0.0.1:4318
 

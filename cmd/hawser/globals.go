@@ -76,13 +76,7 @@ var (
 		flagEndpoints: true, flagCluster: true, flagNamespace: true, flagTimeout: true, flagOutput: true, flagTLSCA: true,
 		flagCert: true, flagKey: true, flagTokenFile: true, flagContext: true,
 	}
-	inServerEnvironment = map[string]bool{
-		flagDataDir: true, flagName: true, flagClientAddr: true, flagPeerAddr: true, flagGossipAddr: true,
-		flagHTTPAddr: true, flagHTTPHost: true, flagHTTPOrigin: true, flagAdvertiseHost: true, flagSecretFile: true, flagBootstrapExpect: true, flagAwaitArchive: true, flagJoin: true,
-		flagLogStore: true, flagLogLevel: true, flagLogFormat: true, flagMinFreeDisk: true, flagHoldUpgrade: true, flagTLSCert: true,
-		flagTLSKey: true, flagTLSClientCA: true, flagTLSClientNeeded: true, flagInsecure: true, flagAdminTokenFile: true, flagOpenProbes: true, flagVoters: true, flagConfig: true, flagPprof: true, flagTraceTo: true,
-		flagEncryptionKeyFile: true, flagEncryptionKeyCommand: true, flagBackupTo: true, flagBackupEvery: true, flagBackupKeep: true,
-	}
+	inServerEnvironment = serverSettings()
 	// inArchiveEnvironment are the flags of commands that read or write archives.
 	inArchiveEnvironment = map[string]bool{flagEncryptionKeyFile: true, flagEncryptionKeyCommand: true, flagBackupTo: true}
 )

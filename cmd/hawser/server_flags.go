@@ -16,7 +16,8 @@ import (
 )
 
 // Names of the flags of a server. Each fills the field of cluster.Config of
-// about the same name, in serverConfig.
+// about the same name, in serverConfig. A new flag is also a variable and a line of
+// the file of --config, so docs/hawser.yaml must describe it.
 const (
 	flagDataDir         = "data-dir"
 	flagName            = "name"

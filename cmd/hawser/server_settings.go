@@ -15,6 +15,18 @@ import (
 	"github.com/hawserdb/hawser/internal/setting"
 )
 
+// serverSettings returns the flags of the server that the environment and the file of --config can
+// set too: all except those that change what the command does.
+func serverSettings() map[string]bool {
+	settings := map[string]bool{}
+	for _, f := range serverFlags() {
+		if name := f.Names()[0]; name != flagCheck && name != flagStopWithStdin {
+			settings[name] = true
+		}
+	}
+	return settings
+}
+
 // readSettings sets the flags of the server that the command line does not have: from the
 // environment, then from the file of --config. It returns all that is wrong with them.
 func (p *program) readSettings(c *cli.Context) []error {
