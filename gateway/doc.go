@@ -10,7 +10,7 @@
 //
 // # Adding a route
 //
-// A route has three parts: a line in the table of [Server] (routes.go), a struct that declares the
+// A route has three parts: a line in the table of routes.go, a struct that declares the
 // parameters, and a method that receives the decoded struct and returns the response. openapi.json
 // is generated from the struct's tags, and a test checks that the file is current. A struct that embeds
 // space or named comes with a client for the caller's namespace. A response that the command line gives

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/internal/view"
 )
 
-// description is the API for programs. TestOpenAPI writes it from the routes.
+// description is the API for programs. "make reference" writes it from the routes.
 //
 //go:embed openapi.json
 var description []byte

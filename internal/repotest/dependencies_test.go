@@ -46,15 +46,18 @@ var arrows = []struct {
 	{name: "internal/exchange", forbidden: append(ours("client", "cluster", "fsm", "gossip", "snapshot", "internal/engine"), "github.com/hashicorp", "github.com/cockroachdb")},
 	{name: "gossip", forbidden: append(ours("api", "client", "cluster", "fsm", "snapshot", "txn", "internal/engine", "internal/record", "internal/wire"), "github.com/hashicorp/raft", "github.com/cockroachdb", "google.golang.org/grpc")},
 	{name: "fsm", forbidden: append(ours("api", "client", "cluster", "gossip", "internal/wire", "internal/peerpb"), "github.com/hashicorp", "google.golang.org/grpc")},
-	{name: "fsm/commit", forbidden: ours("fsm/cut")},
-	{name: "fsm/history", forbidden: ours("fsm/commit", "fsm/cut")},
-	{name: "fsm/effect", forbidden: ours("fsm/commit", "fsm/cut", "fsm/history", "fsm/inbox")},
-	{name: "fsm/inbox", forbidden: ours("fsm/commit", "fsm/cut", "fsm/effect", "fsm/history")},
-	{name: "fsm/claim", forbidden: ours("fsm/commit", "fsm/cut", "fsm/effect", "fsm/history", "fsm/inbox", "snapshot")},
-	{name: "fsm/access", forbidden: ours("fsm/claim", "fsm/commit", "fsm/cut", "fsm/effect", "fsm/history", "fsm/inbox", "snapshot")},
-	{name: "fsm/quota", forbidden: ours("fsm/claim", "fsm/commit", "fsm/cut", "fsm/effect", "fsm/history", "fsm/inbox", "snapshot")},
-	{name: "fsm/trail", forbidden: ours("fsm/claim", "fsm/commit", "fsm/cut", "fsm/effect", "fsm/history", "fsm/inbox", "snapshot")},
-	{name: "fsm/table", forbidden: ours("fsm/trail", "fsm/claim", "fsm/commit", "fsm/cut", "fsm/effect", "fsm/history", "fsm/inbox", "snapshot")},
+	{name: "fsm/cut", forbidden: above("fsm/cut")},
+	{name: "fsm/commit", forbidden: above("fsm/commit")},
+	{name: "fsm/history", forbidden: above("fsm/history")},
+	{name: "fsm/signal", forbidden: above("fsm/signal")},
+	{name: "fsm/effect", forbidden: above("fsm/effect", "fsm/inbox")},
+	{name: "fsm/inbox", forbidden: above("fsm/inbox")},
+	{name: "fsm/claim", forbidden: above("fsm/claim", "snapshot")},
+	{name: "fsm/access", forbidden: above("fsm/access", "snapshot")},
+	{name: "fsm/metric", forbidden: above("fsm/metric", "snapshot")},
+	{name: "fsm/quota", forbidden: above("fsm/quota", "snapshot")},
+	{name: "fsm/trail", forbidden: above("fsm/trail", "snapshot")},
+	{name: "fsm/table", forbidden: above("fsm/table", "snapshot")},
 	{name: "client", forbidden: append(ours("cluster", "fsm", "gossip", "snapshot", "internal/engine", "internal/peerpb", "internal/halt"),
 		"github.com/hashicorp", "github.com/cockroachdb", "go.etcd.io", "github.com/urfave", "github.com/prometheus")},
 	{name: "gateway", forbidden: append(ours("cluster", "fsm", "gossip", "snapshot", "internal/engine", "internal/peerpb", "internal/halt", "cmd", "hawsertest"),
@@ -68,6 +71,17 @@ var arrows = []struct {
 	{name: "cluster/access", forbidden: ours("client", "gossip", "cluster/service", "cluster/peer", "cluster/consensus")},
 	{name: "cluster/catchup", forbidden: ours("client", "gossip", "cluster/service", "cluster/membership", "cluster/janitor", "cluster/scrub")},
 	{name: "jepsen", later: true, forbidden: ours("cluster", "fsm", "gossip", "internal/engine", "internal/peerpb")},
+}
+
+// machine lists the packages of the state machine from the top down, as ARCHITECTURE.md does.
+var machine = []string{
+	"fsm/archive", "fsm/cut", "fsm/commit", "fsm/history", "fsm/signal", "fsm/effect", "fsm/inbox",
+	"fsm/claim", "fsm/access", "fsm/metric", "fsm/quota", "fsm/trail", "fsm/table",
+}
+
+// above returns the packages of the state machine above the named one, and the further ones.
+func above(name string, further ...string) []string {
+	return ours(slices.Concat(machine[:slices.Index(machine, name)], further)...)
 }
 
 // servers are the libraries that only the server needs.
