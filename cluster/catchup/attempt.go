@@ -66,7 +66,11 @@ const (
 	sayEvery = 10 * time.Second
 )
 
-var errNoLeader = errors.New("no leader answers")
+var (
+	errNoLeader = errors.New("no leader answers")
+	// errOvertaken ends an attempt that has fetched a whole checkpoint, but too slowly.
+	errOvertaken = errors.New("more was written during the fetch than the log keeps; the node fetches what has changed")
+)
 
 // survey asks all members. It returns errNoLeader if none says that it leads.
 func (c *CatchUp) survey(ctx context.Context) (survey, error) {
@@ -132,7 +136,7 @@ func (c *CatchUp) attempt(ctx context.Context, failures int, needed func(survey)
 		return err
 	}
 	if !s.leader.reaches(m.Meta.Index) {
-		return fmt.Errorf("the log of %s begins at %d by now, after the checkpoint at %d", s.leading, s.leader.First, m.Meta.Index)
+		return fmt.Errorf("the log of %s begins at %d by now, after the checkpoint at %d: %w", s.leading, s.leader.First, m.Meta.Index, errOvertaken)
 	}
 	return c.adopt(ctx, dir, m.Meta)
 }

@@ -175,13 +175,13 @@ func (c *CatchUp) setBusy(busy bool) {
 }
 
 // catchUp fetches until the state is taken over, is no longer needed, or
-// attempts are used up. insisted: a leader said that its log does not reach,
-// which where the logs differ can be so although it begins early enough.
+// attempts are used up. insisted says that the leader has offered its state. The node then
+// fetches even if the leader's log begins early enough, because the two logs may differ.
 func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 	c.setBusy(true)
 	defer c.setBusy(false)
 	select {
-	case <-c.wake: // said before; while busy nothing is
+	case <-c.wake: // an offer from before; OnOffer sends none while busy
 		insisted = true
 	default:
 	}
@@ -205,7 +205,7 @@ func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 		}
 		failures++
 		if m := c.fetch.readManifest(); m != nil {
-			if have := c.fetch.present(m); have > best {
+			if have := c.fetch.present(m); have > best || errors.Is(err, errOvertaken) {
 				best, failures, backoff = have, 0, firstBackoff
 			}
 		}

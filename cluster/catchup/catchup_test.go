@@ -285,6 +285,36 @@ func TestCatchUp_FetchesAgainIfTheLogDoesNotReach(t *testing.T) {
 	})
 }
 
+// If the leader's log overtakes one fetch after another, the node stays with its source and keeps its
+// files. So each fetch is shorter than the one before, and no table comes twice.
+func TestCatchUp_KeepsItsFilesWhileTheLogOvertakes(t *testing.T) {
+	run(t, 1000, func(t *testing.T, n *net, dir string) {
+		const overtaken = attempts + 2
+		index := uint64(50)
+		n.manifest = func(*Manifest) {
+			if index == 50+overtaken {
+				return
+			}
+			time.Sleep(busyFor) // the source may now drop the checkpoint before this one
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			index++
+			n.states["a"], n.states["b"] = tables(index, 3, 1000, 1), tables(index, 3, 1000, 2)
+			n.logs["a"] = Log{First: index, Last: index, Applied: index}
+			n.logs["b"] = Log{First: index, Last: index, Applied: index, Leads: true}
+		}
+		c := behind(n, dir, 20)
+		c.Start()
+		defer c.Close()
+		time.Sleep(overtaken * busyFor)
+		within(t, "adoption", func() bool { return len(c.adopts()) == 1 })
+		want := n.states["a"].bytes() + overtaken*int64(len(n.states["a"]["CURRENT"]))
+		if _, bytes := c.Fetched(); bytes != want {
+			t.Errorf("%d bytes came, want %d", bytes, want)
+		}
+	})
+}
+
 // An error of the stores while a checkpoint is taken over stops the node.
 func TestCatchUp_Halts(t *testing.T) {
 	run(t, 1000, func(t *testing.T, n *net, dir string) {

@@ -43,6 +43,9 @@
 // next offer starts a new fetch. A founder of a cluster never fetches, because every log still begins
 // at the first entry.
 //
+// A fetch that the leader's log has overtaken counts as progress. The node stays with its source and
+// fetches only the files that have changed. That ends once such a fetch is short enough.
+//
 // # Trust
 //
 // The fetcher checks what a source sends. Names must be names of engine files, sizes must add up
