@@ -81,7 +81,7 @@ func (s *term) tick(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	sets, err := s.look(v, changed)
+	sets, err := s.look(ctx, v, changed)
 	if err = errors.Join(err, v.Close()); err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (s *term) tick(ctx context.Context) error {
 }
 
 // look returns the commands that bring the signals of the tokens and of all agents that are due up to date.
-func (s *term) look(v *fsm.View, changed []hawser.AgentID) (sets batches, err error) {
+func (s *term) look(ctx context.Context, v *fsm.View, changed []hawser.AgentID) (sets batches, err error) {
 	if v.State.Level < table.Level3 || v.State.Importing {
 		s.sweep = sweep{}
 		return nil, nil
@@ -112,6 +112,9 @@ func (s *term) look(v *fsm.View, changed []hawser.AgentID) (sets batches, err er
 	maps.DeleteFunc(s.missing, func(_ string, a *absence) bool { return now.Sub(a.last) > 2*signal.Poll })
 	seen := map[hawser.AgentID]bool{signal.Cluster: true}
 	for _, id := range slices.Concat(changed, s.due(now), swept) {
+		if err := ctx.Err(); err != nil { // thousands of full inboxes take seconds
+			return nil, err
+		}
 		if seen[id] {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -199,6 +200,17 @@ func TestFinder_Messages(t *testing.T) {
 	s.Consume = []uint64{1, 2}
 	l.apply(s)
 	l.after(signal.Poll, 1)
+}
+
+// Claim: a look ends with its term. The jobs of the next term, and a node that stops, wait for it.
+func TestFinder_LookEndsWithTheTerm(t *testing.T) {
+	l := newLeader(t, table.Level3)
+	l.save("thread", "hawser.asks=Go on?")
+	ctx, stepDown := context.WithCancel(t.Context())
+	stepDown()
+	if err := l.term.tick(ctx); !errors.Is(err, context.Canceled) || len(l.events) > 0 {
+		t.Errorf("error %v, events %q", err, l.events)
+	}
 }
 
 // Claim: a run hangs after ten minutes without a save, unless its steps have timeouts.
