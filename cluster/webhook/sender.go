@@ -66,8 +66,11 @@ func (s *Sender) send(ctx context.Context, t lead.Term) error {
 	for _, one := range signals {
 		set.Sent = append(set.Sent, one.Key)
 	}
-	_, err = t.Submit(ctx, set)
-	return err
+	for { // a cluster that refuses writes must not make the receiver get the signals again
+		if _, err := t.Submit(ctx, set); err == nil || !sleep.For(ctx, firstPause) {
+			return err
+		}
+	}
 }
 
 func unsent(t lead.Term) (generation uint64, signals []signal.Signal, err error) {
