@@ -165,14 +165,11 @@ func (t *transport) append(id raft.ServerID, target raft.ServerAddress, args *ra
 // InstallSnapshot implements raft.Transport. It offers the snapshot, by a request
 // without data. Only a released node ever asks for the data; see stream.go.
 //
-// Where the member fetches a checkpoint, or did at an index N before this snapshot's S,
-// raft is told, after a while or at once, that it has everything up to S. It
-// has not, and nothing rests on it: S is applied here, so it is committed
-// whoever has it, and the next entries, which follow S, are refused with the
-// index where its log ends. From there raft goes on, or comes back here if the
-// log does not reach. An error instead would make raft wait, for seconds after
-// the fetch is done. The answer does not change how much of the log is kept either:
-// it does not count as a match.
+// While the member fetches a checkpoint, and once it has adopted one, raft is told that the member
+// has everything up to the snapshot's index. An error would make raft wait for seconds after the
+// fetch. The answer may be false, and is still safe: the snapshot is applied here, so it is committed
+// without the member. The member refuses the next entries and says where its log ends. Raft continues
+// from there, or offers a snapshot again. The answer is no match, so the log is still kept for the member.
 func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if err := t.latch.Err(); err != nil {
 		return err

@@ -43,7 +43,7 @@ type Peers interface {
 	Compare(ctx context.Context, node string, own fsm.Mark) (digest uint64, known bool, err error)
 }
 
-// Config configures a [Checker]. All fields but Every are required.
+// Config configures a [Checker]. All fields are required.
 type Config struct {
 	// Self is the node's id.
 	Self string

@@ -26,8 +26,8 @@ type meter struct {
 
 	mu      sync.Mutex
 	streams uint64 // open now
-	// rested says when an agent has all saves of a second again. Past times are removed when the map
-	// has more than sweepAt entries, so the saves of one second bound it.
+	// rested has the time at which each agent may again use all saves of a second. Past times are removed
+	// when the map has more than sweepAt entries, so it holds about the agents that saved in the last second.
 	rested  map[hawser.AgentID]time.Time
 	sweepAt int
 }

@@ -14,8 +14,8 @@ const (
 	// maxUploads bounds the saves in parts that a node works on at a time, in a megabyte or two
 	// each, and 8 MiB more while it unpacks or for a delta. As many again may have slow senders.
 	maxUploads = 16
-	// A sender is slow once it has kept the node waiting for briskWait. It earns that time again,
-	// never more than at first, at briskRate bytes a second.
+	// A sender is slow once it has fallen briskWait behind a rate of briskRate bytes a second. Being ahead
+	// of that rate earns no credit.
 	briskWait = 2 * time.Second
 	briskRate = 1 << 20
 )
