@@ -148,6 +148,7 @@ func TestSettings_Example(t *testing.T) {
 	}
 	all := regexp.MustCompile(`(?m)^#([a-z])`).ReplaceAllString(string(text), "$1")
 	oneKey := regexp.MustCompile(`(?m)^encryption-key-command:.*$`).ReplaceAllString(all, "") // a file excludes it
+	oneKey = strings.Replace(oneKey, "/etc/hawser/webhook", "'"+configFile(t, "https://chat.example/hook\n")+"'", 1)
 	for _, text := range []string{string(text), oneKey} {
 		cfg, faults := settingsOf(t, nil, "--config", configFile(t, text))
 		if err := errors.Join(append(faults, cfg.Validate())...); err != nil {
