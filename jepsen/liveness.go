@@ -64,7 +64,7 @@ func (l lived) verdict() string {
 // clients go on saving, and whether what they were told makes sense. Faults by name are
 // those of the plan, none of them all.
 func liveness(ctx context.Context, plan Plan, hold time.Duration) (code int, err error) {
-	faults, err := lasting(plan.Faults)
+	faults, err := lasting(plan.Faults) //nolint:contextcheck // a fault lasts until its Heal, which also runs after ctx has ended
 	if err != nil {
 		return codeFailed, err
 	}
