@@ -212,6 +212,7 @@ func (s *limitedStream) RecvMsg(m any) error {
 	}
 	closed, err := open(taken.meters)
 	if err != nil {
+		taken.Undo()
 		return err
 	}
 	s.close = closed

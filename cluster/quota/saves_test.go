@@ -4,14 +4,18 @@
 package quota
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/quota"
 )
 
@@ -46,6 +50,42 @@ func TestMeter_LimitsTheSavesOfEachAgent(t *testing.T) {
 		}
 		if taken < 100 || taken > 110 || len(m.rested) > leastSwept {
 			t.Errorf("%d saves in 10 s, and %d agents in memory", taken, len(m.rested))
+		}
+	})
+}
+
+// sameLimits is a machine whose limits never change.
+type sameLimits struct{ Machine }
+
+func (sameLimits) Info() fsm.Info { return fsm.Info{Limits: 1} }
+
+// filledStream leaves each message as its receiver has filled it.
+type filledStream struct{ grpc.ServerStream }
+
+func (filledStream) Context() context.Context { return context.Background() }
+func (filledStream) RecvMsg(any) error        { return nil }
+
+// Claim: a large save that the limit of streams refuses uses up no save and no request.
+func TestKeeper_RefusedStreamCountsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMeter(quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 1, Requests: 1, Streams: 1}})
+		k := New(sameLimits{})
+		k.stamp, k.meters = 1, map[subject]*meter{{namespace: "n"}: m}
+		save := func() error {
+			return k.Stream(filledStream{}, hawserv1.State_SaveParts_FullMethodName, func(s grpc.ServerStream) error {
+				return s.RecvMsg(&hawserv1.SavePartsRequest{Message: &hawserv1.SavePartsRequest_Save{Save: saveOf("a")}})
+			})
+		}
+		closed, err := open([]*meter{m})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := save(); !errors.Is(err, hawser.ErrOverloaded) {
+			t.Errorf("beside another stream: %v", err)
+		}
+		closed()
+		if err := save(); err != nil {
+			t.Errorf("after the other stream: %v", err)
 		}
 	})
 }
