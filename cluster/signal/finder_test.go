@@ -39,6 +39,7 @@ type leader struct {
 	term   *term
 	heads  map[string]uint64
 	fences map[string]uint64
+	// events has the agent and the name of each signal event, with the text of the stored signal.
 	events []string
 }
 
@@ -77,11 +78,37 @@ func (l *leader) apply(commands ...fsm.Command) (last fsm.Result) {
 		last = applied[0].Results[0]
 		for _, e := range last.Events {
 			if e.Kind == hawser.EventSignal {
-				l.events = append(l.events, e.Name.Name+" "+e.Reason)
+				name, _, _ := strings.Cut(e.Reason, ": ")
+				l.events = append(l.events, e.Name.Name+" "+name+": "+l.textOf(e))
 			}
 		}
 	}
 	return last
+}
+
+func (l *leader) view(read func(*fsm.View) error) {
+	l.t.Helper()
+	v, err := l.m.View()
+	if err == nil {
+		err = errors.Join(read(v), v.Close())
+	}
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// textOf returns the text of the stored signal that an event tells of.
+func (l *leader) textOf(e hawser.Event) (text string) {
+	l.view(func(v *fsm.View) error {
+		open, err := signal.Of(v.Tx(), e.Name)
+		for _, s := range open {
+			if strings.HasPrefix(e.Reason, s.Kind.String()) && (e.Number == 0 || e.Number == s.Number) {
+				text = s.Text
+			}
+		}
+		return err
+	})
+	return text
 }
 
 func named(name string) hawser.AgentID {
@@ -200,6 +227,28 @@ func TestFinder_Messages(t *testing.T) {
 	s.Consume = []uint64{1, 2}
 	l.apply(s)
 	l.after(signal.Poll, 1)
+}
+
+// Claim: after a purge and one look, no event and no other record quotes what the agent was asked.
+func TestFinder_PurgeLeavesNoText(t *testing.T) {
+	l := newLeader(t, table.Level3)
+	l.after(time.Second, 0)
+	l.save("ann")
+	s := l.saving("asker")
+	s.Emit = []inbox.Emission{{Agent: named("ann"), Labels: map[string]string{hawser.LabelAnswerTo: "asker"}, Payload: []byte("Buy the secret?")}}
+	l.apply(s)
+	l.after(time.Second, 1, "ann agent-waits: asker asks: Buy the secret?")
+
+	l.apply(&history.Delete{Agent: named("ann"), Request: l.request("ann"), Purge: true}, &history.Reclaim{Agent: named("ann")})
+	l.after(time.Second, 0)
+	l.view(func(v *fsm.View) error {
+		return v.Tx().Scan([]byte{0}, []byte{0xff}, func(key, value []byte) (bool, error) {
+			if strings.Contains(string(value), "secret") {
+				t.Errorf("%q holds %q", key, value)
+			}
+			return true, nil
+		})
+	})
 }
 
 // Claim: a look ends with its term. The jobs of the next term, and a node that stops, wait for it.

@@ -98,13 +98,22 @@ func (c *Counts) begin(tx *table.Tx, s Signal) error {
 	if tx.State.Revision == 0 {
 		return nil // a revision would keep archives out of a cluster that was never used
 	}
-	event := hawser.Event{Kind: hawser.EventSignal, Name: s.Agent, Reason: s.Kind.String() + ": " + s.Text}
+	event := hawser.Event{Kind: hawser.EventSignal, Name: s.Agent, Reason: s.reason()}
 	if s.Kind != Quarantine && s.Kind != Token {
 		event.Number = s.Number
 	}
 	tx.Revise()
 	tx.Emit(event)
 	return nil
+}
+
+// reason is what the event of a signal says. It quotes no message, because events outlast a purge.
+func (s *Signal) reason() string {
+	text := s.Text
+	if s.Kind == Message {
+		text = "a message waits for an answer"
+	}
+	return s.Kind.String() + ": " + text
 }
 
 func (c *Counts) end(tx *table.Tx, k Key) error {
