@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
-// longestReserved is how long a save keeps room for parts that it has only announced: four times what the largest
+// longestReserved is how long a save keeps room for parts that it has only announced: twice what the largest
 // state takes at the slowest pace of a leader. A few slow senders would else keep others out for hours.
 const longestReserved = 2 * time.Minute
 

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// longestGap is the most time between two parts of a save that the node causes: 8 MiB/s.
-	longestGap = 15 * time.Millisecond
+	// longestGap is the most time between two parts of a save that the node causes: 4 MiB/s.
+	longestGap = 31 * time.Millisecond
 	// bufferedParts is twice what buffers hold between a client and the leader. The client sees no
 	// movement while the leader takes these.
 	bufferedParts = 200
