@@ -6,27 +6,27 @@ package capacity
 import "time"
 
 // Measured costs of a save. Processor times are of "hawser bench save --clients 64 --size 1024",
-// and beyond that size of "hawser bench large --clients 1".
+// and beyond that size of "hawser state save" with 100 MiB, until the nodes have verified the state.
 const (
-	leaderTime = 137 * time.Microsecond
-	otherTime  = 80 * time.Microsecond
+	leaderTime = 97 * time.Microsecond
+	otherTime  = 49 * time.Microsecond
 	// leaderMiB and otherMiB are for each MiB that is sent.
-	leaderMiB = 21 * time.Millisecond
-	otherMiB  = 14 * time.Millisecond
+	leaderMiB = 45 * time.Millisecond
+	otherMiB  = 26 * time.Millisecond
 	// overhead is how many bytes log and store add to what is sent (make costs), written how
 	// often each byte is written to a node's disk.
 	overhead = 300
-	written  = 3.3
+	written  = 2.5
 	// step is how many bytes a save of a real agent sends: 89 times less than its state has.
 	step = 2200
 )
 
-// What a save costs more on each node of a cluster with a million agents. With fewAgents it costs no
-// more than with a thousand. Nothing was measured in between, so all of it counts from there on.
+// What a save costs more on each node of a cluster with a million agents than with fewAgents (make
+// growth). Nothing was measured in between, so all of it counts from there on.
 const (
-	fewAgents = 100_000
+	fewAgents = 1_000
 	manyTime  = 75 * time.Microsecond
-	manyBytes = 520
+	manyBytes = 1100
 )
 
 const (

@@ -65,10 +65,10 @@ func TestOverhead(t *testing.T) {
 }
 
 // Claim: the model gives what was measured where nodes and clients share two cores: 4,700 to
-// 6,600 saves a second with 64 clients, which take 100 µs of a save themselves.
+// 6,600 saves a second with 64 clients, which take 130 µs of a save themselves.
 func TestProcessor_AsMeasured(t *testing.T) {
 	leader, other := save{bytes: 1024}.processor()
-	if saves := 2 / (leader + 2*other + 100e3).Seconds(); saves < 4700 || saves > 6600 {
+	if saves := 2 / (leader + 2*other + 130e3).Seconds(); saves < 4700 || saves > 6600 {
 		t.Errorf("%.0f saves a second", saves)
 	}
 }
