@@ -22,7 +22,7 @@ func costs() string {
 		[]string{"processor time, 1 KiB sent", fmt.Sprint(leaderTime), fmt.Sprint(otherTime)},
 		[]string{"for each further MiB", fmt.Sprint(leaderMiB), fmt.Sprint(otherMiB)},
 		[]string{"written to disk", fmt.Sprintf("%.1f x (bytes sent + %d)", written, overhead), "the same"},
-		[]string{"with more than " + number(fewAgents) + " agents, up to", fmt.Sprintf("%v and %s bytes more", manyTime, number(manyBytes)), "the same"})
+		[]string{"with more than " + number(fewAgents) + " agents, about", fmt.Sprintf("%v and %s bytes more", manyTime, number(manyBytes)), "the same"})
 }
 
 func sustained() string {
