@@ -90,10 +90,10 @@ neighbours: ## small saves of CLIENTS (1) alone and beside large saves, archives
 	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./cmd/hawser -args -neighbours.clients=$(or $(CLIENTS),1) \
 		-neighbours.duration=$(or $(DURATION),10s) -neighbours.rounds=$(or $(ROUNDS),3) -neighbours.large=104857600 -neighbours.old=40000
 
-# With VERSIONS=1 it takes four minutes and 6 GB of disk, with more of them much longer.
-growth: ## save and restore while agents grow tenfold, up to AGENTS (1000000) with VERSIONS (10) each; RESTORED=1 begins with all
+# It first fills a store of 7 GB, which takes about four minutes.
+growth: ## save and restore with a thousand agents and with AGENTS (1000000), with VERSIONS (10) each
 	$(GO) test -count=1 -v -timeout 90m -run '^TestGrowth$$' ./cmd/hawser -args -growth.agents=$(or $(AGENTS),1000000) \
-		-growth.versions=$(or $(VERSIONS),10) -growth.clients=$(or $(CLIENTS),64) -growth.duration=$(or $(DURATION),10s) $(if $(RESTORED),-growth.restored)
+		-growth.versions=$(or $(VERSIONS),10) -growth.clients=$(or $(CLIENTS),64) -growth.duration=$(or $(DURATION),30s)
 
 console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser
