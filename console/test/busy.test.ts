@@ -15,7 +15,8 @@ let browser: Browser;
 let hawser: Server;
 
 before(async () => {
-  [browser, hawser] = await Promise.all([openBrowser(), startServer()]);
+  browser = await openBrowser();
+  hawser = await startServer();
 });
 after(async () => {
   await browser?.close();

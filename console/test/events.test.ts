@@ -17,7 +17,8 @@ let hawser: Server;
 let nodes: string[];
 
 before(async () => {
-  [browser, hawser] = await Promise.all([openBrowser(), startServer({ nodes: 3 })]);
+  browser = await openBrowser();
+  hawser = await startServer({ nodes: 3 });
   nodes = hawser.url.split(",");
   await until(async () => (await (await call("GET", "cluster")).json()).feature_level >= 2);
 });

@@ -10,7 +10,8 @@ const agents = Number(process.env.AGENTS ?? 100_000);
 const versions = Number(process.env.VERSIONS ?? 20_000);
 const stateBytes = 50_000_000;
 
-const [browser, hawser] = await Promise.all([openBrowser(), startServer()]);
+const browser = await openBrowser();
+const hawser = await startServer();
 try {
   await fill(hawser);
   const { page, faults } = await openConsole(browser, hawser.url, "#/");

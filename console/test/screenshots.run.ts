@@ -28,7 +28,8 @@ function madeUpDay() {
 
 const folder = process.argv[2] ?? "../docs/console";
 await mkdir(folder, { recursive: true });
-const [browser, hawser] = await Promise.all([openBrowser(), startServer({ nodes: 3 })]);
+const browser = await openBrowser();
+const hawser = await startServer({ nodes: 3 });
 try {
   await makeCrew(hawser);
   await makeWaiting(hawser);
