@@ -99,8 +99,8 @@ func (p *program) changeMany(c *cli.Context, call caller, m many) (changed int, 
 		}
 		changed, err = p.runMany(call, m)
 	}
-	if errors.Is(err, hawser.ErrOutcomeUnknown) {
-		err = hint(err, "a repeat needs no --%s", flagRequestID) // in place of the advice for one agent
+	if unknown, ok := errors.AsType[*hawser.UnknownOutcomeError](err); ok { // it advises a request id, which --prefix does not take
+		err = &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: m.verb, Key: unknown.RequestID.Agent.String(), Err: unknown.Err}
 	}
 	if err != nil {
 		err = fmt.Errorf("stopped after %s; repeat the command to %s the rest: %w", plural(changed, "agent"), m.verb, err)

@@ -4,13 +4,19 @@
 package main
 
 import (
+	"context"
+	"flag"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/urfave/cli/v2"
+
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/long"
@@ -118,6 +124,38 @@ func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
 	o.types(codeOK, "yes", "agent delete --prefix crew --purge", "Nobody can bring them back", "purged 6 agents", "archives")
 	o.types(codeOK, "", "agent undelete --prefix crew", "undeleted 0 agents")
 	o.types(codeOK, "", "agent undelete --prefix crewman --yes", "undeleted 1 agent")
+}
+
+// Claim: an interrupted change of many agents says to repeat the command, and names no request id.
+func TestChangeMany_Interrupted(t *testing.T) {
+	var stderr strings.Builder
+	p := &program{stdout: io.Discard, stderr: &stderr}
+	flags := flag.NewFlagSet("", flag.ContinueOnError)
+	flags.Bool(flagYes, true, "")
+	id := hawser.RequestID{Kind: hawser.RequestDelete, Agent: hawser.AgentID{Namespace: "default", Name: "crew/a"}}
+	m := many{verb: "delete", members: []member{{Agent: "crew/a"}}, change: func(context.Context, member) error {
+		return &hawser.UnknownOutcomeError{RequestID: id, Err: context.Canceled}
+	}}
+	_, err := p.changeMany(cli.NewContext(nil, flags, nil), func(call func(context.Context) error) error { return call(t.Context()) }, m)
+	const want = `hawser: stopped after 0 agents; repeat the command to delete the rest: delete "default/crew/a": outcome unknown: context canceled` + "\n"
+	if code := p.report(err); code != codeUnknown || stderr.String() != want {
+		t.Errorf("code %d, %s", code, &stderr)
+	}
+}
+
+// Claim: the list of namespaces says once why sizes are missing, and only then.
+func TestNamespaceList_ExplainsMissingSizes(t *testing.T) {
+	counted, uncounted := client.NamespaceSize{CountedAt: time.Now()}, client.NamespaceSize{}
+	for notes, sizes := range [][]client.NamespaceSize{{counted}, {uncounted, uncounted, counted}} {
+		var stderr strings.Builder
+		listed := 0
+		for range (&program{stderr: &stderr}).explainSizes(found(nil, sizes...)) {
+			listed++
+		}
+		if listed != len(sizes) || strings.Count(stderr.String(), "older release") != notes {
+			t.Errorf("%d of %d namespaces, %q", listed, len(sizes), &stderr)
+		}
+	}
 }
 
 // Claim: a restore gives a prefix another name, can be repeated, and asks before it changes agents that exist.

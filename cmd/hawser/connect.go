@@ -158,6 +158,12 @@ func endpoints(c *cli.Context) []string { return setting.Addresses(c.String(flag
 // notInACluster is how a node says that it waits to found or join a cluster.
 const notInACluster = "does not belong to a cluster yet"
 
+// needsLevel is how a node says that a call has to wait for the end of an upgrade.
+const needsLevel = "this needs feature level"
+
+// unknownCall is how gRPC says that a node does not have a call.
+const unknownCall = "unknown method"
+
 // noLeader is how a node says that too few others are there for a majority.
 const noLeader = "has no leader at the moment"
 
@@ -176,6 +182,8 @@ func explain(err error, endpoints []string) error {
 		return hint(err, "--endpoints or HAWSER_ENDPOINTS names nodes of another cluster; take them out, or say with --cluster or HAWSER_CLUSTER which one is meant")
 	case errors.Is(err, hawser.ErrUnavailable) && (strings.Contains(err.Error(), notInACluster) || strings.Contains(err.Error(), awaitsArchive)):
 		return err // a node runs there and says what it waits for
+	case errors.Is(err, hawser.ErrUnavailable) && strings.Contains(err.Error(), needsLevel):
+		return hint(err, "\"hawser cluster members\" shows the version of each node")
 	case errors.Is(err, hawser.ErrUnavailable), errors.Is(err, hawser.ErrDeadline), errors.Is(err, context.DeadlineExceeded):
 		if strings.Contains(err.Error(), noLeader) {
 			return hint(err, "\"hawser cluster status\" says which nodes are missing; commands that only read work without them with --%s", flagStale)

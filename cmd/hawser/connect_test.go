@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/internal/setting"
 )
 
@@ -55,5 +57,13 @@ func TestExplain_LeavesOverloadAlone(t *testing.T) {
 	err := &hawser.Error{Code: hawser.CodeOverloaded, Op: "save", Err: context.DeadlineExceeded}
 	if advice := adviceFor(explain(err, nil)); strings.Contains(advice, "nodes run") {
 		t.Errorf("the advice is %q", advice)
+	}
+}
+
+// Claim: a call that has to wait for an upgrade gets advice about versions, not about missing nodes.
+func TestExplain_PointsAtAnUnfinishedUpgrade(t *testing.T) {
+	err := fsm.CheckLevel(&inbox.DropMessage{}, 2)
+	if advice := adviceFor(explain(err, nil)); !strings.Contains(advice, "version of each node") {
+		t.Errorf("%v: the advice is %q", err, advice)
 	}
 }

@@ -158,7 +158,7 @@ func (p *program) recall(output []byte, err error) error {
 		say(p.stderr, "hawser: nobody knows whether effect %s has run; it is skipped\n", escape(unknown.Effect.ID))
 		return nil
 	case isUnknown:
-		return hint(unknown, "find out by its key, %s, then record the outcome with \"hawser effect resolve\"", unknown.Effect.Key)
+		return unknown
 	}
 	return err
 }

@@ -147,5 +147,8 @@ func TestProcesses_EffectRunSaysRunning(t *testing.T) {
 	wantLine(said, "waiting for its end")
 	noError(t, errors.Join(first[0].Process.Kill(), first[1].Process.Kill()))
 	eventually(t, func() bool { return strings.Contains(second(codeConflict, "pay", "ask"), "effect resolve") })
+	if said := second(codeConflict, "pay", "ask"); strings.Count(said, "find out by its key") != 1 {
+		t.Errorf("want the advice once:\n%s", said)
+	}
 	wantLine(retried, "again")
 }

@@ -148,6 +148,9 @@ func adviceFor(err error) string {
 		return "only the agent's owner may write; to write without a claim, stop the agent's processes and run " +
 			hawser.Suggest("hawser agent unclaim", []string{fenced.Agent.Name}, "--namespace", fenced.Agent.Namespace).InText()
 	}
+	if errors.Is(err, hawser.ErrUnimplemented) && strings.Contains(err.Error(), unknownCall) {
+		return "a node runs a release that is too old for this command; upgrade it (\"hawser cluster members\" shows the versions)"
+	}
 	if u, ok := errors.AsType[usage](err); ok {
 		if u.command != "" {
 			return "run " + hawser.Suggest("hawser help", strings.Fields(u.command)).InText() + " for what it takes"

@@ -63,6 +63,7 @@ func TestExitCode_OtherErrors(t *testing.T) {
 		{own{&hawser.Error{Code: hawser.CodeUnavailable}}, 1, "unavailable"},
 		{own{&hawser.Error{Code: hawser.CodeInvalid}}, 2, "invalid"},
 		{own{&halt.Error{Reason: halt.Log}}, halt.Log.ExitCode(), "log"},
+		{&hawser.Error{Code: hawser.CodeUnimplemented, Msg: "unknown method DropMessage for service hawser.v1.Messages"}, 1, "\na node runs a release that is too old"},
 		{hint(errors.New("no"), "do %s", "this"), 1, "hawser: no\ndo this\n"},
 		{errors.New("from \x1b[31m elsewhere"), 1, `\x1b[31m`},
 	} {

@@ -25,8 +25,24 @@ Examples:
    hawser namespace list -o json`,
 		Flags: []cli.Flag{limitFlag()},
 		Action: listed(p, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[client.NamespaceSize, error] {
-			return conn.NamespaceSizes(ctx, beyond(limit))
+			return p.explainSizes(conn.NamespaceSizes(ctx, beyond(limit)))
 		}, viewNamespace, namespaceColumns),
+	}
+}
+
+// explainSizes passes on the sizes. If any are missing, it says why on stderr, once.
+func (p *program) explainSizes(sizes iter.Seq2[client.NamespaceSize, error]) iter.Seq2[client.NamespaceSize, error] {
+	return func(yield func(client.NamespaceSize, error) bool) {
+		told := false
+		for s, err := range sizes {
+			if err == nil && s.CountedAt.IsZero() && !told {
+				told = true
+				say(p.stderr, "hawser: sizes are missing: you may not read all of a namespace, or a node runs an older release\n")
+			}
+			if !yield(s, err) {
+				return
+			}
+		}
 	}
 }
 
