@@ -97,7 +97,7 @@ func TestSignals_SurviveTheLeader(t *testing.T) {
 				ask("a", "Ship it?")
 				continue
 			}
-			if e := batch.Events[0]; e.Name.Name != "a" || e.Reason != "agent-waits: Ship it?" {
+			if e := batch.Events[0]; e.Name.Name != "a" || e.Reason != "agent-waits: a question waits for an answer" {
 				t.Errorf("the event is %+v", e)
 			}
 			break

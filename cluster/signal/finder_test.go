@@ -229,15 +229,16 @@ func TestFinder_Messages(t *testing.T) {
 	l.after(signal.Poll, 1)
 }
 
-// Claim: after a purge and one look, no event and no other record quotes what the agent was asked.
+// Claim: after a purge and one look, no event and no other record quotes what the agent asked or was asked.
 func TestFinder_PurgeLeavesNoText(t *testing.T) {
 	l := newLeader(t, table.Level3)
 	l.after(time.Second, 0)
-	l.save("ann")
+	l.save("ann") // the question gets another number than the message
+	l.save("ann", "hawser.asks=Tell the secret?")
 	s := l.saving("asker")
 	s.Emit = []inbox.Emission{{Agent: named("ann"), Labels: map[string]string{hawser.LabelAnswerTo: "asker"}, Payload: []byte("Buy the secret?")}}
 	l.apply(s)
-	l.after(time.Second, 1, "ann agent-waits: asker asks: Buy the secret?")
+	l.after(time.Second, 2, "ann agent-waits: Tell the secret?", "ann agent-waits: asker asks: Buy the secret?")
 
 	l.apply(&history.Delete{Agent: named("ann"), Request: l.request("ann"), Purge: true}, &history.Reclaim{Agent: named("ann")})
 	l.after(time.Second, 0)

@@ -23,6 +23,8 @@ const (
 	mostBetween = 100
 	// So many messages of an inbox, with so many bytes, are searched for questions.
 	inboxMessages, inboxBytes = 1000, 1 << 20
+	// unquoted stands in the place of a question's text.
+	unquoted = "a question waits for an answer"
 )
 
 // Found is the result of a look at an agent.
@@ -125,7 +127,7 @@ func (f *finder) question(head *table.VersionRecord, _ *claim.Holder) error {
 	}
 	return f.lasting(Question, f.id, head, func(l Labels) string {
 		if text, asks := l.Question(f.id.Name); asks {
-			return cmp.Or(text, "a question waits for an answer")
+			return cmp.Or(text, unquoted)
 		}
 		return ""
 	})

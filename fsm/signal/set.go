@@ -107,10 +107,13 @@ func (c *Counts) begin(tx *table.Tx, s Signal) error {
 	return nil
 }
 
-// reason is what the event of a signal says. It quotes no message, because events outlast a purge.
+// reason is what the event of a signal says. It quotes no question and no message, because events outlast a purge.
 func (s *Signal) reason() string {
 	text := s.Text
-	if s.Kind == Message {
+	switch s.Kind { //nolint:exhaustive // the other kinds quote only names
+	case Question:
+		text = unquoted
+	case Message:
 		text = "a message waits for an answer"
 	}
 	return s.Kind.String() + ": " + text

@@ -134,7 +134,8 @@ def test_labels_name_the_running_step_and_the_question(db: Hawser) -> None:
             order._continue(own)
         event = next(events)
     assert seen == [["look again", None], ["look again", None], [None, "true"]]
-    assert (event.name, event.reason) == ("runs/a", "agent-waits: Ship it? " + "ü" * 144 + "...")
+    assert (event.name, event.reason) == ("runs/a", "agent-waits: a question waits for an answer")
+    assert db.agent("runs/a").show().version.labels["question"] == "Ship it? " + "ü" * 144 + "..."
     assert db.agent("runs/a").load()["steps"]["look\nagain"]["failures"] == 1
 
 
