@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import datetime
+import functools
 import logging
 import secrets
 import zoneinfo
@@ -111,6 +112,39 @@ def test_arguments_may_have_names(db: Hawser) -> None:
         order.start("a", 17, due=NOON + DAY)
     with pytest.raises(TypeError):
         order.start("b", 17, due=NOON, gift=True)
+
+
+def test_a_call_that_can_never_work_starts_no_run(db: Hawser) -> None:
+    @durable.workflow
+    def order(run: durable.Run, number: int) -> int:
+        return number
+
+    for args in [(), (17, 18)]:
+        with pytest.raises(TypeError, match="'order' cannot take the arguments of run 'a'"):
+            order.start("a", *args)
+    with pytest.raises(TypeError, match="the time of each period"):
+        durable.workflow(lambda run: None).every("n", DAY)
+    for call in (order.start, order.run, durable.status, durable.result, durable.cancel):
+        with pytest.raises(TypeError, match="the id of the run"):
+            call(17)
+        with pytest.raises(Invalid, match="no id of a run"):
+            call("")
+    assert order.run("a", 17) == 17
+
+
+def test_a_decorator_may_add_arguments(db: Hawser) -> None:
+    def order(run: durable.Run, number: int, shop: str) -> str:
+        return f"{shop} {number}"
+
+    assert durable.workflow(functools.wraps(order)(lambda *args: order(*args, "shop"))).run("a", 17) == "shop 17"
+
+
+def test_a_repeated_start_tries_no_save(db: Hawser, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The cluster would refuse the save, and keep the refusal in its history."""
+    job = durable.workflow(lambda run: 7)
+    assert job.run("a") == 7
+    monkeypatch.setattr("hawserdb.Agent.save", lambda *_, **__: pytest.fail("the start has tried a save"))
+    assert job.run("a") == 7
 
 
 def test_labels_name_the_running_step_and_the_question(db: Hawser) -> None:

@@ -28,6 +28,7 @@ from hawserdb.durable.__main__ import work
 from hawserdb.durable.backlog import Backlog
 from hawserdb.durable.journal import labels_of
 from hawserdb.durable.run import Stopped
+from hawserdb.durable.worker import Worker
 
 DAY = datetime.timedelta(1)
 
@@ -224,6 +225,15 @@ def test_a_worker_does_more_runs_than_its_backlog_holds(db: Any, monkeypatch: py
 def test_a_worker_needs_a_thread() -> None:
     with pytest.raises(SystemExit, match="--threads is 0"):
         work("orders", 0, 3)
+
+
+@pytest.mark.parametrize("ttl", [0, -1, 0.01, 3601, math.nan])
+def test_a_ttl_with_which_no_run_can_be_claimed_is_refused(db: Hawser, ttl: float) -> None:
+    job = durable.workflow(lambda run: None)
+    with pytest.raises(Invalid, match="ttl must be"):
+        Worker(db, {"job": job}, 1, ttl)
+    with pytest.raises(Invalid, match="ttl must be"), db.agent("a").claim(ttl=ttl, timeout=0):
+        pass
 
 
 def test_the_released_result_outlasts_a_failure(db: Any, caplog: pytest.LogCaptureFixture) -> None:

@@ -34,3 +34,19 @@ def test_errors_are_escaped(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
     with pytest.raises(SystemExit, match=r"name one of: \\x1b\[2J"):
         main()
+
+
+def test_ctrl_c_ends_a_wait_without_a_traceback(monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupt(*_: object, **__: object) -> None:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("hawserdb.durable.steer.result", interrupt)
+    monkeypatch.setattr(sys, "argv", ["durable", "result", "run"])
+    with pytest.raises((SystemExit, KeyboardInterrupt), match="130"):
+        main()
+
+
+def test_a_bad_answer_names_the_flag(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sys, "argv", ["durable", "answer", "run", "yes", "--json"])
+    with pytest.raises(SystemExit, match=r"not JSON .* without --json"):
+        main()

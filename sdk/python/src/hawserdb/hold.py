@@ -18,7 +18,7 @@ from ._lease import COVERED, DUE, ENDED, EVERY, MOST_RENEWED, OWN, SURE, Slot, r
 from ._lease import now as now
 from ._pulse import Pulse
 from ._renewer import renewer
-from .errors import Busy, HawserError, NotFound, OwnershipLost
+from .errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
 
 if TYPE_CHECKING:
     from ._http import Transport
@@ -27,10 +27,18 @@ if TYPE_CHECKING:
 log = logging.getLogger("hawserdb")
 
 TTL = 3.0
+LEAST_TTL, MOST_TTL = 0.5, 3600.0  # the limits of the nodes
 LONG_POLL = 20.0
 SILENT = 5.0  # seconds after which a wait without a timeout says what it waits for
 MOST_LATE = 3  # grants that come too late, after which a wait whose time is over ends
 QUEUED = 60.0  # seconds that a blocked process keeps its place in a queue: it must not hang with what it is granted
+
+
+def checked_ttl(ttl: float) -> float:
+    """Return a TTL, or raise Invalid. A node takes 0 for its default, but this process would never count as the owner."""
+    if not LEAST_TTL <= ttl <= MOST_TTL:
+        raise Invalid(f"ttl must be a number of seconds from {LEAST_TTL:g} to {MOST_TTL:g}, not {ttl!r}")
+    return ttl
 
 
 class Hold:
@@ -39,7 +47,7 @@ class Hold:
     def __init__(self, db: Hawser, kind: str, name: str, ttl: float, query: dict[str, Any]) -> None:
         self._db, self._path, self._query = db, f"{kind}/{name}", query
         self.name = name
-        self.ttl = ttl
+        self.ttl = checked_ttl(ttl)
         self._instance = ""  # the name under which it waits, if not that of the process
         self.lease = ""
         self.fence = ""

@@ -62,8 +62,12 @@ def main() -> None:
             steer.cancel(arguments.run, reason=arguments.reason)
         else:
             answer(arguments.run, json.loads(arguments.answer) if arguments.json else arguments.answer, question=arguments.question)
-    except (HawserError, TimeoutError, json.JSONDecodeError) as error:
+    except (HawserError, TimeoutError) as error:
         sys.exit(for_stream(sys.stderr, str(error)))
+    except json.JSONDecodeError as error:
+        sys.exit(f"the answer is not JSON ({error}); without --json it is a text")
+    except KeyboardInterrupt:
+        sys.exit(128 + signal.SIGINT)
 
 
 def work(module: str, threads: int, ttl: float) -> None:

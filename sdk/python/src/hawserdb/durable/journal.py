@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .._values import Values
-from ..agent import Owned
+from ..agent import Agent, Owned
 from ..client import Hawser, client_of
 from ..errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
 from ..hold import now
@@ -28,6 +28,15 @@ QUESTION, STEP, TIMED = "question", "step", "timed"  # labels by which the nodes
 LINE = 300  # bytes of such a label
 OPEN, SLEEPING, WAITING, DONE, CANCELLED = "open", "sleeping", "waiting", "done", "cancelled"
 OFFER = 3600.0  # seconds for which a process tries to record an outcome in a run that it has lost
+
+
+def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
+    """Return the agent that keeps a run."""
+    if not isinstance(id, str):
+        raise TypeError(f"the first argument is the id of the run, a text such as 'order-17', not {id!r}")
+    if not all(id.split("/")):
+        raise Invalid(f"{id!r} is no id of a run: it is empty, or has a slash at either end or two together")
+    return client_of(hawser).agent(PREFIX + id)
 
 
 def labels_of(workflow: str, status: str, wake: float = math.inf) -> dict[str, str]:
@@ -187,7 +196,7 @@ def hand_in(lost: Claim, key: str, attempt: str, record: dict[str, Any]) -> None
 
 def answer(id: str, value: Any, *, question: str = "", hawser: Hawser | None = None) -> None:  # noqa: A002
     """Answer what a run asks, so that a worker continues it. ``question`` names one of several, by its first words."""
-    agent = client_of(hawser).agent(PREFIX + id)
+    agent = agent_of(id, hawser)
     try:
         info = agent.show()
     except NotFound:

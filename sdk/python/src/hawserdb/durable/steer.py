@@ -24,7 +24,7 @@ from ..hold import SILENT, TTL, Hold, now
 from ..version import Version
 from .claim import log
 from .execution import DIED, FAILED
-from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, WAITING, WORKFLOW, Journal, has_outcome, wake_of
+from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, WAITING, WORKFLOW, Journal, agent_of, has_outcome, wake_of
 
 MOST_TIMER = 60.0  # seconds between two looks at the clock, which may be set
 ABOVE_OWNERS = 2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1
@@ -83,7 +83,7 @@ class RunStatus:
 
 def status(id: str, *, hawser: Hawser | None = None) -> RunStatus:  # noqa: A002
     """Return how a run stands."""
-    agent = client_of(hawser).agent(PREFIX + id)
+    agent = agent_of(id, hawser)
     return _status(agent, *_newest(agent))
 
 
@@ -110,7 +110,7 @@ def await_result(id: str, timeout: float | None, hawser: Hawser | None, *, waits
     """Do what :func:`result` does. With ``waits_for_again`` a failure is logged, and the wait goes on."""
     if timeout is not None and not (isinstance(timeout, (int, float)) and timeout >= 0):
         raise Invalid(f"timeout must be a number of seconds from 0 on, not {timeout!r}")
-    agent, end = client_of(hawser).agent(PREFIX + id), now() + (math.inf if timeout is None else timeout)
+    agent, end = agent_of(id, hawser), now() + (math.inf if timeout is None else timeout)
     told = 0  # the last version that the log has named
     quiet = now() + SILENT if timeout is None else math.inf  # until when the wait says nothing
 
@@ -144,7 +144,7 @@ def cancel(id: str, *, reason: str = "", hawser: Hawser | None = None) -> None: 
 
     Steps that run are cancelled if they are coroutines without ``once``. The others go on to their end.
     """
-    agent = client_of(hawser).agent(PREFIX + id)
+    agent = agent_of(id, hawser)
     while (state := _newest(agent)[0].labels.get(STATUS)) not in (DONE, CANCELLED):
         with contextlib.suppress(OwnershipLost), _taken(agent) as own:
             journal = Journal(own)

@@ -18,7 +18,7 @@ from ..agent import Agent
 from ..calls import in_thread
 from ..client import Hawser
 from ..errors import Busy, HawserError, NotFound, OwnershipLost
-from ..hold import TTL, now
+from ..hold import TTL, checked_ttl, now
 from ..version import AgentInfo
 from ..watch import Watch
 from .backlog import Backlog
@@ -39,7 +39,7 @@ class Worker:
     """Does runs of some workflows on some threads, until it is stopped."""
 
     def __init__(self, hawser: Hawser, workflows: Mapping[str, AnyWorkflow], threads: int, ttl: float = TTL) -> None:
-        self._hawser, self._workflows, self._ttl = hawser, list(workflows.values()), ttl
+        self._hawser, self._workflows, self._ttl = hawser, list(workflows.values()), checked_ttl(ttl)
         self._backlog = Backlog(self._workflows, threads, self._end_watch)
         self._threads = [threading.Thread(target=self._work, name=f"run {i}") for i in range(threads)]
         self._threads.append(threading.Thread(target=self._tend, name="series"))

@@ -12,7 +12,7 @@ import hashlib
 import inspect
 import pathlib
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from .._names import program_of
@@ -24,10 +24,10 @@ from ..hold import TTL
 from ..version import Version
 from .claim import log
 from .execution import Clock, Execution, Stopped
-from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, Journal, is_old, labels_of, wake_of
+from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, Journal, agent_of, is_old, labels_of, wake_of
 from .resume import resume
 from .run import AsyncRun, Run
-from .series import Series
+from .series import EPOCH, Series
 from .steer import RunCancelled, await_result, wait_for
 from .step import PAUSE
 
@@ -71,19 +71,21 @@ class WorkflowFunction(Generic[P, R]):
         ``id`` is yours, such as ``"order-17"``. The same run can be started again, which changes
         nothing. The id of a deleted run is free again. The arguments are kept as the results of steps are.
         """
-        agent = client_of(hawser).agent(PREFIX + id)
+        agent = agent_of(id, hawser)
         if kwargs:  # an argument is the same by name and by position
             bound = inspect.signature(self._function).bind(None, *args, **kwargs)
             args, kwargs = bound.args[1:], bound.kwargs
         keywords = Values().pack("keywords", dict(sorted(kwargs.items())), "the input") if kwargs else {}
         begin = {"workflow": self.full_name, **Values().pack("input", args, "the input"), **keywords, "questions": {}, "steps": {}}
         labels = labels_of(self.full_name, OPEN)
-        with contextlib.suppress(Conflict, Fenced):
-            if agent.save(begin, labels=labels).number > 1:  # workers hear of first versions, and of claims that end
-                with contextlib.suppress(Busy), agent.claim(timeout=0):
-                    pass
-            return
-        while (found := agent.load(default=None)) is None:  # a deleted run, which takes saves of owners only
+        if (found := agent.load(default=None)) is None:  # the console would show a refused save as an incident
+            self._check_call(f"run {id!r}", args, kwargs)
+            with contextlib.suppress(Conflict, Fenced):
+                if agent.save(begin, labels=labels).number > 1:  # workers hear of first versions, and of claims that end
+                    with contextlib.suppress(Busy), agent.claim(timeout=0):
+                        pass
+                return
+        while found is None and (found := agent.load(default=None)) is None:  # a deleted run, which takes saves of owners only
             with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=1) as own:
                 if own.load(default=None) is None:
                     own.save(begin, labels=labels)
@@ -111,6 +113,7 @@ class WorkflowFunction(Generic[P, R]):
 
         If no worker ran for several periods, only the newest period gets a run. With ``catch_up`` all of them do.
         """
+        self._check_call(f"the series {name!r}, which passes the time of each period", [EPOCH], {})
         self._series[name] = Series(name, period, since, catch_up)
 
     @overload
@@ -143,7 +146,7 @@ class WorkflowFunction(Generic[P, R]):
             raise TypeError(f"this would stop the event loop; write await asyncio.to_thread({self.name}.run, ...)")
         hawser = client_of(hawser)
         self.start(id, *args, hawser=hawser, **kwargs)
-        agent = hawser.agent(PREFIX + id)
+        agent = agent_of(id, hawser)
         begun: list[Execution] = []
         clock = Clock(skips=skip_time)
 
@@ -173,6 +176,13 @@ class WorkflowFunction(Generic[P, R]):
         Without a ``timeout`` a failed run raises no error: the call logs a warning, and waits until somebody answers ``again``.
         """
         return cast("R", await_result(id, timeout, hawser, waits_for_again=timeout is None))
+
+    def _check_call(self, caller: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
+        """Raise TypeError if the function cannot take the arguments. A decorator that wraps it may add arguments."""
+        try:
+            inspect.signature(self._function, follow_wrapped=False).bind(None, *args, **kwargs)
+        except TypeError as error:
+            raise TypeError(f"workflow {self.name!r} cannot take the arguments of {caller}: {error}") from None
 
     def _continue(self, own: Owned, on_begin: Callable[[Execution], object] = lambda _: None, *, retry: bool = False) -> Any:
         """Do the rest of a run that this process owns, and return the result."""
