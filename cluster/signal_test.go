@@ -118,3 +118,36 @@ func TestSignals_SurviveTheLeader(t *testing.T) {
 		c.Eventually("nothing has begun again", shows(c.Leader(), `hawser_signals_begun_total{name="agent-waits"} 2`))
 	})
 }
+
+// Claim: a token becomes a signal when its end is near, and a newer token of its identity ends the signal.
+func TestSignals_TokenThatEnds(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.PrepareCluster(t, 1)
+		c.StartNode(0)
+		c.AwaitReady(0)
+		create := func() {
+			if _, _, err := c.Client().Access().CreateToken(t.Context(), "ci", 48*time.Hour); err != nil {
+				t.Fatal(err)
+			}
+		}
+		open := func(n int) func() error {
+			return func() error {
+				line := fmt.Sprintf("\nhawser_signals_open{name=\"token-ends\"} %d\n", n)
+				if !strings.Contains(string(metricsOf(t, c.Node(0), "")), line) {
+					return errors.New("no " + line)
+				}
+				return nil
+			}
+		}
+		create()
+		time.Sleep(time.Minute)
+		c.Eventually("a new token is no signal", open(0))
+
+		c.Stop(0) // a stopped node passes virtual days at no cost
+		time.Sleep(47 * time.Hour)
+		c.Restart(0)
+		c.Eventually("the token is a signal", open(1))
+		create()
+		c.Eventually("its successor ends the signal", open(0))
+	})
+}
