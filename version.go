@@ -87,6 +87,7 @@ type Version struct {
 	// Txn is the id of the transaction that made it, empty for none.
 	Txn string
 	// MovedMessages is set if its save consumed messages of the agent's inbox, or sent some.
+	// An archive keeps neither this nor Txn.
 	MovedMessages bool
 }
 

@@ -40,7 +40,7 @@ func TestReleased_Data(t *testing.T) {
 				if isRestored && !a.Archived {
 					continue
 				}
-				if got := printed(t, c, a.Command); !holds(got, a.Printed) {
+				if got := printed(t, c, a.Command); !holds(got, a.Printed, isRestored) {
 					t.Errorf("hawser %s printed\n%v\nand the release printed\n%v", a.Command, got, a.Printed)
 				}
 			}
@@ -60,19 +60,20 @@ func TestReleased_Data(t *testing.T) {
 }
 
 // holds reports whether a JSON value has all that the released value had. It may have more keys.
-func holds(now, was any) bool {
+// After a restore it may lack the flag that archives do not keep; see docs/backup.md.
+func holds(now, was any, isRestored bool) bool {
 	switch was := was.(type) {
 	case map[string]any:
 		now, ok := now.(map[string]any)
 		for key := range was {
-			ok = ok && holds(now[key], was[key])
+			ok = ok && (isRestored && key == "moved_messages" || holds(now[key], was[key], isRestored))
 		}
 		return ok
 	case []any:
 		now, ok := now.([]any)
 		ok = ok && len(now) == len(was)
 		for i := range was {
-			ok = ok && holds(now[i], was[i])
+			ok = ok && holds(now[i], was[i], isRestored)
 		}
 		return ok
 	}

@@ -226,7 +226,7 @@ func (x *exporter) versions(id hawser.AgentID, a table.AgentRecord) error {
 		item := &snapshot.Version{
 			Version: rec.Version(id), Kind: archivedKind(rec.Kind), Nonce: rec.Nonce, Expect: rec.Expect, Segment: rec.Segment, Position: rec.Position,
 		}
-		item.Agent, item.Txn = hawser.AgentID{}, ""
+		item.Agent, item.Txn, item.MovedMessages = hawser.AgentID{}, "", false
 		return true, x.emit(item)
 	})
 }
