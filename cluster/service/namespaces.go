@@ -57,10 +57,12 @@ const (
 
 // sizes keeps the sizes of namespaces, because a count reads a record of every agent.
 type sizes struct {
-	// mu guards the fields below. It is held during a count, so that callers share one count.
+	// mu guards the fields below.
 	mu    sync.Mutex
 	kept  map[string]counted
 	since time.Time // when kept was empty
+	// counting is closed when the current count ends; nil while there is none. Only one count runs at a time.
+	counting chan struct{}
 }
 
 type counted struct {
@@ -73,17 +75,47 @@ type counted struct {
 func (s *sizes) of(
 	ctx context.Context, namespace string, agents uint64, now time.Time, count func(namespace string) (history.Size, error),
 ) (history.Size, time.Time, error) {
+	if c, ok, err := s.await(ctx, namespace); ok || err != nil {
+		return c.size, c.at, err
+	}
+	defer s.endCount() // also after a panic, which the server survives
+	size, err := count(namespace)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.kept == nil || time.Since(s.since) >= sizeLife {
-		s.kept, s.since = map[string]counted{}, time.Now()
-	}
-	if c, ok := s.kept[namespace]; ok || ctx.Err() != nil {
-		return c.size, c.at, ctx.Err()
-	}
-	size, err := count(namespace)
 	if err == nil && max(agents, size.Agents+size.Graves) > exactAgents && len(s.kept) < maxSizes {
 		s.kept[namespace] = counted{size, now}
 	}
 	return size, now, err
+}
+
+// endCount lets the next caller count.
+func (s *sizes) endCount() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	close(s.counting)
+	s.counting = nil
+}
+
+// await returns the size of a namespace if it is kept. Otherwise it waits until the caller may count.
+func (s *sizes) await(ctx context.Context, namespace string) (c counted, ok bool, err error) {
+	for ctx.Err() == nil {
+		s.mu.Lock()
+		if s.kept == nil || time.Since(s.since) >= sizeLife {
+			s.kept, s.since = map[string]counted{}, time.Now()
+		}
+		c, ok = s.kept[namespace]
+		other := s.counting
+		if !ok && other == nil {
+			s.counting = make(chan struct{})
+		}
+		s.mu.Unlock()
+		if ok || other == nil {
+			return c, ok, nil
+		}
+		select {
+		case <-other:
+		case <-ctx.Done():
+		}
+	}
+	return counted{}, false, ctx.Err()
 }

@@ -4,6 +4,10 @@
 package service
 
 import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,4 +37,45 @@ func TestSizes_CountOnceAMinuteWhenLarge(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Claim: a slow count delays no caller whose size is kept, and no caller beyond its deadline. Callers
+// that wait for the same namespace share the count.
+func TestSizes_BesideASlowCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s sizes
+		var counts atomic.Int64
+		ask := func(ctx context.Context, namespace string) (time.Duration, error) {
+			begin := time.Now()
+			_, _, err := s.of(ctx, namespace, exactAgents+1, begin, func(string) (history.Size, error) {
+				counts.Add(1)
+				time.Sleep(10 * time.Second)
+				return history.Size{}, nil
+			})
+			return time.Since(begin), err
+		}
+		if _, err := ask(t.Context(), "kept"); err != nil {
+			t.Fatal(err)
+		}
+		var callers sync.WaitGroup
+		for range 3 {
+			callers.Go(func() {
+				if took, err := ask(t.Context(), "slow"); err != nil || took != 10*time.Second {
+					t.Errorf("the slow count took %v: %v", took, err)
+				}
+			})
+		}
+		synctest.Wait()
+		if took, err := ask(t.Context(), "kept"); err != nil || took != 0 {
+			t.Errorf("the kept size took %v: %v", took, err)
+		}
+		short, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if took, err := ask(short, "other"); !errors.Is(err, context.DeadlineExceeded) || took != time.Second {
+			t.Errorf("a caller with one second waited %v: %v", took, err)
+		}
+		if callers.Wait(); counts.Load() != 2 {
+			t.Errorf("counted %d times, want 2", counts.Load())
+		}
+	})
 }
