@@ -44,7 +44,7 @@ const (
 	callEnded
 )
 
-// progress is what a call has learned from its attempts so far.
+// progress holds the outcome of a call's attempts so far.
 type progress struct {
 	// place is the call's place in the window, from queued to the end of the attempt.
 	place stay
@@ -60,10 +60,12 @@ type progress struct {
 	heard bool
 	// stalled says that an attempt to upload a state ran out of time.
 	stalled bool
-	// done says that the call has succeeded. final is a refusal that ends the call. last is the most
-	// informative error so far, and doubted says that last is the doubt about the cluster.
-	done, doubted bool
-	final, last   error
+	// done says that the call has succeeded.
+	done bool
+	// doubted says that last is the error of a client that is unsure of its cluster; see doubt.go.
+	doubted bool
+	// final is a refusal that ends the call. last is the most informative error so far.
+	final, last error
 }
 
 // attempt is one attempt of a call.

@@ -11,7 +11,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 )
 
-// NamespaceSize is what a namespace stores.
+// NamespaceSize counts the agents, versions and bytes of a namespace.
 type NamespaceSize struct {
 	Namespace string
 	// Agents, Versions and StoredSize sum up the live agents.

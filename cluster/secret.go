@@ -172,7 +172,8 @@ func (c *core) isWelcome(ctx context.Context, read peer.Secret) bool {
 	return len(others) == 0 || slices.ContainsFunc(others, func(id string) bool { return accepts[id] })
 }
 
-// otherMembers returns the ids of all members except this node.
+// otherMembers returns the ids in the configuration, except this node. Unlike roster.others it leaves
+// out members that only other nodes have named.
 func (c *core) otherMembers() (ids []string) {
 	for _, member := range c.replica.Configuration().Servers {
 		if member.ID != c.node.id {

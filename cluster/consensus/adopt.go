@@ -19,7 +19,7 @@ var ErrNotNeeded = errors.New("the replica has what the checkpoint holds")
 
 // Adopt replaces the machine's state by the complete checkpoint in dir, which
 // was verified and lies on the same file system, and makes the log go on after
-// it. No replica may be open on cfg.Dir: raft must start anew to see the change.
+// it. No replica may be open on cfg.Dir: raft must restart to see the change.
 // Adopt calls only cfg.OnSwapped, and uses no streams.
 //
 // It refuses with ErrNotNeeded to go backward, and where the log goes on past
@@ -43,7 +43,7 @@ func (r *Replica) adopt(dir string, meta fsm.Meta) error {
 	if err := r.adoptable(meta); err != nil {
 		return err
 	}
-	// A term is never below that of what is stored; no vote is given with it.
+	// The current term must not be below the checkpoint's. Raising it gives no vote.
 	if r.stable.current().term < meta.Term {
 		if err := r.stable.SetUint64([]byte(keyTerm), meta.Term); err != nil {
 			return halt.Wrap(halt.Stable, r.stable.path, err)

@@ -93,12 +93,11 @@ func skipCovered(req *raft.AppendEntriesRequest, snapshot entryID) {
 	}
 }
 
-// Candidate implements receiver. Raft refuses its vote to whoever is no voter of
-// the configuration that it knows. A replica that was down while a voter was
-// replaced knows an old one, and where its vote is needed to elect the new voter,
-// nobody would lead for ever. So a candidate that is no voter there goes by the id
-// of one. Raft compares terms and logs as ever, and uses the id for nothing else;
-// who may ask at all, the stream layer decides.
+// Candidate implements receiver. Raft votes only for a voter of the configuration that it knows.
+// A replica that was down while a voter was replaced knows an old configuration. If the new voter
+// needs that replica's vote, the cluster never gets a leader. So the replica presents an unknown
+// candidate to raft under the id of a known voter. Raft still compares terms and logs, and uses the
+// id for nothing else. The stream layer decides who may ask for a vote at all.
 func (i *inbound) Candidate(id []byte) []byte {
 	voters := (*Replica)(i).Configuration().Voters()
 	if len(voters) == 0 || slices.Contains(voters, string(id)) {

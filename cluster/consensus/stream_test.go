@@ -54,7 +54,7 @@ var sampleFiles = map[string]string{
 	"marker.manifest.000001.MANIFEST-000001": "", "marker.format-version.000012.024": "",
 }
 
-// What the engine cannot have made is not sent, loudly.
+// A checkpoint with a file that the engine cannot have made is refused with an error.
 func TestStream_SendsOnlyWhatMayBeReceived(t *testing.T) {
 	if _, _, err := listCheckpoint(disk.OS, nil, writeFiles(t, map[string]string{"notes.txt": ""})); err == nil {
 		t.Error("a stray file was listed")
