@@ -19,7 +19,7 @@ import (
 const (
 	// busiestShown is how many agents the metrics name.
 	busiestShown = 10
-	// busiestKept is how many agents are counted at least. Twice as many are at most.
+	// busiestKept is the most agents that forgetLeast leaves. Twice as many are counted at most.
 	busiestKept = 1000
 	// busiestFor is how long an agent is counted in one window.
 	busiestFor = time.Minute
@@ -85,15 +85,26 @@ func (b *busiest) addLocked(id hawser.AgentID, more activity) {
 	}
 }
 
-// forgetLeast leaves the agents that wrote most, by either measure.
+// forgetLeast leaves the agents that wrote most, by either measure, and some that tie with the last of them.
+// With many agents it runs several times a second while saves wait, so it sorts only numbers.
 func forgetLeast(counted map[hawser.AgentID]activity) {
-	kept := map[hawser.AgentID]activity{}
-	for _, measure := range busiestMeasures {
-		for _, id := range most(counted, busiestKept/2, measure.of) {
-			kept[id] = counted[id]
-		}
+	saves, bytes := make([]float64, 0, len(counted)), make([]float64, 0, len(counted))
+	for _, a := range counted {
+		saves, bytes = append(saves, a.saves), append(bytes, a.bytes)
 	}
-	maps.DeleteFunc(counted, func(id hawser.AgentID, _ activity) bool { _, is := kept[id]; return !is })
+	slices.Sort(saves)
+	slices.Sort(bytes)
+	last, ties := len(counted)-busiestKept/3, busiestKept/3
+	maps.DeleteFunc(counted, func(_ hawser.AgentID, a activity) bool {
+		if a.saves > saves[last] || a.bytes > bytes[last] {
+			return false
+		}
+		if ties == 0 || a.saves < saves[last] && a.bytes < bytes[last] {
+			return true
+		}
+		ties--
+		return false
+	})
 }
 
 // turnLocked begins a new window when the present one is over.

@@ -83,3 +83,14 @@ func TestBusiest_NamesTheFew(t *testing.T) {
 		}
 	})
 }
+
+// Claim: where all agents do the same, some of them are still named.
+func TestBusiest_AllAlike(t *testing.T) {
+	b := newBusiest()
+	for i := range 2*busiestKept + 1 {
+		b.addLocked(hawser.AgentID{Namespace: "default", Name: fmt.Sprint(i)}, activity{1, 1})
+	}
+	if n := len(b.windows[0]); n < busiestShown || n > busiestKept {
+		t.Errorf("%d agents are left", n)
+	}
+}
