@@ -22,26 +22,25 @@ type task struct {
 	agent    hawser.AgentID
 	from, to uint64
 	due      time.Time
-	// wholes are the newest of these versions, newVersions at most, as far as they are short keyframes.
-	wholes []whole
+	// shorts are the newest of these versions, newVersions at most, as far as they are short.
+	shorts []short
 }
 
-// whole is a version that is stored as one short keyframe. It can be verified without its records.
-type whole struct {
-	at   table.Place
-	size int64
-	sha  hawser.Hash
+// short is a small version whose contents are all in one segment. It can be verified without its records.
+type short struct {
+	at  table.Place
+	sha hawser.Hash
 }
 
-// add notes the next version: w, or the zero value for a version of another kind.
-func (t *task) add(w whole) {
+// add notes the next version: v, or the zero value for a version of another kind.
+func (t *task) add(v short) {
 	switch {
-	case w == whole{}:
-		t.wholes = nil
-	case len(t.wholes) == newVersions:
-		t.wholes = append(slices.Delete(t.wholes, 0, 1), w)
+	case v == short{}:
+		t.shorts = nil
+	case len(t.shorts) == newVersions:
+		t.shorts = append(slices.Delete(t.shorts, 0, 1), v)
 	default:
-		t.wholes = append(t.wholes, w)
+		t.shorts = append(t.shorts, v)
 	}
 }
 
@@ -67,16 +66,16 @@ func newAgenda(delay time.Duration) *agenda {
 
 // note notes a version. It keeps no part of id's memory.
 func (a *agenda) note(id hawser.AgentID, number uint64, now time.Time) {
-	a.noteWhole(id, number, whole{}, now)
+	a.noteShort(id, number, short{}, now)
 }
 
-// noteWhole is note for a version that may be a short keyframe.
-func (a *agenda) noteWhole(id hawser.AgentID, number uint64, w whole, now time.Time) {
+// noteShort is note for a version that may be short.
+func (a *agenda) noteShort(id hawser.AgentID, number uint64, v short, now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if t, ok := a.tasks[id]; ok {
 		t.from, t.to = min(t.from, number), max(t.to, number)
-		t.add(w)
+		t.add(v)
 		return
 	}
 	if len(a.tasks) >= maxAgenda {
@@ -85,7 +84,7 @@ func (a *agenda) noteWhole(id hawser.AgentID, number uint64, w whole, now time.T
 	}
 	id = hawser.AgentID{Namespace: strings.Clone(id.Namespace), Name: strings.Clone(id.Name)}
 	a.tasks[id] = &task{agent: id, from: number, to: number, due: now.Add(a.delay)}
-	a.tasks[id].add(w)
+	a.tasks[id].add(v)
 	a.order = append(a.order, id)
 }
 

@@ -76,7 +76,7 @@ func (v hangingView) Agent(id hawser.AgentID) (hawser.Agent, error) {
 	return hawser.Agent{ID: id, Head: 1}, nil
 }
 
-func (v hangingView) HasKeyframe(table.Place, int64, hawser.Hash) bool { return false }
+func (v hangingView) Contents(int64) (*history.Contents, error) { return nil, errDown }
 
 func (v hangingView) AgentsAfter(hawser.AgentID, int) ([]hawser.AgentID, error) { return nil, nil }
 

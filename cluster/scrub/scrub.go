@@ -29,7 +29,7 @@ const DefaultDelay = 20 * time.Second
 type View interface {
 	rebuild.View
 	Info() fsm.Info
-	HasKeyframe(at table.Place, size int64, sha hawser.Hash) bool
+	Contents(limit int64) (*history.Contents, error)
 	AgentsAfter(after hawser.AgentID, limit int) ([]hawser.AgentID, error)
 	Sums(id hawser.AgentID, number uint64) (hawser.Version, []history.Sum, error)
 	Version(id hawser.AgentID, number uint64) (hawser.Version, error)
@@ -143,20 +143,21 @@ func (s *Scrubber) OnApplied(applied []fsm.Applied) {
 		for i := range a.Results {
 			for _, e := range a.Results[i].Events {
 				if e.Kind == hawser.EventVersionSaved {
-					s.agenda.noteWhole(e.Name, e.Number, wholeOf(&a.Results[i], e.Name, e.Number), now)
+					s.agenda.noteShort(e.Name, e.Number, shortOf(&a.Results[i], e.Name, e.Number), now)
 				}
 			}
 		}
 	}
 }
 
-// wholeOf describes a version if it is the one of a result and a short keyframe, else it returns the zero value.
-func wholeOf(r *fsm.Result, id hawser.AgentID, number uint64) whole {
+// shortOf describes a version if it is the one of a result and short, else it returns the zero value.
+func shortOf(r *fsm.Result, id hawser.AgentID, number uint64) short {
 	v := &r.Version
-	if r.Place == (table.Place{}) || r.Chain.Deltas > 0 || v.Agent != id || v.Number != number || v.Size > rebuild.Large || v.StoredSize > record.MaxInline {
-		return whole{}
+	if v.Agent != id || v.Number != number || r.Place == (table.Place{}) || r.Chain.Deltas != int(r.Place.Position) ||
+		v.Size > rebuild.Large || max(r.Chain.Keyframe, v.StoredSize) > record.MaxInline {
+		return short{}
 	}
-	return whole{at: r.Place, size: v.Size, sha: v.SHA256}
+	return short{at: r.Place, sha: v.SHA256}
 }
 
 // Stats returns numbers about the Scrubber.
@@ -215,13 +216,7 @@ func (s *Scrubber) step(ctx context.Context) time.Duration {
 	start := time.Now()
 	if t, ok := s.agenda.next(start); ok {
 		share, done := headShare(start.Sub(t.due)), work{}
-		for n := 1; ok; n++ {
-			s.verify(ctx, t, &done)
-			if n == stepTasks || time.Since(start) >= stepTime {
-				break
-			}
-			t, ok = s.agenda.next(start)
-		}
+		s.failed("verify new versions", s.view(func(v View) error { return s.verifyDue(ctx, v, t, start, &done) }))
 		return rest(time.Since(start), done, share)
 	}
 	if s.agenda.takeMissed() {
@@ -260,16 +255,54 @@ func rest(took time.Duration, done work, share int) time.Duration {
 	return max(time.Duration(share)*took, byRate, time.Millisecond)
 }
 
-// verify verifies the newest versions of a task, and adds the cost to done. It notes the versions that
-// do not verify as suspects.
-func (s *Scrubber) verify(ctx context.Context, t task, done *work) {
-	from := max(t.from, t.to-min(t.to, newVersions-1))
-	err := s.view(func(v View) error {
-		if uint64(len(t.wholes)) == t.to-from+1 && areIntact(v, t.wholes, done) {
-			s.counts.verified.Add(int64(len(t.wholes)))
-			return nil
+// verifyDue verifies t and the next tasks that are due at start, for one step. It adds the cost to done.
+func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Time, done *work) error {
+	var contents *history.Contents // opened for the first short version
+	for n, ok := 1, true; ok; n++ {
+		if contents == nil && len(t.shorts) > 0 {
+			var err error
+			if contents, err = v.Contents(rebuild.Large); err != nil {
+				return err
+			}
 		}
-		_, waited, err := s.cfg.Gate.Verify(ctx, v, t.agent, from, t.to, func(found history.Verdict) bool {
+		if t.matches(contents, done) {
+			s.counts.verified.Add(int64(len(t.shorts)))
+		} else {
+			s.verify(ctx, t, done) // in a view of its own: the task may be newer than v
+		}
+		if n == stepTasks || time.Since(start) >= stepTime {
+			break
+		}
+		t, ok = s.agenda.next(start)
+	}
+	if contents == nil {
+		return nil
+	}
+	return contents.Close()
+}
+
+// first returns the oldest number of a task that is verified.
+func (t task) first() uint64 { return max(t.from, t.to-min(t.to, newVersions-1)) }
+
+// matches reports whether all versions to verify are short, and match their hashes. It adds the cost to done.
+func (t task) matches(contents *history.Contents, done *work) bool {
+	if uint64(len(t.shorts)) != t.to-t.first()+1 {
+		return false
+	}
+	for _, v := range t.shorts {
+		bytes, ok := contents.Match(v.at, v.sha)
+		if done.bytes += bytes; !ok {
+			return false
+		}
+	}
+	return true
+}
+
+// verify verifies the newest versions of a task by their records, and adds the cost to done. It notes
+// the versions that do not verify as suspects.
+func (s *Scrubber) verify(ctx context.Context, t task, done *work) {
+	err := s.view(func(v View) error {
+		_, waited, err := s.cfg.Gate.Verify(ctx, v, t.agent, t.first(), t.to, func(found history.Verdict) bool {
 			done.bytes += found.Bytes
 			s.found(found)
 			return true
@@ -278,17 +311,6 @@ func (s *Scrubber) verify(ctx context.Context, t task, done *work) {
 		return err
 	})
 	s.failed("verify new versions", err)
-}
-
-// areIntact reads keyframes and compares their hashes. New keyframes lie side by side in the store,
-// while the records of many agents are spread over all of its files.
-func areIntact(v View, wholes []whole, done *work) bool {
-	for _, w := range wholes {
-		if done.bytes += 2 * w.size; !v.HasKeyframe(w.at, w.size, w.sha) { // read, and rebuilt
-			return false
-		}
-	}
-	return true
 }
 
 func (s *Scrubber) found(v history.Verdict) {

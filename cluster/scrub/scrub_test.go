@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -223,59 +224,56 @@ func TestScrubber_StopsWhenItsRecordIsAltered(t *testing.T) {
 	}
 }
 
-// withoutRecords is a view in which no record can be read.
-type withoutRecords struct {
+// noting is a view that notes the agents whose records are read.
+type noting struct {
 	View
 
-	keyframes View
+	read map[string]bool
 }
 
-func (v withoutRecords) HasKeyframe(at table.Place, size int64, sha hawser.Hash) bool {
-	return v.keyframes.HasKeyframe(at, size, sha)
+func (v noting) Verify(id hawser.AgentID, from, to uint64, yield func(history.Verdict) bool) (uint64, error) {
+	v.read[id.Name] = true
+	return v.View.Verify(id, from, to, yield)
 }
 
-func (v withoutRecords) Close() error { return v.keyframes.Close() }
-
-// Claim: new keyframes are verified without their records. A keyframe that is altered on disk, or
-// was saved with a wrong hash, becomes a suspect all the same.
-func TestScrubber_VerifiesKeyframesWithoutRecords(t *testing.T) {
+// Claim: new keyframes and deltas are verified without their records. A content that is altered on disk,
+// or was saved with a wrong hash, makes a suspect all the same. So does an altered base.
+func TestScrubber_VerifiesWithoutRecords(t *testing.T) {
 	r := newReplicas(t, 1)
 	s := r.scrubbers[0]
-	state := []byte("a state")
-	for _, name := range []string{"altered", "intact", "intact", "lie"} {
-		save := &history.Save{
-			Agent: agentID(name), Request: history.Request{Nonce: hawser.NewNonce()}, SHA256: sha256.Sum256(state), Content: record.EncodeKeyframe(state),
-		}
-		if name == "lie" {
-			save.SHA256[0]++
-		}
-		if res := r.apply(save); res.Err != nil {
-			t.Fatal(res.Err)
-		}
-	}
+	r.history(agentID("altered"), 1) // segment 1
+	r.history(agentID("altered-base"), 1)
+	s.agenda = newAgenda(time.Millisecond)
+	s.agenda.noteShort(agentID("altered"), 1, short{table.Place{Segment: 1}, r.heads[agentID("altered")].SHA256}, time.Now())
+	next := append(slices.Clone(r.bytes[agentID("altered-base")]), "more"...)
+	r.save(agentID("altered-base"), next, sha256.Sum256(next))
+	r.history(agentID("keyframe"), 1)
+	r.history(agentID("deltas"), 5)
+	r.history(agentID("lie"), 2)
+	r.save(agentID("lie"), append(slices.Clone(r.bytes[agentID("lie")]), "more"...), hawser.Hash{1})
 	r.alter(0, func(key, value []byte) []byte {
-		if key[0] != 's' || len(key) != 1+8+4 || key[8] != 1 {
+		if key[0] != 's' || len(key) != 1+8+4 || key[8] > 2 || key[12] != 0 {
 			return nil
 		}
 		value[len(value)-1] ^= 1
 		return value
 	})
-	for later := time.Now().Add(time.Hour); ; {
-		next, ok := s.agenda.next(later)
-		if !ok {
-			break
-		}
-		s.cfg.View = func() (View, error) {
-			v, err := r.machine(0).View()
-			if next.agent == agentID("intact") {
-				return withoutRecords{keyframes: v}, err
-			}
-			return v, err
-		}
-		s.verify(t.Context(), next, &work{})
+	read := map[string]bool{}
+	s.cfg.View = func() (View, error) {
+		v, err := r.machine(0).View()
+		return noting{v, read}, err
 	}
-	if got := s.Stats(); got.Verified != 2 || got.Suspects != 2 {
-		t.Errorf("%+v, want 2 verified and 2 suspects", got)
+	for later := time.Now().Add(time.Hour); s.Stats().Pending > 0; {
+		first, _ := s.agenda.next(later)
+		if err := s.view(func(v View) error { return s.verifyDue(t.Context(), v, first, later, &work{}) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := slices.Sorted(maps.Keys(read)); !slices.Equal(got, []string{"altered", "altered-base", "lie"}) {
+		t.Errorf("the records of %v were read", got)
+	}
+	if got := s.Stats(); got.Verified != 1+5+2 || got.Suspects != 3 {
+		t.Errorf("%+v, want 8 verified and 3 suspects", got)
 	}
 }
 

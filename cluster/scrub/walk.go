@@ -36,13 +36,17 @@ type walk struct {
 	// one after that, 0 for its first version.
 	after  hawser.AgentID
 	number uint64
-	// since is what counts as new, of the cluster's time when the walk began: over a million agents it takes
-	// longer than that is back.
-	since time.Time
+	// began is the cluster's time at the first step. A walk over a million agents takes longer than recentTime.
+	began time.Time
 }
 
 func (w *walk) begin()            { *w = walk{running: true, ended: w.ended} }
 func (w *walk) end(now time.Time) { *w = walk{ended: now} }
+
+// isRecent reports whether a version was made shortly before the walk began. Later ones are noted when they are applied.
+func (w *walk) isRecent(created time.Time) bool {
+	return created.After(w.began.Add(-recentTime)) && !created.After(w.began)
+}
 
 // lookForRecent notes the heads of agents that saved shortly before. It is
 // for what was not noted: at the start, and when too many saved at once.
@@ -54,8 +58,8 @@ func (s *Scrubber) lookForRecent() {
 	}
 	now := time.Now()
 	err := s.view(func(v View) error {
-		if w.since.IsZero() {
-			w.since = v.Info().Time.Add(-recentTime)
+		if w.began.IsZero() {
+			w.began = v.Info().Time
 		}
 		ids, err := v.AgentsAfter(w.after, min(walkAgents, room))
 		for _, id := range ids {
@@ -63,7 +67,7 @@ func (s *Scrubber) lookForRecent() {
 			if err != nil {
 				return err
 			}
-			if a.Version != nil && a.Version.CreatedAt.After(w.since) {
+			if a.Version != nil && w.isRecent(a.Version.CreatedAt) {
 				s.agenda.note(id, a.Version.Number, now)
 			}
 			w.after = id

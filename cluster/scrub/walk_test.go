@@ -57,3 +57,13 @@ func TestScrubber_LooksForRecentAtManyAgents(t *testing.T) {
 		t.Errorf("the newest versions of %d agents are verified soon, of %d", n, agents)
 	}
 }
+
+// Claim: the look leaves out versions that are old, and those made after it began, which are noted anyway.
+func TestWalk_IsRecent(t *testing.T) {
+	w := walk{began: time.Now()}
+	for age, want := range map[time.Duration]bool{recentTime: false, time.Minute: true, 0: true, -time.Second: false} {
+		if got := w.isRecent(w.began.Add(-age)); got != want {
+			t.Errorf("made %v before the look: recent is %v", age, got)
+		}
+	}
+}

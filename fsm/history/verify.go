@@ -71,13 +71,6 @@ func (v *View) Verify(id hawser.AgentID, from, to uint64, yield func(Verdict) bo
 	return next, nil
 }
 
-// HasKeyframe reports whether the content at a place is an inline keyframe of so many bytes with
-// that hash. It reads no record. If it reports false, [View.Verify] tells why.
-func (v *View) HasKeyframe(at table.Place, size int64, sha hawser.Hash) bool {
-	content, err := v.content(at)
-	return err == nil && content.Parts == 0 && record.Verify(content, sha, size) == nil
-}
-
 // live returns the records of the live versions from..to, oldest first.
 func (v *View) live(id hawser.AgentID, from, to uint64) ([]*table.VersionRecord, error) {
 	if from > to {
@@ -319,6 +312,11 @@ func (v *View) content(at table.Place) (record.Content, error) {
 	if !ok {
 		return record.Content{}, corruptBytes(fmt.Sprintf("position %d of segment %d is missing", at.Position, at.Segment))
 	}
+	return parseContent(at, raw)
+}
+
+// parseContent is [View.content] of a stored value. The content aliases raw.
+func parseContent(at table.Place, raw []byte) (record.Content, error) {
 	content, err := record.ParseContent(raw)
 	if err == nil {
 		err = checkInline(content)
