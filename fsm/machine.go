@@ -26,7 +26,7 @@ type Options struct {
 	// CacheBytes and MemTableBytes size the engine; 0 for its defaults.
 	CacheBytes, MemTableBytes int64
 	// AgentBytes is how much memory the records of agents may take, beside the engine's cache;
-	// 0 for 128 MiB. What else a save reads of them may take half of that.
+	// 0 for 128 MiB. What else a save reads of them may take half of that, and twice that with many agents.
 	AgentBytes int
 	// Halt is told when the engine fails between two calls; the calls return
 	// the error too. May be nil.

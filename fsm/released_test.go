@@ -25,7 +25,7 @@ var notRules = []string{
 	"inboxMessages", "isKept", "isWaiting", "keepRebuilt", "lineLength", "maxCandidates", "maxDistinct", "maxDueRanges", "maxEvents",
 	"maxExported", "maxImpactReads", "maxLabelled", "maxLinks", "maxListedDecisions", "maxListedWaiters", "maxRandom", "maxRecent",
 	"maxRecentVersion", "maxRewriteReads", "maxScan", "maxScanReads", "maxVerify", "maxWholly", "mayRun", "minPacked", "packedHead",
-	"packedPage", "minPreload", "preloadStep", "records", "runLabel", "runs", "sampled", "samples", "scanWaiting", "waitingEach",
+	"packedPage", "minPreload", "preloadStep", "records", "runLabel", "runs", "sampled", "samples", "scanWaiting", "valueBytes", "waitingEach",
 }
 
 // Claim: the numbers by which replicas decide are those of the release: a replica with

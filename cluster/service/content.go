@@ -9,6 +9,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/delta"
 	"github.com/hawserdb/hawser/internal/record"
 )
@@ -90,9 +91,9 @@ func (b *Backend) baseSize(command *history.Save) (int64, error) {
 		return 0, err
 	}
 	defer closeView(view)
-	base, err := view.Version(command.Agent, command.Base.Number)
-	if err == nil && base.SHA256 == command.Base.SHA256 {
-		return base.Size, nil
+	base, err := table.ReadVersion(view.Snap, new([]byte), command.Agent, command.Base.Number) // half the reads of view.Version
+	if base != nil && base.SHA == command.Base.SHA256 {
+		return int64(base.Size), nil
 	}
 	if err != nil && hawser.CodeOf(err) == hawser.CodeInternal {
 		return 0, err

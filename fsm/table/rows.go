@@ -152,7 +152,9 @@ func (r *Rows[K, R]) finish(tx *Tx) {
 			tx.batch.note(writeSet, tx.Key, tx.Value)
 		case there:
 			tx.batch.Set(tx.Key, tx.Value)
-			tx.recent.values.change(tx.Key, tx.Value)
+			if r.family.Recent {
+				tx.recent.values.set(tx.Key, tx.Value)
+			}
 		case row.stored && row.Implied:
 			tx.batch.note(writeDelete, tx.Key)
 		case row.stored:
@@ -183,12 +185,14 @@ const (
 	maxRecent = 4096
 	// defaultAgentBytes is the most memory for agents. A million take 80 MB.
 	defaultAgentBytes = 128 << 20
+	// valueBytes is about what a difference reads of an agent: the records of its head and of its segment.
+	valueBytes = 256
 	// maxRecentVersion is the longest record of a version that is kept.
 	maxRecentVersion = 2 << 10
 )
 
 // Recent holds rows that earlier batches have looked at, as they left them. A row
-// is the same whether it is here or read anew, since all that is stored is written
+// is the same whether it is here or read again, since all that is stored is written
 // by way of it.
 type Recent struct {
 	// agents has agents by their key with [PrefixAgent].
@@ -199,8 +203,8 @@ type Recent struct {
 	// to which the next save is compared.
 	versions map[hawser.AgentID]*VersionRecord
 	rows     []familyRows
-	// values has rows and versions that were read, by their key, and follows when they are
-	// changed: there is room for more of them than in the maps.
+	// values has rows that were read or written and versions that were read, by their key. It follows
+	// their changes, and has room for more of them than the maps.
 	values packed
 	// events is the value that [Tx.LogEvents] is gathering.
 	events []byte
@@ -211,10 +215,18 @@ type Recent struct {
 }
 
 // NewRecent returns a Recent that keeps so many bytes of agents, 0 for the usual 128 MiB, and
-// half as many of other values.
+// half as many of other values at first; see [Recent.grow].
 func NewRecent(agentBytes int) *Recent {
 	agentBytes = cmp.Or(agentBytes, defaultAgentBytes)
 	return &Recent{agents: packed{bytes: agentBytes}, values: packed{bytes: max(agentBytes/2, 1)}}
+}
+
+// grow doubles the room for values while it is too small for so many agents, up to twice the room
+// for agents. The values are then read again.
+func (r *Recent) grow(agents uint64) {
+	for r.values.bytes < 2*r.agents.bytes && agents > uint64(r.values.bytes/valueBytes) {
+		r.values = packed{bytes: min(2*r.values.bytes, 2*r.agents.bytes)}
+	}
 }
 
 // stored returns what the engine has of a row that is kept.

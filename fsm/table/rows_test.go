@@ -68,3 +68,24 @@ func TestFamily_Recent(t *testing.T) {
 		t.Error("a row that is gone was kept, or all were forgotten")
 	}
 }
+
+// Claim: the room for values grows with the number of agents, up to a bound. Written rows are found there
+// when the maps have forgotten them.
+func TestRecent_GrowsWithAgents(t *testing.T) {
+	const agentBytes, rows = 512 << 10, 3 * maxRecent
+	for agents, want := range map[uint64]int{1024: agentBytes / 2, 1025: agentBytes, 1 << 40: 2 * agentBytes} {
+		recent := NewRecent(agentBytes)
+		for id := range uint64(rows) {
+			tx := NewTx(empty{}, recent, nil, State{Level: Level1, Agents: agents})
+			counts.Add(tx, id, &count{Row: Row{Changed: true}, id: id, value: id + 1})
+			if err := tx.Finish(); err != nil {
+				t.Fatal(err)
+			}
+			recent = tx.Keep()
+		}
+		n, err := counts.Get(NewTx(empty{}, recent, nil, State{Level: Level1}), 7)
+		if err != nil || n.value != 8 || recent.values.bytes != want {
+			t.Errorf("with %d agents: row 7 is %d (%v), and the room %d bytes, want %d", agents, n.value, err, recent.values.bytes, want)
+		}
+	}
+}

@@ -111,6 +111,7 @@ func (tx *Tx) Keep() *Recent {
 		tx.keepAgent(a)
 	}
 	tx.recent.past = tx.order
+	tx.recent.grow(tx.State.Agents)
 	for _, rows := range tx.rows {
 		rows.keep(tx.recent)
 	}
