@@ -22,8 +22,8 @@ type Range struct{ From, To []byte }
 // flushed before. It returns the error of ctx when that ends first; what is
 // under way then ends by itself, before the store is closed at the latest.
 func (d *DB) Compact(ctx context.Context, r Range) error {
-	d.compacting.Add(1)
-	defer d.compacting.Add(-1)
+	d.waiting.Add(1)
+	defer d.waiting.Add(-1)
 	return d.compact(ctx, r)
 }
 

@@ -34,8 +34,8 @@ type DB struct {
 	separates atomic.Bool
 	// isOpen is set once db may be used.
 	isOpen atomic.Bool
-	// compacting counts the calls of [DB.Compact] that are under way.
-	compacting atomic.Int64
+	// waiting counts the callers that wait for a flush or a merge.
+	waiting atomic.Int64
 	// rewriting is the blob file that is being rewritten, nil for none.
 	rewriting atomic.Pointer[string]
 	// slow is when the disk was called slow last, nil for never.
@@ -139,7 +139,11 @@ func (d *DB) Durable(keys ...[]byte) ([][]byte, error) {
 // Flush returns when all that was committed before is durable.
 //
 //go:noinline
-func (d *DB) Flush() error { return d.do("flush", pebbleDB(d).Flush) }
+func (d *DB) Flush() error {
+	d.waiting.Add(1)
+	defer d.waiting.Add(-1)
+	return d.do("flush", pebbleDB(d).Flush)
+}
 
 // Checkpoint makes a durable copy of the store in dir, which must not exist,
 // by hard links where it can. It holds at least what was committed before the
@@ -147,6 +151,8 @@ func (d *DB) Flush() error { return d.do("flush", pebbleDB(d).Flush) }
 //
 //go:noinline
 func (d *DB) Checkpoint(dir string) error {
+	d.waiting.Add(1)
+	defer d.waiting.Add(-1)
 	return d.do("checkpoint", func() error {
 		if err := pebbleDB(d).Flush(); err != nil {
 			return err

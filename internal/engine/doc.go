@@ -20,8 +20,8 @@
 //
 // # Merges
 //
-// While the node commits short entries, a merge rests after each 128 KiB that it writes. It does not
-// rest once merges are behind, or during [DB.Compact].
+// While the node commits short entries, merges and flushes rest after each 128 KiB that they write.
+// They do not rest once they are behind, or while a caller waits for them.
 //
 // # Failure
 //

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -44,7 +45,7 @@ func (g *guardedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.Fil
 	case err != nil:
 		return nil, err
 	case strings.HasSuffix(name, ".sst"):
-		return &tableFile{File: f, merge: g.d.mergeOf(category)}, nil
+		return &tableFile{File: f, rests: &rests{g.d, category, time.Now()}}, nil
 	case strings.HasSuffix(name, blobSuffix):
 		return &restingFile{File: f, d: g.d, name: name}, nil
 	}

@@ -17,8 +17,8 @@ const tableBuffer = 128 << 10
 type tableFile struct {
 	vfs.File
 	held []byte
-	// merge is nil for the table of a flush.
-	merge *merge
+	// rests may be nil.
+	rests *rests
 }
 
 // Write implements io.Writer.
@@ -27,7 +27,7 @@ func (f *tableFile) Write(b []byte) (int, error) {
 		if err := f.flush(); err != nil {
 			return 0, err
 		}
-		f.merge.rest()
+		f.rests.rest()
 	}
 	if f.held == nil {
 		f.held = make([]byte, 0, tableBuffer)

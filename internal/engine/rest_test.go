@@ -1,0 +1,112 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// Claim: merges and flushes rest only while the node commits and nobody waits for them. A flush hurries
+// before the next memtable is full.
+func TestRests(t *testing.T) {
+	d := mustOpen(t, "db", small(vfs.NewMem()))
+	defer d.Close()
+	synctest.Test(t, func(t *testing.T) {
+		expect := func(when string, category vfs.DiskWriteCategory, want time.Duration) {
+			f := &tableFile{File: slowSync{}, rests: &rests{d, category, time.Now()}}
+			_, _ = f.Write(make([]byte, tableBuffer))
+			time.Sleep(time.Millisecond) // the work
+			began := time.Now()
+			_, _ = f.Write([]byte{1})
+			if rest := time.Since(began); rest != want {
+				t.Errorf("%s: it rests for %s, want %s", when, rest, want)
+			}
+		}
+		expect("idle", mergeCategory, 0)
+		d.disk.Pacer.Committed(time.Millisecond)
+		expect("beside commits", mergeCategory, hurryL0*time.Millisecond)
+		d.disk.Pacer.Committed(time.Millisecond)
+		expect("a flush", flushCategory, flushShare*time.Millisecond)
+		expect("another table", vfs.WriteCategoryUnspecified, 0)
+		d.sinceFlush.Store(d.opts.MemTableBytes / 2)
+		expect("a late flush", flushCategory, 0)
+		d.waiting.Add(1)
+		expect("while a caller waits", mergeCategory, 0)
+	})
+}
+
+// categories notes for what Pebble creates tables.
+type categories struct {
+	vfs.FS
+	seen sync.Map
+	// onTable is called before each table; it may be nil.
+	onTable func()
+}
+
+func (c *categories) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if strings.HasSuffix(name, ".sst") {
+		c.seen.Store(category, true)
+		if c.onTable != nil {
+			c.onTable()
+		}
+	}
+	return c.FS.Create(name, category)
+}
+
+// Claim: Pebble calls the writes of merges, and no others, by mergeCategory, and those of flushes by flushCategory.
+func TestRests_Categories(t *testing.T) {
+	fs := &categories{FS: vfs.NewMem()}
+	d := mustOpen(t, "db", small(fs))
+	defer d.Close()
+	for range 2 {
+		b := d.NewBatch()
+		b.Set([]byte("key"))
+		if err := b.Commit(); err != nil {
+			t.Fatal(err)
+		}
+		if err := d.Flush(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, ok := fs.seen.Load(flushCategory); !ok {
+		t.Error("no flush has used its category")
+	}
+	_, byFlush := fs.seen.Load(mergeCategory)
+	if err := d.CompactAll(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if _, byMerge := fs.seen.Load(mergeCategory); byFlush || !byMerge {
+		t.Errorf("the category was used by a flush: %v, by a merge: %v", byFlush, byMerge)
+	}
+}
+
+// Claim: a merge rests less with each level of unsorted tables, and a caller of Flush or Checkpoint
+// counts as waiting while its table is written.
+func TestRests_Hurry(t *testing.T) {
+	var d *DB
+	var waiting atomic.Int64
+	fs := &categories{FS: vfs.NewMem(), onTable: func() { waiting.Store(d.waiting.Load()) }}
+	d = mustOpen(t, "db", small(fs))
+	defer d.Close()
+	merge := &rests{d: d, category: mergeCategory}
+	for i, flush := range []func() error{d.Flush, func() error { return d.Checkpoint("copy") }} {
+		b := d.NewBatch()
+		b.Set([]byte("key"))
+		waiting.Store(0)
+		if err := errors.Join(b.Commit(), flush()); err != nil {
+			t.Fatal(err)
+		}
+		if want := hurryL0 - 1 - i; merge.share() != want || waiting.Load() != 1 {
+			t.Errorf("after flush %d: the share is %d, want %d; %d callers waited", i+1, merge.share(), want, waiting.Load())
+		}
+	}
+}
