@@ -14,7 +14,7 @@ import (
 func (c *core) startJobs() {
 	n := c.node
 	c.janitor = &janitor.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return c.upgrade().due() }, Full: c.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
-	c.signals.Tokens, c.webhook.File = n.guard.Ending, n.cfg.WebhookFile
+	c.signals.Tokens, c.signals.Pacer, c.webhook.File = n.guard.Ending, &n.machine.Disk().Pacer, n.cfg.WebhookFile
 	c.jobs = lead.Start(lead.Config{
 		Await: c.proposer.AwaitTerm, Submit: c.proposer.Submit, View: n.machine.View, Now: c.now, Logger: n.log,
 	}, lead.Jobs{

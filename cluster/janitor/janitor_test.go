@@ -349,3 +349,24 @@ func TestJanitor_Buries(t *testing.T) {
 		left(0)
 	})
 }
+
+// Claim: only scans that find nothing rest longer, only beside saves, and less so in a pass that is late.
+func TestJanitor_SpreadsEmptyScans(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newFake().janitor()
+		j.pass.started = time.Now()
+		want := func(when string, share int) {
+			t.Helper()
+			if got := j.restAfterScan(time.Millisecond); got != time.Duration(share)*time.Millisecond {
+				t.Errorf("%s: rests %v after a scan of 1 ms", when, got)
+			}
+		}
+		want("without saves", shareOfTime)
+		j.Pacer.Committed(time.Millisecond)
+		want("beside saves", emptyScanShare)
+		j.pass.started = time.Now().Add(-passEvery)
+		want("in a late pass", emptyScanShare/2)
+		j.pass.due = make([]history.Prunable, 1)
+		want("with versions to remove", shareOfTime)
+	})
+}

@@ -20,6 +20,8 @@ const (
 	passEvery = time.Minute
 	// scanAgents is how many of them are looked at in one view.
 	scanAgents = 100
+	// emptyScanShare is the rest after a scan that found nothing, in times that the scan took.
+	emptyScanShare = 12
 	// maxGroup is the most agents that are pruned in one entry without a hurry, and
 	// agentCost what one costs, in numbers.
 	maxGroup  = 32
@@ -45,7 +47,7 @@ type pass struct {
 func (j *Janitor) prune(ctx context.Context) bool {
 	if len(j.pass.due) == 0 {
 		start := time.Now()
-		return j.scan() && sleep.For(ctx, shareOfTime*time.Since(start))
+		return j.scan() && sleep.For(ctx, j.restAfterScan(time.Since(start)))
 	}
 	j.pace.hurry = j.pass.hurry()
 	group := j.pass.group(j.pace.numbers, maxGroup*j.pace.hurry)
@@ -70,6 +72,15 @@ func (j *Janitor) prune(ctx context.Context) bool {
 		j.pass.due = nil
 	}
 	return ok && ctx.Err() == nil
+}
+
+// restAfterScan returns how long to rest after a scan that took so long. Beside saves, scans that
+// find nothing are spread over the minute: those of a million agents take seconds of processor time.
+func (j *Janitor) restAfterScan(took time.Duration) time.Duration {
+	if len(j.pass.due) > 0 || !j.Pacer.IsBusy() {
+		return shareOfTime * took
+	}
+	return emptyScanShare * took / time.Duration(j.pass.hurry())
 }
 
 // scan looks at the next agents, and ends or begins a pass. It reports whether

@@ -19,6 +19,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/signal"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/loop"
+	"github.com/hawserdb/hawser/internal/pacer"
 )
 
 const (
@@ -34,6 +35,8 @@ const (
 type Finder struct {
 	// Tokens returns the tokens that end and have no successor.
 	Tokens func() []condition.Token
+	// Pacer is the node's; nil for no rests.
+	Pacer *pacer.Pacer
 
 	mu      sync.Mutex
 	changed map[hawser.AgentID]bool // nil while Run does not run
@@ -100,7 +103,7 @@ func (s *term) look(ctx context.Context, v *fsm.View, changed []hawser.AgentID) 
 		return nil, nil
 	}
 	now, tx := s.Now(), v.Tx()
-	swept, err := s.sweep.step(v, now)
+	swept, err := s.sweep.step(ctx, v, now, s.finder.Pacer)
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/signal"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/pacer"
 	"github.com/hawserdb/hawser/internal/record"
 )
 
@@ -367,4 +368,29 @@ func TestWorkersLock(t *testing.T) {
 	if got := (signal.Labels{"workflow": "shop/main:ü b%"}).WorkersLock(); got != "runs/workflows/shop%2Fmain:%C3%BC%20b%" {
 		t.Error(got)
 	}
+}
+
+// Claim: beside saves the sweep rests between its pieces, and still finds what is in the last one.
+func TestFinder_SweepRests(t *testing.T) {
+	l := newLeader(t, table.Level3)
+	l.fill(2 * sweepPiece)
+	l.save("zoo", "hawser.asks=Feed?")
+	l.finder.Pacer = &pacer.Pacer{}
+	l.elect()
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	l.view(func(v *fsm.View) error {
+		for tries := 0; ; tries++ { // a busy machine may take longer than the pacer remembers a commit
+			l.finder.Pacer.Committed(time.Millisecond)
+			_, err := new(sweep).step(ended, v, l.now, l.finder.Pacer)
+			if errors.Is(err, context.Canceled) { // only a rest looks at the context
+				return nil
+			}
+			if tries == 1000 {
+				return fmt.Errorf("the sweep has not rested: %w", err)
+			}
+		}
+	})
+	l.finder.Pacer.Committed(time.Millisecond)
+	l.after(time.Second, 1, "zoo agent-waits: Feed?")
 }

@@ -4,15 +4,24 @@
 package signal
 
 import (
+	"context"
 	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/signal"
+	"github.com/hawserdb/hawser/internal/pacer"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
-// sweepEvery is the time from the beginning of one sweep to the next.
-const sweepEvery = time.Hour
+const (
+	// sweepEvery is the time from the beginning of one sweep to the next.
+	sweepEvery = time.Hour
+	// sweepPiece is how many agents a sweep reads at a time. Beside saves it then takes
+	// the pacer's usual rest sweepShare times.
+	sweepPiece = 250
+	sweepShare = 2
+)
 
 // sweep goes through the open signals, and then through all agents. The zero value begins at once.
 type sweep struct {
@@ -24,7 +33,7 @@ type sweep struct {
 }
 
 // step returns the next agents that have or may need a signal.
-func (s *sweep) step(v *fsm.View, now time.Time) (ids []hawser.AgentID, err error) {
+func (s *sweep) step(ctx context.Context, v *fsm.View, now time.Time, p *pacer.Pacer) (ids []hawser.AgentID, err error) {
 	if v.State.Generation != s.generation || !s.inAgents && !now.Before(s.next) { // a restore emits no events
 		*s = sweep{next: now.Add(sweepEvery), generation: v.State.Generation, inSignals: true, inAgents: true}
 	}
@@ -34,10 +43,14 @@ func (s *sweep) step(v *fsm.View, now time.Time) (ids []hawser.AgentID, err erro
 			return ids, err
 		}
 	}
-	if !s.inAgents {
-		return nil, nil
+	for left := perTick; s.inAgents && left > 0 && err == nil; left -= sweepPiece {
+		began := time.Now()
+		var more []hawser.AgentID
+		more, s.from, err = v.MaySignal(s.from, sweepPiece)
+		ids, s.inAgents = append(ids, more...), s.from != nil
+		if rest := p.Rest(sweepShare * time.Since(began)); s.inAgents && rest > 0 && !sleep.For(ctx, rest) {
+			return nil, ctx.Err()
+		}
 	}
-	more, next, err := v.MaySignal(s.from, perTick)
-	s.from, s.inAgents = next, next != nil
-	return append(ids, more...), err
+	return ids, err
 }
