@@ -67,7 +67,7 @@ func (p *program) runServer(c *cli.Context) error {
 	ctx, cancel := context.WithCancel(c.Context)
 	defer cancel()
 	if p.getenv("GOMEMLIMIT") == "" {
-		defer boundGarbage(ctx)()
+		defer boundGarbage(ctx, p.getenv("GOGC") != "")()
 	}
 	if port := c.Int(flagPprof); port != 0 {
 		defer openProfiler(ctx, port, cfg.Logger)()

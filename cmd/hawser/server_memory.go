@@ -13,29 +13,56 @@ import (
 	"github.com/hawserdb/hawser/internal/loop"
 )
 
-// leastMemoryLimit is the memory up to which Go's garbage collector works as usual.
-const leastMemoryLimit = 1280 << 20
+const (
+	// usualGarbage is how much garbage a heap of medium size may gather.
+	usualGarbage = 128 << 20
+	// leastMemoryLimit is the soft limit of a heap that is not large.
+	leastMemoryLimit = 1280 << 20
+)
 
-// memoryLimit returns the soft limit for a process that uses so many bytes. It is always above
+// garbageRule holds the settings of Go's garbage collector.
+type garbageRule struct {
+	percent int
+	limit   int64
+}
+
+// garbageRuleFor returns the settings for a process that uses so many bytes. The limit is always above
 // them: at its limit the collector would run without a pause.
-func memoryLimit(used uint64) int64 { return int64(max(leastMemoryLimit, used+used/4)) }
+func garbageRuleFor(used uint64) garbageRule {
+	percent := min(100, max(25, 100*usualGarbage/max(used, 1)))
+	return garbageRule{int(percent), int64(max(leastMemoryLimit, used+used/4))}
+}
 
-// boundGarbage keeps Go's soft memory limit at [memoryLimit] until end is called. Without a limit the
-// heap grows to twice what is in use, which beside large states is a gigabyte of garbage.
-func boundGarbage(ctx context.Context) (end func()) {
+// set applies the settings, and returns the previous ones. It stops all goroutines for a moment.
+func (r garbageRule) set(keepPercent bool) garbageRule {
+	if !keepPercent {
+		r.percent = debug.SetGCPercent(r.percent)
+	}
+	r.limit = debug.SetMemoryLimit(r.limit)
+	return r
+}
+
+// boundGarbage keeps the collector at [garbageRuleFor] until end is called. By default the heap grows to
+// twice what is in use. That wastes 300 MB with a million agents, and a gigabyte beside large states.
+// With keepPercent it sets only the limit.
+func boundGarbage(ctx context.Context, keepPercent bool) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	before := debug.SetMemoryLimit(leastMemoryLimit)
+	current := garbageRuleFor(0)
+	before := current.set(keepPercent)
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		loop.Every(ctx, 250*time.Millisecond, func() {
 			metrics.Read(samples)
-			debug.SetMemoryLimit(memoryLimit(samples[0].Value.Uint64() + samples[1].Value.Uint64()))
+			if next := garbageRuleFor(samples[0].Value.Uint64() + samples[1].Value.Uint64()); next != current {
+				current = next
+				next.set(keepPercent)
+			}
 		})
 	})
 	return func() {
 		cancel()
 		watching.Wait()
-		debug.SetMemoryLimit(before)
+		before.set(keepPercent)
 	}
 }

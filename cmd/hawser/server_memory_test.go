@@ -5,11 +5,15 @@ package main
 
 import "testing"
 
-// Claim: garbage may add a quarter to a large heap, and the limit never comes down to what is in use.
-func TestMemoryLimit(t *testing.T) {
-	for used, want := range map[uint64]int64{0: leastMemoryLimit, 1 << 30: leastMemoryLimit, 4 << 30: 5 << 30} {
-		if got := memoryLimit(used); got != want {
-			t.Errorf("with %d bytes in use: %d, want %d", used, got, want)
+// Claim: garbage may double a small heap, add 128 MiB to a medium one and a quarter to a large one. The
+// limit never comes down to what is in use.
+func TestGarbageRuleFor(t *testing.T) {
+	for used, want := range map[uint64]garbageRule{
+		0: {100, leastMemoryLimit}, 100 << 20: {100, leastMemoryLimit}, 256 << 20: {50, leastMemoryLimit},
+		1 << 30: {25, leastMemoryLimit}, 4 << 30: {25, 5 << 30},
+	} {
+		if got := garbageRuleFor(used); got != want {
+			t.Errorf("with %d bytes in use: %v, want %v", used, got, want)
 		}
 	}
 }
