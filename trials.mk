@@ -90,10 +90,10 @@ neighbours: ## small saves of CLIENTS (1) alone and beside large saves, archives
 	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./cmd/hawser -args -neighbours.clients=$(or $(CLIENTS),1) \
 		-neighbours.duration=$(or $(DURATION),10s) -neighbours.rounds=$(or $(ROUNDS),3) -neighbours.large=104857600 -neighbours.old=40000
 
-# It first fills a store of 7 GB, which takes about four minutes.
-growth: ## save and restore with a thousand agents and with AGENTS (1000000), with VERSIONS (10) each
+# It first fills a store of 7 GB. In all it takes about 8 minutes, and 18 with DELTAS=1.
+growth: ## save and restore with a thousand agents and with AGENTS (1000000), with VERSIONS (10) each; DELTAS=1 saves differences
 	$(GO) test -count=1 -v -timeout 90m -run '^TestGrowth$$' ./cmd/hawser -args -growth.agents=$(or $(AGENTS),1000000) \
-		-growth.versions=$(or $(VERSIONS),10) -growth.clients=$(or $(CLIENTS),64) -growth.duration=$(or $(DURATION),30s)
+		-growth.versions=$(or $(VERSIONS),10) -growth.clients=$(or $(CLIENTS),64) -growth.duration=$(or $(DURATION),60s) $(if $(DELTAS),-growth.deltas)
 
 console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser

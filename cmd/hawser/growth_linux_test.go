@@ -10,12 +10,15 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"math"
 	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,6 +35,7 @@ var (
 	growthSize     = flag.Int("growth.size", 600, "bytes of each state")
 	growthClients  = flag.Int("growth.clients", 16, "clients that save and restore")
 	growthTime     = flag.Duration("growth.duration", 200*time.Millisecond, "how long saves are measured")
+	growthDeltas   = flag.Bool("growth.deltas", false, "save differences, not whole states")
 	growthStores   = flag.String("growth.stores", "", "keep the filled stores in this directory, for later runs")
 	growthProgram  = flag.String("growth.program", "", "measure this program, not the one that is built from here")
 	growthLevel    = flag.Int("growth.level", int(fsm.MaxLevel), "feature level of the stores; the program must know it")
@@ -43,6 +47,18 @@ type growing struct {
 	conns []*client.Client
 	// heads has the newest number of each agent. Only one client saves an agent.
 	heads []uint64
+	// steppers has, for each client, the agents that save differences in turn. turns counts their calls.
+	steppers [][]stepper
+	turns    []int
+	// stored sums up the stored sizes of their saves.
+	stored atomic.Int64
+}
+
+// stepper is an agent whose state its client knows.
+type stepper struct {
+	n     int
+	agent *client.Agent
+	state []byte
 }
 
 // Claim: saves, restores and starts take no longer with many agents than with few, and nodes
@@ -58,8 +74,9 @@ func TestGrowth(t *testing.T) {
 		t.Run(fmt.Sprint(agents), func(t *testing.T) {
 			g := startGrowing(t, agents)
 			g.measureSaves(t)
-			restores := g.measure(t, *growthTime/10, g.restore)
 			memory, disk := g.size(t)
+			g.measure(t, *growthTime/3, g.restore) // beside the merges that have rested during the saves
+			restores := g.measure(t, *growthTime/10, g.restore)
 			t.Logf("%.0f restores/s, p99 %v; %d MiB of memory, %d MiB on disk",
 				float64(restores.Count())/(*growthTime/10).Seconds(), restores.Quantile(0.99), memory, disk)
 			noError(t, g.KillAll())
@@ -83,7 +100,14 @@ func startGrowing(t *testing.T, agents int) *growing {
 	noError(t, g.StartAll())
 	g.waitReady(t)
 	for range 4 {
-		g.conns = append(g.conns, g.dial(t, "growth"))
+		cfg := client.Config{Endpoints: g.Endpoints(), Instance: "growth"}
+		if *growthDeltas {
+			cfg.MaxCachedBytes = math.MaxInt64 // without its copy an agent would save whole states
+		}
+		c, err := client.Dial(cfg)
+		noError(t, err)
+		t.Cleanup(func() { _ = c.Close() })
+		g.conns = append(g.conns, c)
 	}
 	if agents < 10_000 || *growthLevel < 3 { // such nodes read nothing
 		return g
@@ -121,6 +145,53 @@ func (g *growing) save(ctx context.Context, caller int, state []byte) error {
 	return err
 }
 
+// prepareSteps restores all agents, so that their next saves are differences. Each agent then saves
+// once. A node reads more for that save than for later ones, so its rate is printed too.
+func (g *growing) prepareSteps(t *testing.T) {
+	t.Helper()
+	each := len(g.heads) / *growthClients
+	g.steppers, g.turns = make([][]stepper, *growthClients), make([]int, *growthClients)
+	for caller := range g.steppers {
+		for _, i := range mathrand.Perm(each) {
+			n := i**growthClients + caller
+			g.steppers[caller] = append(g.steppers[caller], stepper{n: n, agent: g.agent(n)})
+		}
+	}
+	g.run(t, func(done int) bool { return done < each }, func(ctx context.Context, caller int, _ []byte) error {
+		s := g.next(caller)
+		checkpoint, err := s.agent.Restore(ctx)
+		if err == nil {
+			s.state = checkpoint.State
+		}
+		return err
+	})
+	begin := time.Now()
+	first := g.run(t, func(done int) bool { return done < each }, g.step)
+	t.Logf("the first difference of each agent: %.0f saves/s, p99 %v", float64(first.Count())/time.Since(begin).Seconds(), first.Quantile(0.99))
+	if mean := g.stored.Load() / int64(each**growthClients); mean > int64(*growthSize/2) {
+		t.Fatalf("a save has stored %d bytes: these were no differences", mean)
+	}
+	runtime.GC() // of a million handles; not during the measurement
+}
+
+// next returns the agent of a client whose turn it is.
+func (g *growing) next(caller int) *stepper {
+	g.turns[caller]++
+	return &g.steppers[caller][g.turns[caller]%len(g.steppers[caller])]
+}
+
+// step changes a tenth of the state of a client's next agent, and saves it.
+func (g *growing) step(ctx context.Context, caller int, _ []byte) error {
+	s := g.next(caller)
+	_, _ = rand.Read(s.state[:len(s.state)/10]) // documented never to fail
+	v, err := s.agent.Save(ctx, s.state)
+	if err == nil {
+		g.heads[s.n] = v.Number
+		g.stored.Add(v.StoredSize)
+	}
+	return err
+}
+
 func (g *growing) restore(ctx context.Context, _ int, _ []byte) error {
 	checkpoint, err := g.agent(mathrand.IntN(len(g.heads))).Restore(ctx)
 	if err == nil && len(checkpoint.State) != *growthSize {
@@ -133,11 +204,16 @@ func (g *growing) restore(ctx context.Context, _ int, _ []byte) error {
 // measuring, because nodes verify and merge what was saved only later.
 func (g *growing) measureSaves(t *testing.T) {
 	t.Helper()
-	g.measure(t, *growthTime/2, g.save)
+	save := g.save
+	if *growthDeltas {
+		g.prepareSteps(t)
+		save = g.step
+	}
+	g.measure(t, *growthTime/2, save)
 	leader := g.leader(t)
 	nodes := []int{leader, (leader + 1) % 3}
 	before := []nodeCost{g.cost(t, nodes[0]), g.cost(t, nodes[1])}
-	saves := g.measure(t, *growthTime, g.save)
+	saves := g.measure(t, *growthTime, save)
 	t.Logf("%.0f saves/s, p50 %v, p99 %v", float64(saves.Count())/growthTime.Seconds(), saves.Quantile(0.5), saves.Quantile(0.99))
 	count := int64(saves.Count()) //nolint:gosec // a count
 	for i, role := range []string{"leader", "follower"} {
@@ -148,15 +224,25 @@ func (g *growing) measureSaves(t *testing.T) {
 	}
 }
 
+// growthCall is a call of one of the clients. state is the client's memory for a state.
+type growthCall = func(ctx context.Context, caller int, state []byte) error
+
 // measure has all clients do a call again and again, and at least once.
-func (g *growing) measure(t *testing.T, duration time.Duration, call func(ctx context.Context, caller int, state []byte) error) *histogram.Histogram {
+func (g *growing) measure(t *testing.T, duration time.Duration, call growthCall) *histogram.Histogram {
 	t.Helper()
-	latencies, end := &histogram.Histogram{}, time.Now().Add(duration)
+	end := time.Now().Add(duration)
+	return g.run(t, func(done int) bool { return done == 0 || time.Now().Before(end) }, call)
+}
+
+// run has each client repeat a call while more returns true. done counts the client's calls so far.
+func (g *growing) run(t *testing.T, more func(done int) bool, call growthCall) *histogram.Histogram {
+	t.Helper()
+	latencies := &histogram.Histogram{}
 	var group sync.WaitGroup
 	for caller := range *growthClients {
 		group.Go(func() {
 			state := make([]byte, *growthSize)
-			for more := true; more; more = time.Now().Before(end) {
+			for done := 0; more(done); done++ {
 				begin := time.Now()
 				if err := call(t.Context(), caller, state); err != nil {
 					t.Error(err)

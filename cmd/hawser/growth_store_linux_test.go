@@ -51,12 +51,14 @@ type filler struct {
 	states  [4096]history.Save
 	saves   int
 	index   uint64
+	now     time.Time // of the entries
 	waiting [][]byte
 }
 
 func newFiller(t *testing.T, m *fsm.Machine) *filler {
 	t.Helper()
 	f := &filler{t: t, m: m, random: rand.NewChaCha8([32]byte{1}), index: 1000} // beyond the log of a new cluster
+	f.now = time.Now().Add(-24 * time.Hour)
 	for i := range f.states {
 		state := make([]byte, *growthSize)
 		_, _ = f.random.Read(state) // documented never to fail
@@ -83,6 +85,7 @@ func (f *filler) fill(agents int) {
 	for _, i := range rand.New(f.random).Perm(agents) {
 		f.save(names[i], *growthVersions-1)
 	}
+	f.now = f.now.Add(time.Hour) // or the nodes would verify all heads as new ones
 	f.apply(&fsm.TrimEvents{Before: f.m.Info().Revision + 1})
 	noError(f.t, f.m.Flush())
 	for merges := int64(-1); ; time.Sleep(time.Duration(f.saves) * time.Microsecond) {
@@ -107,13 +110,13 @@ func (f *filler) save(name string, seen int) {
 	}
 }
 
-// apply applies the saves that wait, and then last unless it is nil. The entry is a day old.
+// apply applies the saves that wait, and then last unless it is nil.
 func (f *filler) apply(last fsm.Command) {
 	if last != nil {
 		f.waiting = append(f.waiting, fsm.AppendCommand(nil, last))
 	}
 	f.index++
-	data := fsm.AppendBatch(nil, fsm.BatchID{}, time.Now().Add(-24*time.Hour).UnixNano(), f.waiting)
+	data := fsm.AppendBatch(nil, fsm.BatchID{}, f.now.UnixNano(), f.waiting)
 	out, err := f.m.Apply([]fsm.Entry{{Index: f.index, Term: 1, Kind: fsm.EntryCommand, Data: data}})
 	noError(f.t, err)
 	for i := range out[0].Results {

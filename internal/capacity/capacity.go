@@ -21,12 +21,14 @@ const (
 	step = 2200
 )
 
-// What a save costs more on each node of a cluster with a million agents than with fewAgents (make
-// growth). Nothing was measured in between, so all of it counts from there on.
+// What a save costs more in a cluster with a million agents than with fewAgents. The times are those of
+// differences (make growth DELTAS=1), and the bytes those of whole states (make growth), because both are
+// the higher ones. Nothing was measured in between, so all of it counts from there on.
 const (
-	fewAgents = 1_000
-	manyTime  = 75 * time.Microsecond
-	manyBytes = 1100
+	fewAgents      = 1_000
+	manyLeaderTime = 125 * time.Microsecond
+	manyOtherTime  = 56 * time.Microsecond
+	manyBytes      = 500
 )
 
 const (
@@ -50,7 +52,7 @@ func (s save) processor() (leader, other time.Duration) {
 	more := max(0, s.bytes-1024) / (1 << 20)
 	leader, other = leaderTime+time.Duration(more*float64(leaderMiB)), otherTime+time.Duration(more*float64(otherMiB))
 	if s.agents > fewAgents {
-		return leader + manyTime, other + manyTime
+		return leader + manyLeaderTime, other + manyOtherTime
 	}
 	return leader, other
 }

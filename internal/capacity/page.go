@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"time"
 )
 
 // machines are those of the page.
@@ -18,11 +19,12 @@ func Tables() map[string]string {
 }
 
 func costs() string {
+	more := func(d time.Duration) string { return fmt.Sprintf("%v and %s bytes more", d, number(manyBytes)) }
 	return table([]string{"", "leader", "each other node"},
 		[]string{"processor time, 1 KiB sent", fmt.Sprint(leaderTime), fmt.Sprint(otherTime)},
 		[]string{"for each further MiB", fmt.Sprint(leaderMiB), fmt.Sprint(otherMiB)},
 		[]string{"written to disk", fmt.Sprintf("%.1f x (bytes sent + %d)", written, overhead), "the same"},
-		[]string{"with more than " + number(fewAgents) + " agents, about", fmt.Sprintf("%v and %s bytes more", manyTime, number(manyBytes)), "the same"})
+		[]string{"with more than " + number(fewAgents) + " agents, about", more(manyLeaderTime), more(manyOtherTime)})
 }
 
 func sustained() string {
