@@ -217,8 +217,10 @@ func (d *DB) Close() error {
 
 // Discard closes the store without flushing: what was not flushed is lost.
 func (d *DB) Discard() error {
-	d.closing.Store(true)
-	err := d.do("close engine", func() error { return errors.Join(d.moments.pass(), pebbleDB(d).Close()) })
+	err := d.do("close engine", func() error {
+		d.closing.Store(true) // not for a failed store: it stays open, and would retry its background work for ever
+		return errors.Join(d.moments.pass(), pebbleDB(d).Close())
+	})
 	if err == nil {
 		d.cache.Unref()
 		d.latch(errClosedHalt(d.dir))
