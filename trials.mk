@@ -35,10 +35,10 @@ drill: ## 20 agents under supervision, with faults of all kinds, for DURATION (3
 outages: ## 20 agents while services, processes and nodes fail, for DURATION (10m); writes bench/results/outages.md
 	$(GO) test -count=1 -v -timeout 60m -run '^TestOutages$$' ./cmd/hawser -args -outages.agents=20 -outages.duration=$(or $(DURATION),10m) -outages.report=$(CURDIR)/bench/results/outages.md
 
-pool: ## cut off one of 5 processes that run 1,000 agents, and judge how soon they go on
+pool: ## cut off one of 5 processes that run 1,000 agents, and measure how soon the agents run again
 	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool$$' ./client/agent -args -pool.agents=1000 -pool.members=5 -pool.nodes=3
 
-fleet: ## kill one of MEMBERS (20) processes that run AGENTS (10000) agents, and judge how soon they go on
+fleet: ## kill one of MEMBERS (20) processes that run AGENTS (10000) agents, and measure how soon the agents run again
 	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool_Processes$$' ./client/agent -args -fleet.agents=$(or $(AGENTS),10000) -fleet.members=$(or $(MEMBERS),20) -fleet.nodes=3
 
 takeover: ## kill the owner of an agent TRIALS (50) times, and judge how soon its successor saves, or does the next step
@@ -86,7 +86,7 @@ frameworks-bench: ## compare LangGraph's checkpointers for TURNS (500) of an age
 frameworks-newest: ## test the adapters with the newest release of each framework for Python and JavaScript
 	NEWEST=1 bash .ci/frameworks '$(PYTHON_DIR)' -k 'not leader and not 200'
 
-neighbours: ## small saves of CLIENTS (1) alone and beside large saves, archives and other work: how much slower they are
+neighbours: ## measure how much large saves, archives and other work slow the small saves of CLIENTS (1)
 	$(GO) test -count=1 -v -timeout 30m -run '^TestNeighbours$$' ./cmd/hawser -args -neighbours.clients=$(or $(CLIENTS),1) \
 		-neighbours.duration=$(or $(DURATION),10s) -neighbours.rounds=$(or $(ROUNDS),3) -neighbours.large=104857600 -neighbours.old=40000
 
