@@ -72,7 +72,7 @@ func (s Site) Through(id int) []grpc.DialOption {
 	if s.Connect == nil {
 		return nil
 	}
-	return []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+	return []grpc.DialOption{grpc.WithStatsHandler(yielding{}), grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 		return s.Connect(ctx, id, address)
 	})}
 }
