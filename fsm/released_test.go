@@ -77,7 +77,7 @@ func releasedName(command reflect.Type) string {
 var inFSM = regexp.MustCompile(`\b(claim|commit|cut|effect|history|inbox|table)\.`)
 
 // releasedLevels has the MaxLevel of each release.
-var releasedLevels = map[string]uint32{"4d792ae": table.Level1, "bc06c10a": table.Level2}
+var releasedLevels = map[string]uint32{"4d792ae": table.Level1, "bc06c10a": table.Level2, "8fa9f673": table.Level3}
 
 // Claim: a member of the released version never gets a command, or a field of one, that it
 // does not know. Method: the commands and fields that are not in the list, each set by
