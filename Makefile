@@ -48,10 +48,9 @@ list = grep -hE '^[a-z-]+:.*\#\#' $(1) | sed -E 's/:.*\#\# /\t/' | awk -F'\t' '{
 help:
 	@$(call list,Makefile,11)
 
-# The tag, commit and date of a build, for `hawser version`; nothing without git.
+# The commit and date of a build, for `hawser version`; nothing without git.
 STAMP = $(shell commit=$$(git describe --always --dirty --abbrev=8 --exclude='*' 2>/dev/null) && \
-	tag=$$(git tag --points-at HEAD --list 'v[0-9]*' --sort=-version:refname | head -n 1) && \
-	git log -1 --format="-X main.stampedVersion=$$tag -X main.stampedCommit=$$commit -X main.stampedDate=%cs" 2>/dev/null)
+	git log -1 --format="-X main.stampedCommit=$$commit -X main.stampedDate=%cs" 2>/dev/null)
 
 build: ## build bin/hawser
 	$(FAST_GO) build -ldflags '$(STAMP)' -o bin/ ./cmd/hawser
@@ -202,6 +201,9 @@ screenshots: # take the pictures of docs/console.md anew (needs Node.js and Chro
 	cd console && npm ci --no-audit --no-fund && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/screenshots.run.js
 
 # Releases.
+
+version: # copy the version from cmd/hawser/version.go to all manifests
+	$(PYTHON) packaging/manifests.py
 
 released: # record what the checked-out commit offers, in internal/released/testdata
 	bash .ci/record '$(PYTHON_DIR)'

@@ -8,14 +8,13 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(CHECKOUT / "sdk/python/server"))
 sys.dont_write_bytecode = True
 
-from wheels import licenses  # noqa: E402
+from wheels import licenses, release_version  # noqa: E402
 
 GO = os.environ.get("GO") or "go"
 
@@ -32,13 +31,12 @@ def committed() -> int:
 
 
 def version() -> str:
-    """Return the tag of the checkout without its v, or what the go command calls a commit without a tag."""
-    dirty = "+dirty" if run("git", "status", "--porcelain") else ""
-    tags = run("git", "tag", "--points-at", "HEAD", "--list", "v[0-9]*", "--sort=-version:refname").split()
-    if tags:
-        return tags[0].removeprefix("v") + dirty
-    commit = run("git", "rev-parse", "--short=12", "HEAD").strip()
-    return time.strftime(f"0.0.0-%Y%m%d%H%M%S-{commit}{dirty}", time.gmtime(committed()))
+    """Return the release version. Exit if the commit is tagged as another version."""
+    number = release_version()
+    tags = run("git", "tag", "--points-at", "HEAD", "--list", "v[0-9]*").split()
+    if tags and f"v{number}" not in tags:
+        sys.exit(f"the commit is tagged {tags[0]}, but cmd/hawser/version.go sets the version {number}; correct one of them")
+    return number
 
 
 def stage(folder: Path, system: str, processor: str) -> Path:
@@ -46,8 +44,9 @@ def stage(folder: Path, system: str, processor: str) -> Path:
     target = {"GOOS": system, "GOARCH": processor, "CGO_ENABLED": "0"}
     program = folder / ("hawser.exe" if system == "windows" else "hawser")
     # The go command itself stamps no version in a worktree of git.
-    stamps = run("git", "log", "-1", "--abbrev=8", "--format=-X main.stampedCommit=%h -X main.stampedDate=%cs").strip()
-    flags = f"-ldflags=-s -w -X main.stampedVersion=v{version()} {stamps}"
+    commit = run("git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*").strip()
+    stamps = run("git", "log", "-1", f"--format=-X main.stampedCommit={commit} -X main.stampedDate=%cs").strip()
+    flags = f"-ldflags=-s -w {stamps}"
     run(GO, "build", "-buildvcs=false", "-trimpath", flags, "-o", program, "./cmd/hawser", **target)
     for path, text in licenses(GO, {**os.environ, **target}).items():
         file = folder / "licenses" / path

@@ -56,7 +56,7 @@ def build(target: Path, staged: Path, system: str, processor: str) -> list[Path]
     made = [parts, write_tar(target.with_name(f"{target.name}.tar.gz"), members(staged, target.name), committed())]
     if system == "linux":
         made += [package(target.with_name(f"{target.name}.{kind}"), kind, staged, processor) for kind in ("deb", "rpm")]
-        made.append(images.save(target.with_name(f"{target.name}.image.tar"), f"hawser:{version().replace('+', '-')}", processor))
+        made.append(images.save(target.with_name(f"{target.name}.image.tar"), f"hawser:{version()}", processor))
     return made
 
 

@@ -13,9 +13,12 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// These are set by `make build` and `make packages`, for builds in which the go command
-// does not look at git. stampedVersion is empty for a commit without a tag.
-var stampedVersion, stampedCommit, stampedDate string
+// releaseVersion is the version of the program and of all packages. After a change, run
+// `make version`, which copies it to the manifests.
+const releaseVersion = "0.3.0"
+
+// The Makefile and the packaging scripts set these, for builds in which the go command does not read git.
+var stampedCommit, stampedDate string
 
 func (p *program) version() *cli.Command {
 	return &cli.Command{
@@ -52,7 +55,6 @@ func thisBuild() sources {
 	if !ok {
 		info = &debug.BuildInfo{}
 	}
-	info.Main.Version = cmp.Or(stampedVersion, info.Main.Version)
 	return buildOf(info, stampedCommit, stampedDate)
 }
 
@@ -61,10 +63,7 @@ func thisBuild() sources {
 var pseudoVersion = regexp.MustCompile(`[-.](\d{4})(\d\d)(\d\d)\d{6}-([0-9a-f]{12})(\+dirty)?$`)
 
 func buildOf(info *debug.BuildInfo, commit, date string) sources {
-	b := sources{version: info.Main.Version, commit: commit, date: date}
-	if b.version == "" || b.version == "(devel)" {
-		b.version = "devel"
-	}
+	b := sources{version: releaseVersion, commit: commit, date: date}
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":
@@ -73,7 +72,7 @@ func buildOf(info *debug.BuildInfo, commit, date string) sources {
 			b.date = cmp.Or(b.date, s.Value[:min(len("2006-01-02"), len(s.Value))])
 		}
 	}
-	if m := pseudoVersion.FindStringSubmatch(b.version); m != nil {
+	if m := pseudoVersion.FindStringSubmatch(info.Main.Version); m != nil {
 		b.commit, b.date = cmp.Or(b.commit, m[4][:8]), cmp.Or(b.date, m[1]+"-"+m[2]+"-"+m[3])
 	}
 	return b
@@ -84,9 +83,5 @@ func (b sources) short() string {
 	if b.commit == "" {
 		return b.version
 	}
-	version := b.version
-	if pseudoVersion.MatchString(version) {
-		version = "devel"
-	}
-	return version + "+" + b.commit + "." + b.date
+	return b.version + "+" + b.commit + "." + b.date
 }

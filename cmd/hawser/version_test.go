@@ -10,9 +10,10 @@ import (
 	"github.com/hawserdb/hawser/gossip"
 )
 
-// Claim: a program knows its commit and date however it was built, and tells the other
-// nodes in the room that they give it.
+// Claim: every kind of build reports the release version, with its commit and date if they are
+// known, and the short form fits into a gossip message.
 func TestVersion_KnowsCommitAndDate(t *testing.T) {
+	const v = releaseVersion
 	module := func(version string, settings ...debug.BuildSetting) *debug.BuildInfo {
 		return &debug.BuildInfo{Main: debug.Module{Version: version}, Settings: settings}
 	}
@@ -23,12 +24,11 @@ func TestVersion_KnowsCommitAndDate(t *testing.T) {
 		want         sources
 		short        string
 	}{
-		"make build":         {module("(devel)"), "4d792ae0-dirty", "2026-12-19", sources{"devel", "4d792ae0-dirty", "2026-12-19"}, "devel+4d792ae0-dirty.2026-12-19"},
-		"go build":           {module("", git...), "", "", sources{"devel", "4d792ae0", "2026-12-19"}, "devel+4d792ae0.2026-12-19"},
-		"go install, commit": {module("v0.0.0-20261219210000-4d792ae08a09"), "", "", sources{"v0.0.0-20261219210000-4d792ae08a09", "4d792ae0", "2026-12-19"}, "devel+4d792ae0.2026-12-19"},
-		"go install, tag":    {module("v1.2.3"), "", "", sources{"v1.2.3", "", ""}, "v1.2.3"},
-		"a tag, stamped":     {module("v1.2.3"), "4d792ae0", "2026-12-19", sources{"v1.2.3", "4d792ae0", "2026-12-19"}, "v1.2.3+4d792ae0.2026-12-19"},
-		"nobody stamped it":  {module("(devel)"), "", "", sources{"devel", "", ""}, "devel"},
+		"make build":           {module("(devel)"), "4d792ae0-dirty", "2026-12-19", sources{v, "4d792ae0-dirty", "2026-12-19"}, v + "+4d792ae0-dirty.2026-12-19"},
+		"go build":             {module("", git...), "", "", sources{v, "4d792ae0", "2026-12-19"}, v + "+4d792ae0.2026-12-19"},
+		"go install, commit":   {module("v0.0.0-20261219210000-4d792ae08a09"), "", "", sources{v, "4d792ae0", "2026-12-19"}, v + "+4d792ae0.2026-12-19"},
+		"go install, tag":      {module("v" + v), "", "", sources{v, "", ""}, v},
+		"go build without git": {module("(devel)"), "", "", sources{v, "", ""}, v},
 	} {
 		got := buildOf(tc.info, tc.commit, tc.date)
 		if got != tc.want || got.short() != tc.short || len(got.short()) > gossip.MaxVersion {

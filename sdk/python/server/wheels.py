@@ -43,6 +43,13 @@ SYSTEMS = {
 }
 
 
+def release_version() -> str:
+    """Return the version of the program and of all packages."""
+    source = (CHECKOUT / "cmd/hawser/version.go").read_text("utf-8")
+    [version] = re.findall(r'(?m)^const releaseVersion = "(.+)"', source)
+    return str(version)
+
+
 def build_wheel(wheel_directory: str, config_settings: object = None, metadata_directory: object = None) -> str:
     """Build the wheel for this machine. pip calls it."""
     return build(Path(wheel_directory), re.sub(r"[-.]", "_", sysconfig.get_platform()), {})
@@ -77,7 +84,7 @@ def licenses(go: str, environment: dict[str, str]) -> dict[str, bytes]:
 
 def pack(folder: Path, tag: str, program: Path, licenses: dict[str, bytes]) -> str:
     """Write a wheel, as packaging.python.org/en/latest/specifications/binary-distribution-format has it."""
-    [version] = re.findall(r'(?m)^version = "(.+)"', (CHECKOUT / "sdk/python/pyproject.toml").read_text())
+    version = release_version()
     info = f"{NAME}-{version}.dist-info"
     tags = "".join(f"Tag: py3-none-{one}\n" for one in tag.split("."))
     files = {

@@ -39,6 +39,8 @@ from .version import AgentInfo, Change, Diff, Version
 from .votes import TxnRequest
 from .watch import Event, Watch
 
+__version__ = "0.3.0"
+
 __all__ = [
     "Aborted",
     "Agent",

@@ -1,0 +1,37 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Copies the release version to every file that needs it as a literal. `make version` runs this script."""
+
+from __future__ import annotations
+
+import re
+
+from program import CHECKOUT, run
+from wheels import release_version
+
+# For each git pathspec, the patterns of the text that precedes a version.
+PLACES = {
+    "deploy/hawser/Chart.yaml": [r"^version: ", r'^appVersion: "'],
+    "sdk/python/pyproject.toml": [r'^version = "', r"hawserdb-server=="],
+    "sdk/python/src/hawserdb/__init__.py": [r'^__version__ = "'],
+    "*/package*.json": [r'"name": "(?:hawserdb|@hawserdb/[\w-]+|hawser-console)",\s+"version": "', r'"hawserdb": "\^'],
+    "*.md": [r"/path/to/hawserdb-(?:[a-z]+-)?"],
+}
+
+
+def main() -> None:
+    """Rewrite the files, and print the names of those that changed."""
+    version = release_version()
+    for pathspec, prefixes in PLACES.items():
+        pattern = re.compile(rf"({'|'.join(prefixes)})\d+\.\d+\.\d+", re.MULTILINE)
+        for name in run("git", "ls-files", pathspec).splitlines():
+            old = (CHECKOUT / name).read_bytes().decode()
+            new = pattern.sub(rf"\g<1>{version}", old)
+            if new != old:
+                (CHECKOUT / name).write_bytes(new.encode())
+                print(name)
+
+
+if __name__ == "__main__":
+    main()
