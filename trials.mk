@@ -5,8 +5,8 @@
 
 BENCH ?= .
 PROMETHEUS ?= prometheus
-# The release from which `make operator` upgrades.
-RELEASED ?= bc06c10a
+# The commit of the release from which `make operator` upgrades: 0.2.0.
+RELEASED ?= 8fa9f673
 
 .PHONY: demo sim sim-mutants jepsen-soak jepsen-liveness jepsen-mutants drill outages pool fleet takeover claims-judge bank messages examples-soak failover calm alerts-live operator
 .PHONY: bench bench-peers frameworks-bench frameworks-newest neighbours growth console-large

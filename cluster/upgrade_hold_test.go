@@ -41,25 +41,27 @@ func TestNode_HoldsAnUpgrade(t *testing.T) {
 			return nil
 		})
 	}
-	t.Run("by command", func(t *testing.T) {
-		simtest.Run(t, func(t *testing.T) {
-			c := start(t, "bc06c10a", cluster.HoldUntilFinished)
-			await(t, c, true)
-			time.Sleep(1500 * time.Millisecond) // without the hold the level rises within a second
-			await(t, c, true)
-			for range 2 {
-				if level, err := c.Client().Cluster().FinishUpgrade(t.Context()); err != nil || level != fsm.MaxLevel {
-					t.Fatalf("level %d: %v", level, err)
+	for release, commit := range map[string]string{"0.1.0": "bc06c10a", "0.2.0": "8fa9f673"} {
+		t.Run(release+" by command", func(t *testing.T) {
+			simtest.Run(t, func(t *testing.T) {
+				c := start(t, commit, cluster.HoldUntilFinished)
+				await(t, c, true)
+				time.Sleep(1500 * time.Millisecond) // without the hold the level rises within a second
+				await(t, c, true)
+				for range 2 {
+					if level, err := c.Client().Cluster().FinishUpgrade(t.Context()); err != nil || level != fsm.MaxLevel {
+						t.Fatalf("level %d: %v", level, err)
+					}
 				}
-			}
-			await(t, c, false)
+				await(t, c, false)
+			})
 		})
-	})
-	t.Run("by time", func(t *testing.T) {
-		simtest.Run(t, func(t *testing.T) {
-			await(t, start(t, "bc06c10a", time.Second), false)
+		t.Run(release+" by time", func(t *testing.T) {
+			simtest.Run(t, func(t *testing.T) {
+				await(t, start(t, commit, time.Second), false)
+			})
 		})
-	})
+	}
 	t.Run("new cluster", func(t *testing.T) {
 		simtest.Run(t, func(t *testing.T) {
 			await(t, start(t, "", cluster.HoldUntilFinished), false)

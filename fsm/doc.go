@@ -28,10 +28,10 @@
 // halt.Level; it is never skipped.
 //
 // Something new is declared once and then used behind the level:
-//   - a command is a type with its methods (see [Command]) and a line with [table.Level3] in commandTypes;
+//   - a command is a type with its methods (see [Command]) and a line with [table.Level4] in commandTypes;
 //   - a new field of an older command uses the interface extended (level.go);
-//   - a new rule, or a new field of a stored record, applies where tx.State.Level >= [table.Level3];
-//   - the leader asks [Info].Level >= [table.Level3] before it proposes any of it, and otherwise
+//   - a new rule, or a new field of a stored record, applies where tx.State.Level >= [table.Level4];
+//   - the leader asks [Info].Level >= [table.Level4] before it proposes any of it, and otherwise
 //     works without the new feature.
 //
 // Before the first release the formats of the log and of the state changed in place. Data from an

@@ -12,7 +12,7 @@ import (
 
 // MaxLevel is the feature level of this binary: it knows every command, field and
 // rule that was introduced at or below it.
-const MaxLevel = table.Level3
+const MaxLevel = table.Level4
 
 // extended is a command with fields that are newer than the command itself. They
 // stand at the end of its body and are encoded only if one of them is set, so that

@@ -13,8 +13,8 @@ import (
 	"slices"
 )
 
-// releasedCommit is the newest released version, from which clusters are upgraded.
-const releasedCommit = "bc06c10a"
+// releasedCommit is the commit of the newest release, 0.2.0, from which clusters are upgraded.
+const releasedCommit = "8fa9f673"
 
 // upgrades reports whether a run needs the released program and was given none.
 func (o *orders) upgrades() bool {

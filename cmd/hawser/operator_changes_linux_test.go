@@ -206,7 +206,7 @@ func TestOperator_HeldUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	if previous == "" {
-		plan[0].Dir = released.Data(t, "bc06c10a")
+		plan[0].Dir = released.Data(t, "8fa9f673")
 	}
 	if err := os.Mkdir(filepath.Join(dir, "backups"), 0o700); err != nil {
 		t.Fatal(err)

@@ -60,10 +60,12 @@ func (s *State) Fields(f *Fields) {
 // Feature levels. A machine starts at level 1 and the leader raises the level
 // once every member's binary knows the next. It never falls.
 const (
-	// Level1 is the level of the first released binary.
+	// Level1 is the level of release 0.0.1.
 	Level1 uint32 = 1
-	// Level2 is the level of commit bc06c10a.
+	// Level2 is the level of release 0.1.0.
 	Level2 uint32 = 2
-	// Level3 is the level of everything added since.
+	// Level3 is the level of release 0.2.0.
 	Level3 uint32 = 3
+	// Level4 is the level of everything added since 0.2.0.
+	Level4 uint32 = 4
 )
