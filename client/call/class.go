@@ -50,6 +50,9 @@ type classed struct {
 // Unwrap returns the cause.
 func (c *classed) Unwrap() error { return c.error }
 
+// RetryAfter returns the delay that the target requested, or 0.
+func (c *classed) RetryAfter() time.Duration { return c.after }
+
 func mark(err error, class Class) error {
 	if err == nil {
 		return nil

@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from hawserdb import Agent, CallFailed, CallPolicy, Done, Invalid, NotDone, calls, testing
-from hawserdb.transient import is_transient
+from hawserdb.transient import is_transient, retry_after
 
 
 def answer(status: int, retry_after: str = "") -> Exception:
@@ -193,3 +193,14 @@ def test_mistakes_are_named() -> None:
         CallPolicy("model")(lambda: asyncio.sleep(0))()
     with pytest.raises(TypeError, match="generator"):
         CallPolicy("model")(lambda: (yield))
+
+
+def test_retry_after_searches_causes_and_never_raises() -> None:
+    wrapped = like("Mine", like("Group", exceptions=(KeyError(), answer(429, "1.5"))))
+    pushback = like("RpcError", trailing_metadata=lambda _: [("grpc-retry-pushback-ms", "250")])
+    aws = like("ClientError", response={"ResponseMetadata": {"HTTPHeaders": {"retry-after": "4"}}})
+    assert [retry_after(error) for error in (wrapped, pushback, aws)] == [1.5, 0.25, 4]
+    broken = like("Broken", headers=property(lambda _: 1 / 0), response=7, __str__=lambda _: 1 / 0)
+    broken.__cause__ = broken
+    for error in (broken, KeyError(), answer(429, "Fri, 31 Dec 99999999999999999999 23:59:59 GMT")):
+        assert retry_after(error) == 0

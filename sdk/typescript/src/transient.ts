@@ -5,6 +5,7 @@
 
 import { HawserError, hasCode } from "./errors.js";
 import { isNetworkError } from "./http.js";
+import { delayIn, toMs } from "./retry-after.js";
 
 export const notExecuted = [408, 425, 429];
 export const busy = [...notExecuted, 500, 502, 503, 504, 520, 521, 522, 523, 524, 529];
@@ -19,11 +20,14 @@ const kinds = new Map(
 const inText = /\b(?:HTTP(?: error)?|status(?: code)?)\W{1,3}([45]\d\d)\b/i; // fetch leaves the error to the program
 const phrases = /service unavailable|too many requests|bad gateway|gateway time-?out|rate limit exceeded/i;
 const cutShort = /^(error sending request|error reading a body|stream has been aborted)/; // Deno, axios
+const retryDelay = /retryDelay\W{1,12}?(-?[\d.]+)s/; // Google's RetryInfo
 const mostCauses = 20;
+const maxText = 20_000; // characters of an error message that are searched
 
 /** What the errors of libraries have. */
 export interface Failure {
   $metadata?: { httpStatusCode?: number };
+  $response?: { headers?: unknown };
   cause?: unknown;
   code?: unknown;
   details?: unknown;
@@ -32,8 +36,10 @@ export interface Failure {
   headers?: unknown;
   lastError?: unknown;
   message?: unknown;
+  metadata?: unknown;
   name?: string;
-  response?: { status?: number; statusCode?: number; headers?: unknown };
+  response?: { status?: number; statusCode?: number; headers?: unknown; data?: unknown };
+  responseBody?: unknown;
   responseHeaders?: unknown;
   status?: unknown;
   statusCode?: number;
@@ -58,12 +64,46 @@ export function verdict(error: unknown): boolean | undefined {
   return found;
 }
 
+/**
+ * Returns the delay in ms that a service requested before the next attempt: at most one hour, and 0 for none.
+ * It reads the response headers and Google's `RetryInfo` in the error and in the errors that it wraps. It never throws.
+ */
+export function retryAfterMs(error: unknown): number {
+  const errors = causes(error);
+  for (const cause of errors) {
+    try {
+      const delay = delayIn(headersOf(cause)) ?? toMs(retryDelay.exec(textOf(cause))?.[1] ?? "", 1000);
+      if (delay) return delay;
+      if (cause instanceof AggregateError && errors.length < mostCauses)
+        errors.push(...cause.errors.slice(0, mostCauses).flatMap(causes));
+    } catch {} // a getter of the error threw
+  }
+  return 0;
+}
+
+/** Returns the response headers or gRPC trailers in one error. */
+function headersOf(error: Failure): unknown {
+  return error.response?.headers ?? error.headers ?? error.responseHeaders ?? error.$response?.headers ?? error.metadata;
+}
+
+/** Returns the message of one error, with the response body if the error keeps it. */
+function textOf(error: Failure): string {
+  const message = String(error.message).slice(0, maxText);
+  try {
+    return `${message} ${JSON.stringify(error.error ?? error.responseBody ?? error.response?.data ?? "").slice(0, maxText)}`;
+  } catch {
+    return message; // the body is a stream or has a cycle
+  }
+}
+
 /** Returns an error and what it wraps. */
 export function causes(error: unknown): Failure[] {
   const chain: Failure[] = [];
-  for (let found = error as Failure; found && chain.length < mostCauses; found = (found.cause ?? found.lastError) as Failure) {
-    chain.push(found);
-  }
+  try {
+    for (let found = error as Failure; found && chain.length < mostCauses; found = (found.cause ?? found.lastError) as Failure) {
+      chain.push(found);
+    }
+  } catch {} // a getter of the error threw
   return chain;
 }
 

@@ -8,7 +8,7 @@ import { after, before, test } from "node:test";
 import { sleep } from "../src/http.js";
 import { CallPolicy, done, Hawser, type Instance, NotDone, type RegisterOptions, type Turn } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
-import { isTransient } from "../src/transient.js";
+import { isTransient, retryAfterMs } from "../src/transient.js";
 import { until } from "./relay.js";
 
 let hawser: Server;
@@ -192,4 +192,14 @@ test("HAWSER_AGENT names the agent of hawser agent run, whose claim is used", as
     { ttl: 60_000 },
   );
   assert.equal(await hawser.agent("planner").load(), 1011);
+});
+
+test("retryAfterMs searches causes and never throws", () => {
+  const wrapped = like({ cause: new AggregateError([new Error("no"), like({ headers: { "Retry-After": "1.5" } })]) });
+  const pushback = like({ metadata: new Map([["grpc-retry-pushback-ms", ["250"]]]) });
+  assert.deepEqual([wrapped, pushback].map(retryAfterMs), [1500, 250]);
+  const broken = new Proxy({}, { get: () => assert.fail("a getter that throws") });
+  const cycle = new AggregateError([]);
+  cycle.errors.push(cycle);
+  for (const error of [broken, cycle, null, undefined, "text", 7]) assert.equal(retryAfterMs(error), 0);
 });

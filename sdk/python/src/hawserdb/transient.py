@@ -7,11 +7,14 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import contextlib
+import email.utils
 import errno
 import http.client
 import re
 import socket
 import ssl
+import time
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -37,6 +40,10 @@ KINDS = {"overloaded_error": 529, "rate_limit_error": 429, "api_error": 500, "se
 IN_TEXT = re.compile(r"(?i)\b(?:HTTP(?: error)?|status(?: code)?|too many)\W{1,3}([45]\d\d)\b")
 PHRASES = re.compile(r"(?i)service unavailable|too many requests|bad gateway|gateway time-?out|rate limit exceeded")
 MOST_CAUSES = 20
+MAX_TEXT = 20_000  # characters of an error message that are searched
+MAX_RETRY_AFTER = 3600.0  # seconds; Go and TypeScript have the same limit
+NUMBER = re.compile(r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)\s*(?:,|$)")  # repeated headers are joined with commas
+RETRY_DELAY = re.compile(r"retryDelay\W{1,12}?(-?[\d.]+)s|retry_delay \{\s*seconds: (\d+)")  # Google's RetryInfo
 
 
 def is_transient(error: BaseException) -> bool:
@@ -67,6 +74,73 @@ def verdict(error: BaseException) -> bool | None:
         if status >= 400 or _grpc_code(cause) or is_distrusted:
             found = False
     return found
+
+
+def retry_after(error: BaseException) -> float:
+    """Return the delay that a service requested before the next attempt.
+
+    The delay is read from the response headers in the error or in an error that it wraps (see
+    :func:`delay_in`), or from Google's ``RetryInfo``. This function never raises.
+
+    Args:
+        error: The error of any library.
+
+    Returns:
+        Seconds, at most one hour, or 0.0 if the service requested no valid delay.
+    """
+    errors = list(causes(error))
+    for cause in errors:
+        delay = delay_in(_headers(cause))
+        if delay is None and (info := RETRY_DELAY.search(_text(cause))):
+            delay = _seconds(info[1] or info[2])
+        if delay:
+            return delay
+        if isinstance(members := field(cause, "exceptions"), tuple) and len(errors) < MOST_CAUSES:  # a task group
+            errors.extend(e for member in members[:MOST_CAUSES] if isinstance(member, BaseException) for e in causes(member))
+    return 0.0
+
+
+def delay_in(headers: Mapping[str, str]) -> float | None:
+    """Return the delay that response headers request.
+
+    Args:
+        headers: Headers with names in lower case. ``retry-after-ms`` and ``grpc-retry-pushback-ms`` take
+            precedence over ``retry-after``, which is a number of seconds or an HTTP date.
+
+    Returns:
+        Seconds, at most one hour, or None if the headers request no valid delay.
+    """
+    for name, per_second in (("retry-after-ms", 1000), ("grpc-retry-pushback-ms", 1000), ("retry-after", 1)):
+        if (delay := _seconds(headers.get(name, ""), per_second)) is not None:
+            return delay
+    with contextlib.suppress(ValueError, OverflowError, IndexError):
+        if date := email.utils.parsedate_tz(headers.get("retry-after", "")):  # a date without a zone is in UTC
+            return min(max(email.utils.mktime_tz(date) - time.time(), 0.0), MAX_RETRY_AFTER)
+    return None
+
+
+def _seconds(text: str, per_second: int = 1) -> float | None:
+    number = NUMBER.match(text.strip())
+    return min(float(number[1]) / per_second, MAX_RETRY_AFTER) if number else None
+
+
+def _headers(error: BaseException) -> dict[str, str]:
+    """Return the response headers or gRPC trailers in one error, with names in lower case."""
+    found: dict[str, str] = {}
+    for place in ("response.headers", "headers", "response.ResponseMetadata.HTTPHeaders", "resp", "trailing_metadata"):
+        with contextlib.suppress(Exception):  # the attribute can be any object
+            headers = field(error, *place.split("."))
+            for name, value in headers() if place == "trailing_metadata" else headers.items():
+                found.setdefault(name.lower(), str(value))
+    return found
+
+
+def _text(error: BaseException) -> str:
+    """Return the message of one error, with the response body if the error keeps it."""
+    try:
+        return f"{str(error)[:MAX_TEXT]} {str(field(error, 'body') or '')[:MAX_TEXT]}"
+    except Exception:  # raised by the error's own __str__
+        return ""
 
 
 def causes(error: BaseException) -> Iterator[BaseException]:
