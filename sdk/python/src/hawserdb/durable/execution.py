@@ -214,7 +214,12 @@ class Execution:
             return self.values.unpack(name, kept)
         except Invalid as cause:
             error = Invalid(f"a recorded {name}{cause.detail}")
-        return self.ask(f"{FAILED}{error}. Try it again?", ["again"], error)  # always stops: resume forgets the answer
+        self.fail(error)
+
+    def fail(self, error: Exception) -> NoReturn:
+        """Fail the run with an error that the workflow cannot catch. The run continues after the answer ``again``."""
+        self.ask(f"{FAILED}{error}. Try it again?", ["again"], error)
+        raise AssertionError("resume forgets the answer to a failure before the workflow is called")
 
     def note_error(self, key: str, error: BaseException) -> None:
         """Note that a step raises an error. The members of a group count too, because ``except*`` makes new groups."""

@@ -22,6 +22,8 @@ from ..version import FINISHED
 from .claim import LAST_PAUSE, Claim, log
 
 PREFIX = "runs/"
+FORMAT = 3  # of new runs; 0.1.0 wrote format 1, and 0.2.0 format 2
+TAG = f"v{FORMAT}:"  # precedes the workflow's name in new runs, so that workers of earlier releases skip them
 STATUS, WORKFLOW = "run", "workflow"  # labels of each version
 WAKE = "wake"  # the label with the time at which a run that sleeps or waits goes on, in seconds since 1970
 QUESTION, STEP, TIMED = "question", "step", "timed"  # labels by which the nodes tell people of questions and of steps that hang
@@ -94,6 +96,10 @@ class Journal:
         self.about: dict[str, Any] = found
         """The workflow's name, its input, how its executions ended, and at the end its result."""
         self.is_old = is_old(found["workflow"])
+        self.format: int = found.get("format", 1 if self.is_old else 2)
+        """The stored format, which a run keeps for life."""
+        if self.format > FORMAT:
+            raise Invalid(f"run {own.name!r} has format {self.format}, and this package reads up to {FORMAT}; upgrade hawserdb")
         self._changing, self._saving = threading.Lock(), threading.Lock()
         self._changes = self._saved = 0
         self._status = OPEN, math.inf

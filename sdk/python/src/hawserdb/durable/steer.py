@@ -24,7 +24,7 @@ from ..hold import SILENT, TTL, Hold, now
 from ..version import Version
 from .claim import log
 from .execution import DIED, FAILED
-from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, WAITING, WORKFLOW, Journal, agent_of, has_outcome, wake_of
+from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, TAG, WAITING, WORKFLOW, Journal, agent_of, has_outcome, wake_of
 
 MOST_TIMER = 60.0  # seconds between two looks at the clock, which may be set
 ABOVE_OWNERS = 2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1
@@ -219,7 +219,7 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
     failures = [text for text in questions if text.startswith(FAILED) or text == DIED] if state == WAITING else []
     return RunStatus(
         id=agent.name.removeprefix(PREFIX),
-        workflow=version.labels[WORKFLOW].removeprefix(":"),
+        workflow=version.labels[WORKFLOW].removeprefix(TAG).removeprefix(":"),
         state="failed" if failures else state,
         owner=owner,
         updated_at=version.created_at,

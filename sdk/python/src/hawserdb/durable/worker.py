@@ -74,7 +74,7 @@ class Worker:
 
     def _tend(self) -> None:
         """Hold the locks that show the workflows of this worker, and start the runs of their series."""
-        presence = Presence(self._hawser, (workflow.full_name for workflow in self._workflows))
+        presence = Presence(self._hawser, (name for one in self._workflows for name in (one.full_name, one._tagged_name)))
         due = {(workflow, series): EPOCH for workflow in self._workflows for series in workflow._series.values()}
         told: dict[str, str] = {}  # the last error of each chore
 

@@ -24,7 +24,7 @@ from ..hold import TTL
 from ..version import Version
 from .claim import log
 from .execution import Clock, Execution, Stopped
-from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, Journal, agent_of, is_old, labels_of, wake_of
+from .journal import CANCELLED, DONE, FORMAT, OPEN, PREFIX, STATUS, TAG, Journal, agent_of, is_old, labels_of, wake_of
 from .resume import resume
 from .run import AsyncRun, Run
 from .series import EPOCH, Series
@@ -56,7 +56,13 @@ class WorkflowFunction(Generic[P, R]):
         """The name by which workers know its runs: ``module:function``, or the given name after a colon."""
         if is_old(self.full_name):
             self.full_name = f":{name}"
-        self._names = {self.full_name, self.full_name.rpartition(":")[2], function.__name__}  # older runs have a bare name
+        self._tagged_name = TAG + self.full_name
+        self._names = {
+            self._tagged_name,
+            self.full_name,
+            self.full_name.rpartition(":")[2],
+            function.__name__,
+        }  # older runs have a bare name
         self._function = function
         self._code = _code_of(function)
         self._series: dict[str, Series] = {}
@@ -76,8 +82,9 @@ class WorkflowFunction(Generic[P, R]):
             bound = inspect.signature(self._function).bind(None, *args, **kwargs)
             args, kwargs = bound.args[1:], bound.kwargs
         keywords = Values().pack("keywords", dict(sorted(kwargs.items())), "the input") if kwargs else {}
-        begin = {"workflow": self.full_name, **Values().pack("input", args, "the input"), **keywords, "questions": {}, "steps": {}}
-        labels = labels_of(self.full_name, OPEN)
+        head = {"format": FORMAT, "workflow": self._tagged_name}
+        begin = {**head, **Values().pack("input", args, "the input"), **keywords, "questions": {}, "steps": {}}
+        labels = labels_of(self._tagged_name, OPEN)
         if (found := agent.load(default=None)) is None:  # the console would show a refused save as an incident
             self._check_call(f"run {id!r}", args, kwargs)
             with contextlib.suppress(Conflict, Fenced):
