@@ -61,6 +61,8 @@ class Policy:
     timeout: float | None = None
     due: float | None = None  # the time before which the first attempt does not begin; the first one given is recorded
     replays: bool = False  # the function refuses a second call, so a retry replays the workflow to get a new function
+    attach: Callable[[], Any] | None = None  # returns JSON that an adapter saves with the outcome, or None
+    restore: Callable[[Any], None] | None = None  # gets that JSON just before the program gets the outcome
 
     def __post_init__(self) -> None:
         if self.retries is not None and not (isinstance(self.retries, (int, float)) and self.retries >= 0):
@@ -159,7 +161,8 @@ class Step:
         elif doubt := self._doubt(record):
             result = execution.decide(doubt, error=Invalid(record["unkept"]) if "unkept" in record else None)
             if not (isinstance(result, str) and result == "again"):
-                await self._block(self._save, self._ended(result, None, {}))
+                attached = {"attached": record["attached"]} if "attached" in record else {}
+                await self._block(self._save, self._ended(result, None, {}) | attached)
                 return False
         return True
 
@@ -232,6 +235,9 @@ class Step:
     def _ended(self, value: Any, error: BaseException | None, began: dict[str, Any]) -> dict[str, Any]:
         """Return the record of an outcome."""
         base = {**self._base, "failures": began["failures"]} if began.get("failures") else self._base
+        attached = self.policy.attach() if self.policy.attach and began else None
+        extra = {} if attached is None else {"attached": attached}
+        base = {**base, **extra}
         if error is not None:
             inner = sorted(self._execution.culprits(error))
             more = {"once": True} if self.policy.once else {}
@@ -239,7 +245,7 @@ class Step:
         try:
             return {**base, **self._execution.values.pack("result", value, f"the result of step {self.key!r}")}
         except Invalid as refusal:
-            return {**began, **self._base, "unkept": printable(refusal.detail)}
+            return {**began, **self._base, **extra, "unkept": printable(refusal.detail)}
 
     async def _finish(self, began: dict[str, Any], record: dict[str, Any]) -> None:
         """Save how an attempt has ended."""
@@ -276,6 +282,8 @@ class Step:
     def outcome(self) -> Any:
         """Return the recorded value, or raise the recorded error."""
         execution, record = self._execution, self._journal.step(self.key) or {}
+        if self.policy.restore and "attached" in record:
+            self.policy.restore(record["attached"])
         if "result" in record:
             return execution.restore("result", record)
         error = self._error
