@@ -5,9 +5,13 @@
 
 from __future__ import annotations
 
+import contextlib
+import importlib.machinery
+import importlib.util
 import inspect
 import itertools
 import pathlib
+import re
 import sys
 from collections.abc import Iterator
 
@@ -44,27 +48,72 @@ def name_of(kind: type) -> str:
 
 
 def find_class(name: str) -> type | None:
-    """Return the class with a recorded name, if this process has it. Nothing is imported: the name comes from the store."""
+    """Return the class that has a recorded name, or that the recorded module exports under that name.
+
+    Nothing is imported, because the name comes from the store.
+    """
     qualified = name.partition(":")[2]
-    for found in _candidates(name):
+    exported = _exported(name)
+    for found in itertools.chain(_visible(qualified), [exported], _all_classes()):
         if isinstance(found, type) and found.__qualname__ == qualified and name_of(found) == name:
             return found
-    return None
+    return exported if isinstance(exported, type) else None
 
 
-def _candidates(name: str) -> Iterator[object]:
-    """Yield what the callers see first, because each call of a function defines its local classes anew."""
+def find_moved_classes(name: str) -> list[type]:
+    """Return the classes of other modules that a recorded class may have become. The caller checks which of them fit.
+
+    The list is empty if the recorded module still defines the class, and this process has not imported that module.
+    """
     module, _, qualified = name.partition(":")
+    found: dict[str, type] = {}
+    for cls in _all_classes():
+        if cls.__qualname__ == qualified and str(cls.__module__).partition(".")[0] not in sys.stdlib_module_names:
+            found.setdefault(name_of(cls), cls)
+    return [] if not found or _defines(module, qualified.partition(".")[0]) else list(found.values())
+
+
+def _visible(qualified: str) -> Iterator[object]:
+    """Yield the objects that the callers know under a name, because each call of a function defines its local classes again."""
     short = qualified.rpartition(".")[2]
     frame = inspect.currentframe()
     while frame:
         yield (frame.f_locals if "<locals>" in qualified else frame.f_globals).get(short)
         frame = frame.f_back
-    yield getattr(sys.modules.get(module), "__dict__", {}).get(short)
-    classes, seen = [object], set()
+
+
+def _exported(name: str) -> object:
+    """Return the attribute of a loaded module that a name refers to. A module's __getattr__ is not called: it may import."""
+    module, _, qualified = name.partition(":")
+    found: object = sys.modules.get(next((script for script in SCRIPT if module_of(script) == module), module))
+    for part in qualified.split("."):
+        found = getattr(found, "__dict__", {}).get(part)
+    return found
+
+
+def _all_classes() -> Iterator[type]:
+    classes: list[type] = [object]
+    seen = set()
     while classes:
-        kind = classes.pop()  # the newest subclass first
-        if id(kind) not in seen:
-            seen.add(id(kind))
-            yield kind
-            classes += type.__subclasses__(kind)
+        cls = classes.pop()  # the newest subclass first
+        if id(cls) not in seen:
+            seen.add(id(cls))
+            yield cls
+            classes += type.__subclasses__(cls)
+
+
+def _defines(module: str, name: str) -> bool:
+    """Report whether a module is installed but not loaded, and its source defines a name."""
+    first, *rest = module.split(".")
+    if module in sys.modules or not all(part.isidentifier() for part in (first, *rest)):
+        return False
+    with contextlib.suppress(ImportError, OSError, ValueError):
+        spec = importlib.util.find_spec(first)  # imports nothing for a top-level name
+        for part in rest:
+            spec = spec and importlib.machinery.PathFinder.find_spec(part, list(spec.submodule_search_locations or ()))
+        if spec and spec.origin:
+            if not spec.origin.endswith(".py"):
+                return True
+            source = pathlib.Path(spec.origin).read_text(encoding="utf-8", errors="replace")
+            return bool(re.search(rf"(?m)\b(?:class|def) +{re.escape(name)}\b|^{re.escape(name)} *=.*\(", source))
+    return False

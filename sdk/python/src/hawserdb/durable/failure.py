@@ -9,6 +9,7 @@ import contextlib
 import enum
 import io
 import json
+import logging
 import os
 import re
 import types
@@ -16,9 +17,11 @@ import urllib.error
 from collections.abc import Iterator
 from typing import Any, cast
 
-from .._names import find_class, name_of
+from .._names import find_class, find_moved_classes, name_of
 from .._values import Values, printable
 from ..errors import Invalid
+
+log = logging.getLogger("hawserdb")
 
 MOST_TEXT = 16_000  # characters of a message, or of an attribute as JSON
 MOST_DEPTH = 4  # of errors that are attributes or causes of errors
@@ -84,15 +87,15 @@ def describe(error: BaseException) -> str:
     return f"{type(error).__name__}: {printable(scrub(message_of(error)))}"
 
 
-def pack_error(error: BaseException, depth: int = 0) -> dict[str, Any]:
+def pack_error(error: BaseException, depth: int = 0, *, keep_subclasses: bool = False) -> dict[str, Any]:
     """Return the classes and the message of an error, its cause, and the attributes that can be kept."""
-    values = Values(edit=_scrub_part)
+    values = Values(edit=_scrub_part, keep_subclasses=keep_subclasses)
     kept: dict[str, Any] = {"classes": [name_of(kind) for kind in type(error).__mro__ if issubclass(kind, BaseException)]}
     kept |= values.pack("message", message_of(error), "")
     attributes = {}
     for name, value in _attributes(error):
         if isinstance(value, BaseException) and depth < MOST_DEPTH:
-            kept.setdefault("errors", {})[name] = pack_error(value, depth + 1)
+            kept.setdefault("errors", {})[name] = pack_error(value, depth + 1, keep_subclasses=keep_subclasses)
         with contextlib.suppress(Invalid):
             if len(json.dumps(values.pack("", {name: value}, "", exact=True))) <= 2 * MOST_TEXT:
                 attributes[name] = value
@@ -100,7 +103,7 @@ def pack_error(error: BaseException, depth: int = 0) -> dict[str, Any]:
     with contextlib.suppress(Exception):
         kept["status"] = int(error.response.status_code)  # type: ignore[attr-defined]
     if members := members_of(error):
-        kept["members"] = [pack_error(member, depth + 1) for member in members]
+        kept["members"] = [pack_error(member, depth + 1, keep_subclasses=keep_subclasses) for member in members]
     return kept
 
 
@@ -130,8 +133,8 @@ def unpack_error(kept: dict[str, Any]) -> BaseException:
     attributes |= {name: unpack_error(inner) for name, inner in kept.get("errors", {}).items()}
     module, _, name = kept["classes"][0].partition(":")
     body = {"__module__": module, "__qualname__": name, "__str__": lambda _: message}
-    for recorded in kept["classes"]:
-        kind = find_class(recorded)
+    for index, recorded in enumerate(kept["classes"]):
+        kind = find_class(recorded) or _moved_class(recorded, kept["classes"][index + 1 :])
         if not kind or not issubclass(kind, BaseException):
             continue
         with contextlib.suppress(Exception):
@@ -141,6 +144,26 @@ def unpack_error(kept: dict[str, Any]) -> BaseException:
         with contextlib.suppress(Exception):
             return _make(type(name.rpartition(".")[2], (kind,), body), kept, attributes)
     return Exception(message)
+
+
+def _moved_class(name: str, following: list[str]) -> type | None:
+    """Return the only error class that has a recorded class's name, and whose bases follow it in the recorded order."""
+    bases = [base.partition(":")[2] for base in following]
+
+    def fits(cls: type) -> bool:
+        own = [base.__qualname__ for base in cls.__mro__[1:] if issubclass(base, BaseException)]
+        remaining = iter(bases)
+        return issubclass(cls, BaseException) and own[:1] == bases[:1] and all(base in remaining for base in own)
+
+    candidates = [cls for cls in find_moved_classes(name) if fits(cls)]
+    if len(candidates) > 1:
+        log.warning(
+            "error class %s may have moved to %s, so the error is restored as its base class; import the right one in module %s",
+            name,
+            " or ".join(sorted(map(name_of, candidates))),
+            name.partition(":")[0],
+        )
+    return candidates[0] if len(candidates) == 1 else None
 
 
 def _make(kind: Any, kept: dict[str, Any], attributes: dict[str, Any]) -> BaseException:

@@ -1,29 +1,51 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Runs that recur. The id of a run names its period, so all workers start the same run."""
+"""Recurring runs. The id of a run names its period, so all workers start the same run."""
 
 from __future__ import annotations
 
 import contextlib
 import datetime
-from collections.abc import Callable
+import logging
+from collections.abc import Callable, Mapping
 
+from ..agent import Agent
 from ..client import Hawser
-from ..errors import Conflict, Invalid
-from .claim import log
+from ..errors import Conflict, Invalid, NotFound
 from .journal import PREFIX
+from .steer import status
+
+log = logging.getLogger("hawserdb")
 
 UTC = datetime.timezone.utc
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=UTC)
 SECOND, DAY = datetime.timedelta(seconds=1), datetime.timedelta(days=1)
-AHEAD = datetime.timedelta(hours=1)  # a period that was started so much too early came from a wrong clock
+AHEAD = datetime.timedelta(hours=1)  # a period that was started this much too early came from a wrong clock
+TAKEOVER = 10 * SECOND  # a due period is left to the workflow that owns the series for this long
+
+# Labels of the series' versions. Workers of release 0.2.0 reject other keys in the state, and drop the labels when they save.
+OWNER = "series-workflow"
+PERIOD = "series-period"  # in seconds, of the schedule that handled the last period
+PENDING = "series-pending"  # the period that a worker has decided to start
+LAST_RUN = "series-last-run"  # the last period that was not skipped
+
+Start = Callable[[str, datetime.datetime], object]
 
 
 class Series:
-    """The periods of a workflow. The agent ``runs/<name>`` records up to when they have been started."""
+    """The schedule of a recurring workflow. The agent ``runs/<name>`` records the last period that was handled."""
 
-    def __init__(self, name: str, length: datetime.timedelta, since: datetime.datetime | None, catch_up: bool) -> None:
+    def __init__(
+        self,
+        name: str,
+        length: datetime.timedelta,
+        since: datetime.datetime | None,
+        catch_up: bool,
+        *,
+        workflow: str = "",
+        skip_if_running: bool = False,
+    ) -> None:
         if not (isinstance(name, str) and name):
             raise Invalid(f"the name of a series is a text that is not empty, not {name!r}")
         if not (isinstance(length, datetime.timedelta) and SECOND <= length <= 36500 * DAY and not length % SECOND):
@@ -32,7 +54,130 @@ class Series:
         if not isinstance(since, datetime.datetime) or since.utcoffset() is None:
             raise Invalid(f"since is a datetime with a time zone, so that all workers agree; {since!r} is not")
         self.name, self._length, self._catch_up = name, length, catch_up
+        self._workflow, self._skip_if_running = workflow, skip_if_running
+        # since=datetime.now() differs in each process, so such a series counts from its recorded period instead.
+        self._is_from_now = datetime.timedelta() <= datetime.datetime.now(UTC) - since < SECOND
         self._since = (since.astimezone(UTC) if length % DAY else since).replace(microsecond=0)  # days keep their local time
+        self._waiting_since: datetime.datetime | None = None  # when this worker began to wait for the owner
+        self._seen: tuple[str, datetime.datetime] | None = None  # another owner and its last period
+
+    def advance(self, hawser: Hawser, start: Start, now: datetime.datetime) -> datetime.datetime:
+        """Start the run of one due period, and return when to call again.
+
+        A worker saves its decision, starts the run, and then saves the period. So workers with different
+        schedules agree on one run, and if a worker dies in between, the next worker starts the same run.
+        """
+        with contextlib.suppress(Conflict):  # another worker was faster
+            return self._advance(hawser, start, now)
+        return now
+
+    def _advance(self, hawser: Hawser, start: Start, now: datetime.datetime) -> datetime.datetime:
+        agent = hawser.agent(PREFIX + self.name)
+        state = agent.load(default=None)
+        if state is None:  # a new series begins with the coming period; the microseconds show that this is not a period
+            until = self._begin(max(self._first_after(now) - 1, 0)) if self._is_from_now else now
+            self._save(agent, until.replace(microsecond=until.microsecond or 1), {})
+            return now
+        if not (isinstance(state, dict) and state.keys() == {"started_until"}):
+            raise Invalid(f"agent {agent.name!r} is a run or has another use; give the series another name")
+        version = agent.show().version
+        if not version or version.number != agent.head:
+            return now
+        until = datetime.datetime.fromisoformat(state["started_until"])
+        labels = {key: value for key, value in version.labels.items() if key in (OWNER, PERIOD, PENDING, LAST_RUN)}
+        if self._is_from_now and until <= now + AHEAD:
+            self._since = until.astimezone(self._since.tzinfo).replace(microsecond=0)
+        is_foreign = self._check_owner(labels.get(OWNER, ""), until)
+
+        first, coming = self._next_period(until, labels, now), self._first_after(now)
+        if first >= coming and PENDING not in labels:
+            self._waiting_since = None
+            return self._begin(coming)
+        if is_foreign:
+            self._waiting_since = self._waiting_since or now
+            if now < self._waiting_since + TAKEOVER:
+                return now + SECOND
+            log.warning("workflow %r takes over series %r from workflow %r", self._workflow, self.name, labels[OWNER])
+
+        if PENDING in labels:
+            period = datetime.datetime.fromisoformat(labels[PENDING])
+        else:
+            newest = self._first_after(self._waiting_since or now) - 1  # periods that began during a takeover were not missed
+            if first < newest and not self._catch_up:
+                log.warning("series %r skips %d periods in which no worker ran", self.name, newest - first)
+                first = newest
+            period = self._begin(first)
+            previous = datetime.datetime.fromisoformat(labels.get(LAST_RUN) or state["started_until"])
+            if self._skip_if_running and self._is_active(hawser, previous):
+                log.info("series %r skips %s, because run %r is active", self.name, period, self._run_id(previous))
+                self._save(agent, period, {LAST_RUN: previous.isoformat()})
+                return now
+            self._save(agent, until, {**labels, PENDING: period.isoformat()})
+        self._start(hawser, start, period)
+        self._save(agent, period, {})
+        return now
+
+    def _check_owner(self, owner: str, until: datetime.datetime) -> bool:
+        """Report whether another workflow owns the series, and log that once."""
+        if not (owner and self._workflow) or owner == self._workflow:
+            self._seen = None
+            return False
+        if not self._seen or self._seen[0] != owner:
+            log.error(
+                "series %r belongs to workflow %r, so workflow %r gets no runs while that workflow's workers start them; "
+                "give one of the two series another name, unless you have renamed the workflow",
+                *(self.name, owner, self._workflow),
+            )
+        if self._seen != (owner, until):
+            self._seen, self._waiting_since = (owner, until), None
+        return True
+
+    def _next_period(self, until: datetime.datetime, labels: Mapping[str, str], now: datetime.datetime) -> int:
+        """Return the number of the first period that needs a run. ``until`` may be a period of another schedule."""
+        newest = max(self._first_after(now) - 1, 0)
+        if until > now + AHEAD:
+            return newest
+        first = self._first_after(until)
+        if until.microsecond:  # the series has not had a period yet
+            return first
+        old_length = int(labels[PERIOD]) * SECOND if PERIOD in labels else self._length
+        if old_length > self._length:  # the last run covered a longer period, so the shorter periods in it were not missed
+            first = max(first, min(newest, self._first_after(until + old_length - SECOND)))
+        if first == 0 or self._begin(first - 1) != until:
+            while self._is_too_soon(until, self._begin(first), min(old_length, self._length)):
+                first += 1
+        return first
+
+    def _is_too_soon(self, last: datetime.datetime, begin: datetime.datetime, length: datetime.timedelta) -> bool:
+        """Report whether a period would repeat the last period of another schedule. Days are counted on the local calendar."""
+        if length % DAY:
+            return begin - last < length
+        zone = self._since.tzinfo
+        return begin.astimezone(zone).date() - last.astimezone(zone).date() < length or begin - last <= length - DAY / 2
+
+    def _start(self, hawser: Hawser, start: Start, period: datetime.datetime) -> None:
+        run = self._run_id(period)
+        try:
+            start(run, period.astimezone(self._since.tzinfo))
+        except Invalid as error:
+            if hawser.agent(PREFIX + run).load(default=None) is None:
+                raise
+            log.error("series %r cannot start a run of workflow %r: %s", self.name, self._workflow, error)
+
+    def _is_active(self, hawser: Hawser, period: datetime.datetime) -> bool:
+        """Report whether the run of a period is active. A failed run is not: it would block the series indefinitely."""
+        try:
+            run = status(self._run_id(period), hawser=hawser)
+        except (NotFound, Invalid):
+            return False
+        return run.state not in ("done", "failed", "cancelled") or (run.state == "cancelled" and bool(run.owner))
+
+    def _save(self, agent: Agent, until: datetime.datetime, labels: Mapping[str, str]) -> None:
+        owner = {OWNER: self._workflow} if self._workflow else {}
+        agent.save({"started_until": until.isoformat()}, labels={PERIOD: str(self._length // SECOND), **labels, **owner})
+
+    def _run_id(self, period: datetime.datetime) -> str:
+        return f"{self.name}/{period:%Y-%m-%dT%H:%M:%SZ}"
 
     def _begin(self, number: int) -> datetime.datetime:
         return (self._since + number * self._length).astimezone(UTC)
@@ -43,29 +188,3 @@ class Series:
         while self._begin(number) <= moment:
             number += 1
         return number
-
-    def advance(
-        self, hawser: Hawser, start: Callable[[str, datetime.datetime], object], now: datetime.datetime
-    ) -> datetime.datetime:
-        """Start the run of one period that is due, and return when to call again.
-
-        The run is started before that is recorded. If the worker dies in between, the next worker starts the same run.
-        """
-        agent, coming = hawser.agent(PREFIX + self.name), self._first_after(now)
-        state = agent.load(default=None)
-        if state is not None and not (isinstance(state, dict) and state.keys() == {"started_until"}):
-            raise Invalid(f"agent {agent.name!r} is a run or has another use; give the series another name")
-        until = now  # a new series begins with the coming period
-        if state is not None:
-            until = datetime.datetime.fromisoformat(state["started_until"])
-            first = max(coming - 1, 0) if until > now + AHEAD else self._first_after(until)
-            if first >= coming:
-                return self._begin(coming)
-            if first < coming - 1 and not self._catch_up:
-                log.warning("series %r skips %d periods in which no worker ran", self.name, coming - 1 - first)
-                first = coming - 1
-            until = self._begin(first)
-            start(f"{self.name}/{until:%Y-%m-%dT%H:%M:%SZ}", until.astimezone(self._since.tzinfo))
-        with contextlib.suppress(Conflict):  # another worker was faster
-            agent.save({"started_until": until.isoformat()})
-        return now
