@@ -4,6 +4,7 @@
 package cluster
 
 import (
+	"math"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,13 +13,18 @@ import (
 // memberMetrics are what the leader knows of each other member. Other nodes have none.
 type memberMetrics struct{ node *Node }
 
+const (
+	silentSeconds = "hawser_member_silent_seconds"
+	silentHelp    = "Time since the member last answered the leader; +Inf if it has not answered this leader."
+)
+
 // memberValues has each of them.
 var memberValues = []struct {
 	name, help string
 	read       func(member) float64
 }{
 	{"hawser_member_lag_entries", "Log entries by which the member was behind the leader when it last answered.", func(m member) float64 { return float64(m.last.Lag) }},
-	{"hawser_member_silent_seconds", "Time since the member last answered the leader.", func(m member) float64 { return time.Since(m.last.Contact).Seconds() }},
+	{silentSeconds, silentHelp, func(m member) float64 { return time.Since(m.last.Contact).Seconds() }},
 	{"hawser_member_append_seconds", "Time that the log of the member took to write and sync its last entry.", func(m member) float64 { return m.last.Append.Seconds() }},
 	{"hawser_member_clock_ahead_seconds", "How far the clock of the member is ahead of the leader's.", func(m member) float64 {
 		return time.Unix(0, m.last.Wall).Sub(m.last.Contact).Seconds()
@@ -36,8 +42,8 @@ func (memberMetrics) Describe(descs chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector. A member that never answered this leader has no
-// metrics.
+// Collect implements prometheus.Collector. A member that never answered this leader has only
+// the metric silentSeconds, with an infinite value.
 func (c memberMetrics) Collect(metrics chan<- prometheus.Metric) {
 	core, err := c.node.joined()
 	if err != nil || !core.leads() {
@@ -45,6 +51,7 @@ func (c memberMetrics) Collect(metrics chan<- prometheus.Metric) {
 	}
 	for _, m := range core.others() {
 		if m.last.Contact.IsZero() {
+			metrics <- prometheus.MustNewConstMetric(memberDesc(silentSeconds, silentHelp), prometheus.GaugeValue, math.Inf(1), m.ID)
 			continue
 		}
 		for _, v := range memberValues {

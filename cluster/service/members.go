@@ -27,7 +27,11 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 	resp := b.Describe()
 	resp.Header = b.here()
 	if !r.GetAlone() && !isForwarded(ctx) {
-		resp.Conditions = append(resp.Conditions, b.conditionsOfOthers(ctx, resp.GetMembers(), resp.GetHeader())...)
+		conditions, silent := b.conditionsOfOthers(ctx, resp.GetMembers(), resp.GetHeader())
+		resp.Conditions = append(resp.Conditions, conditions...)
+		for _, node := range silent {
+			resp.Notes = append(resp.Notes, node+noStatusNote)
+		}
 	}
 	for _, held := range resp.GetConditions() { // also as text, which older clients show
 		resp.Notes = append(resp.Notes, condition.Finding{Node: held.GetNode(), Text: held.GetText()}.String())
@@ -39,10 +43,13 @@ func (s *Service) Status(ctx context.Context, r *hawserv1.StatusRequest) (*hawse
 // without which the answer of this node is good too.
 const othersTime = 500 * time.Millisecond
 
-// conditionsOfOthers returns what hurts the other nodes, as far as they answer.
-// Old ones know no conditions. It gives the header the leader's time: in an idle
+// noStatusNote follows the id of a member in a note. The console matches this text.
+const noStatusNote = " did not report its status to this node, so its conditions are unknown"
+
+// conditionsOfOthers returns the conditions of the other members, and the ids of the members that
+// did not answer. Nodes of 0.0.1 report no conditions. It gives the header the leader's time: in an idle
 // cluster a follower knows only that of the last entry.
-func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Member, header *hawserv1.Header) (conditions []*hawserv1.Condition) {
+func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Member, header *hawserv1.Header) (conditions []*hawserv1.Condition, silent []string) {
 	var others []string
 	for _, m := range members {
 		if m.GetId() != b.Self && m.GetLiveness() == hawserv1.Liveness_LIVENESS_ALIVE {
@@ -62,7 +69,12 @@ func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Me
 	for _, node := range others {
 		conditions = append(conditions, told[node].GetConditions()...)
 	}
-	return conditions
+	for _, m := range members {
+		if m.GetId() != b.Self && told[m.GetId()] == nil {
+			silent = append(silent, m.GetId())
+		}
+	}
+	return conditions, silent
 }
 
 // Members implements hawserv1.ClusterServer. Like Status it tells what this

@@ -6,6 +6,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 )
 
@@ -49,7 +51,10 @@ Examples:
 
 func (p *program) showStatus(ctx context.Context, c *cli.Context, s client.Status) error {
 	s.Notes = append(s.Notes, leaderNotes(ctx, c, s)...)
-	lack := hiddenIn(ctx, c, s)
+	lack, err := hiddenIn(ctx, c, s)
+	if err != nil {
+		s.Notes = append(s.Notes, "the number of agents and the conditions of nodes may be hidden; the check of this identity's rights failed: "+err.Error())
+	}
 	if lack != "" {
 		s.Notes = append(s.Notes, "without the number of agents and the conditions of nodes: "+lack)
 	}
@@ -62,16 +67,30 @@ func (p *program) showStatus(ctx context.Context, c *cli.Context, s client.Statu
 
 // hiddenIn says what the caller would need to see all of a status, "" if that is all. Only a status without
 // agents may lack something.
-func hiddenIn(ctx context.Context, c *cli.Context, s client.Status) string {
+func hiddenIn(ctx context.Context, c *cli.Context, s client.Status) (string, error) {
 	if s.Agents > 0 || s.Leader == "" {
-		return ""
+		return "", nil
 	}
 	conn, err := dial(c, endpoints(c))
 	if err != nil {
-		return ""
+		return "", err
 	}
 	defer func() { _ = conn.Close() }()
-	return lacksWhole(ctx, conn)
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
+	defer cancel()
+	return missingRights(ctx, conn)
+}
+
+// missingRights is like lacksWhole, but returns an error if the rights could not be checked.
+func missingRights(ctx context.Context, conn *client.Client) (string, error) {
+	may, err := conn.Access().Explain(ctx, "", "impact", "")
+	switch {
+	case err == nil && (!may.Enforced || may.Allowed), errors.Is(err, hawser.ErrUnimplemented): // 0.0.1 has no access control
+		return "", nil
+	case err != nil && !errors.Is(err, hawser.ErrUnauthenticated):
+		return "", err
+	}
+	return cmp.Or(lacksWhole(ctx, conn), "it takes the role read for the whole cluster"), nil
 }
 
 // waitReady returns what a node says once it is ready. It asks none that --endpoints does not name.

@@ -25,7 +25,7 @@ dead or hang, and lists what it had no time or permission to examine. It changes
 In the commands that it suggests, replace the words in capitals.
 
 The exit code is 0 if nothing is wrong (there may be hints), 1 if the doctor found a
-problem, and 5 if no node answers.
+problem or could not finish a check for one, and 5 if no node answers.
 
 Examples:
    hawser doctor
@@ -91,10 +91,11 @@ type examinationView struct {
 	NotExamined []string `json:"not_examined"`
 }
 
-// nodeView is a node that was asked.
+// nodeView is a member of the cluster, or an endpoint.
 type nodeView struct {
 	// ID is empty if nobody knows which node should be at the address.
-	ID      string `json:"id"`
+	ID string `json:"id"`
+	// Address is empty for a member whose client address is unknown.
 	Address string `json:"address"`
 	Answers bool   `json:"answers"`
 	// Error says why it does not answer.
@@ -136,17 +137,12 @@ func (e *examination) exitCode() int {
 
 func (p *program) printExamination(e *examination) error {
 	var text strings.Builder
-	answer := 0
-	for _, n := range e.Nodes {
-		if n.Answers {
-			answer++
-		}
-	}
+	answer, total := e.countNodes()
 	verb := "answer"
-	if answer == 1 || len(e.Nodes) == 1 {
+	if answer == 1 || total == 1 {
 		verb = "answers"
 	}
-	fmt.Fprintf(&text, "%d of %s %s", answer, plural(len(e.Nodes), "node"), verb)
+	fmt.Fprintf(&text, "%d of %s %s", answer, plural(total, "node"), verb)
 	if e.Leader != "" && len(e.serving()) > 0 {
 		fmt.Fprintf(&text, ", %s leads", e.Leader)
 	}

@@ -41,18 +41,20 @@ const (
 // agentChecks each look into one namespace, so many at once. Checks that need not read all agents
 // finish in a cluster of any size.
 var agentChecks = []struct {
-	what   string
+	what string
+	// worst is the worst severity that the check can find.
+	worst  string
 	atOnce int
 	look   func(*survey, context.Context, *client.Client) error
 }{
-	{"agents in quarantine", 1, (*survey).lookAtRecords},
-	{"the health of agents", 1, (*survey).lookAtHealth},
-	{"runs that hang", 1, (*survey).lookAtWorkers},
-	{"agents that hang", 1, (*survey).lookAtOwners},
-	{"runs without a worker", 1, (*survey).lookAtRuns},
-	{"what waits for a person", 1, (*survey).lookAtWaiting},
-	{"odd agents", 1, (*survey).lookAtAnomalies},
-	{"how often agents save", 2 * doctorAtOnce, (*survey).lookAtSaves},
+	{"agents in quarantine", isWarning, 1, (*survey).lookAtRecords},
+	{"the health of agents", isWarning, 1, (*survey).lookAtHealth},
+	{"runs that hang", isWarning, 1, (*survey).lookAtWorkers},
+	{"agents that hang", isWarning, 1, (*survey).lookAtOwners},
+	{"runs without a worker", isWarning, 1, (*survey).lookAtRuns},
+	{"what waits for a person", isWarning, 1, (*survey).lookAtWaiting},
+	{"odd agents", isHint, 1, (*survey).lookAtAnomalies},
+	{"how often agents save", isHint, 2 * doctorAtOnce, (*survey).lookAtSaves},
 }
 
 // lookAtAgents runs all checks in all namespaces until the time is up.
@@ -69,9 +71,9 @@ func (s *survey) lookAtAgents(ctx context.Context, namespaces []string) {
 			}
 			switch err := looks.Wait(); {
 			case errors.Is(err, context.DeadlineExceeded), errors.Is(err, hawser.ErrDeadline), err != nil && ctx.Err() != nil:
-				s.miss(check.what, errors.New("there was no time for all of them; --"+flagPatience+" gives more"))
+				s.miss(check.worst, check.what, errors.New("there was no time for all of them; --"+flagPatience+" gives more"))
 			case err != nil:
-				s.miss(check.what, err)
+				s.miss(check.worst, check.what, err)
 			}
 		})
 	}
@@ -176,6 +178,11 @@ func (s *survey) lookAtClaims(ctx context.Context, conn *client.Client, ofRuns b
 		if strings.HasPrefix(h.Resource.Name.Name, signal.Runs) != ofRuns {
 			continue
 		}
+		if len(h.Holders) > 0 && h.Holders[0].Health == hawser.HealthUnhealthy {
+			if err := s.checkRecordedUnhealthy(ctx, conn, h.Resource.Name, h.Holders[0]); err != nil {
+				return err
+			}
+		}
 		if len(h.Holders) == 0 || h.Holders[0].Health != hawser.HealthUnknown || s.now.Sub(h.Holders[0].Since) < runSilence {
 			continue
 		}
@@ -192,6 +199,16 @@ func (s *survey) lookAtClaims(ctx context.Context, conn *client.Client, ofRuns b
 		}
 	}
 	return nil
+}
+
+// checkRecordedUnhealthy reports an owner that the log records as unhealthy and that the leader has not
+// evaluated yet, as after an election. lookAtHealth reports the evaluated owners.
+func (s *survey) checkRecordedUnhealthy(ctx context.Context, conn *client.Client, id hawser.AgentID, owner hawser.Holder) error {
+	instances, err := conn.Agent(id.Name).Health(ctx)
+	if err == nil && !slices.ContainsFunc(instances, func(h hawser.InstanceHealth) bool { return h.Token != 0 && h.State != hawser.HealthUnknown }) {
+		s.tell(s.about("agent-unhealthy", id, fmt.Sprintf("its owner %s was last recorded as unhealthy, and the leader has no newer result", owner.Instance)))
+	}
+	return err
 }
 
 // judgeOwner judges an owner by the newest versions of its agent.

@@ -169,7 +169,7 @@ func TestSurvey_SaysWhatItHadNoTimeFor(t *testing.T) {
 	defer c.Mend()
 	s := &survey{cfg: client.Config{Endpoints: []string{c.Endpoint(0)}}, patience: 10 * time.Millisecond}
 	s.lookAtAgents(t.Context(), []string{"a", "b"})
-	if n := strings.Count(strings.Join(s.missed, "\n"), "no time for all"); n != len(agentChecks) {
+	if n := strings.Count(strings.Join(s.missed, "\n"), "no time for all"); n != len(agentChecks) || s.incomplete != isWarning {
 		t.Errorf("not examined: %q", s.missed)
 	}
 }

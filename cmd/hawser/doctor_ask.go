@@ -31,6 +31,8 @@ type reply struct {
 	address string
 	status  client.Status
 	err     error
+	// member is the id of the member that failed to reply, if the address does not identify it.
+	member string
 }
 
 // examination is what is known of a cluster.
@@ -43,6 +45,26 @@ type examination struct {
 	trustsSchedule bool
 	// patience is how long a node may take to answer, and a check to look at the agents.
 	patience time.Duration
+	// incomplete is the worst severity that an unfinished check could have found, "" if all checks finished.
+	incomplete string
+}
+
+// skip records a check that did not finish, and the worst severity that the check could have found.
+func (e *examination) skip(severity, what string) {
+	e.NotExamined = append(e.NotExamined, what)
+	if severity != "" && e.incomplete != isWarning {
+		e.incomplete = severity
+	}
+}
+
+// reportIncomplete adds a finding if a check did not finish and the result would otherwise look healthy.
+func (e *examination) reportIncomplete() {
+	if e.incomplete == "" || e.exitCode() != codeOK {
+		return
+	}
+	d := diagnose("checks-incomplete", "", "some checks did not finish; the lines with \"not examined\" name them")
+	d.Severity = e.incomplete
+	e.Findings = append(e.Findings, d)
 }
 
 // examine asks all nodes, then those that serve about tokens and agents. every is the time from one
@@ -61,6 +83,7 @@ func examine(c *cli.Context, secrets seal.Secrets, every time.Duration) *examina
 		}
 	}
 	e.lookAtBackups(c.Context, c.String(flagBackups), secrets, e.now())
+	e.reportIncomplete()
 	slices.SortStableFunc(e.Findings, func(a, b diagnosis) int {
 		const consequence = "no-voter-to-spare" // its cause comes first
 		return cmp.Or(slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity), cmp.Compare(oneIf(a.Name == consequence), oneIf(b.Name == consequence)))
@@ -156,7 +179,19 @@ func oneIf(is bool) uint64 {
 	return 0
 }
 
-func membersOf(replies []reply) []client.Member { return newestOf(replies).Members }
+// membersOf returns the members of the Raft configuration. A node learns client addresses by gossip, so
+// an address that the newest status lacks is taken from another node's status.
+func membersOf(replies []reply) []client.Member {
+	members := slices.Clone(newestOf(replies).Members)
+	for i := range members {
+		for _, r := range replies {
+			if at := slices.IndexFunc(r.status.Members, func(m client.Member) bool { return m.ID == members[i].ID }); at >= 0 {
+				members[i].ClientAddress = cmp.Or(members[i].ClientAddress, r.status.Members[at].ClientAddress)
+			}
+		}
+	}
+	return members
+}
 
 // now returns the cluster's clock, or this machine's if no leader has answered.
 func (e *examination) now() time.Time {

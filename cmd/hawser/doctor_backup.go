@@ -42,7 +42,7 @@ func (e *examination) lookAtBackups(ctx context.Context, dir string, secrets sea
 	}
 	files, err := os.ReadDir(dir)
 	if err != nil {
-		e.NotExamined = append(e.NotExamined, "backups: "+err.Error())
+		e.skip(isWarning, "backups: "+err.Error())
 		return
 	}
 	var newest time.Time
@@ -57,7 +57,7 @@ func (e *examination) lookAtBackups(ctx context.Context, dir string, secrets sea
 		}
 	}
 	if locked != nil && now.Sub(newest) > e.maxBackupAge {
-		e.NotExamined = append(e.NotExamined, "backups: "+locked.Error())
+		e.skip(isWarning, "backups: "+locked.Error())
 		return
 	}
 	e.judgeBackup(dir, newest, now)
@@ -73,7 +73,7 @@ func (e *examination) lookIntoBucket(ctx context.Context, address string, now ti
 		complete, _, err = archives.List(ctx, place, e.ClusterID[:min(8, len(e.ClusterID))])
 	}
 	if err != nil {
-		e.NotExamined = append(e.NotExamined, "backups: "+err.Error())
+		e.skip(isWarning, "backups: "+err.Error())
 		return
 	}
 	newest := time.Time{}

@@ -42,6 +42,8 @@ type survey struct {
 	found  []diagnosis
 	counts map[[2]string]int // by name and severity
 	missed []string
+	// incomplete is the worst severity that an unfinished check could have found.
+	incomplete string
 }
 
 // lookInside looks at tokens and at the agents of all namespaces, as far as there is time and right.
@@ -66,15 +68,18 @@ func (e *examination) lookInside(c *cli.Context) {
 	case strings.Contains(err.Error(), awaitsArchive):
 		e.found("archive-awaited", "", "its nodes were started with --await-archive, and nothing has been restored yet")
 	case len(e.serving()) == 0:
-		s.miss("tokens and agents", errors.New("no node serves"))
+		s.miss(isWarning, "tokens and agents", errors.New("no node serves"))
 	default:
-		s.miss("agents", err)
+		s.miss(isWarning, "agents", err)
 	}
 	if s.hasAllTokens {
 		e.drop("", "token-ends") // the leader does not name them
 	}
 	slices.Sort(s.missed)
-	e.Findings, e.NotExamined = append(e.Findings, s.findings()...), append(e.NotExamined, s.missed...)
+	e.Findings = append(e.Findings, s.findings()...)
+	for _, what := range s.missed {
+		e.skip(s.incomplete, what)
+	}
 }
 
 // begin looks at rights and tokens, and returns the namespaces that the caller may see.
@@ -86,7 +91,11 @@ func (s *survey) begin(ctx context.Context) (namespaces []string, err error) {
 		return nil, err
 	}
 	defer func() { _ = conn.Close() }()
-	if lack := lacksWhole(ctx, conn); lack != "" {
+	lack, err := missingRights(ctx, conn)
+	if err != nil {
+		s.miss(isWarning, "whether this identity may see everything", err)
+	}
+	if lack != "" {
 		d := diagnose("rights-missing", "", "what the nodes notice about themselves is hidden: "+lack)
 		defer func() {
 			if errors.Is(err, hawser.ErrUnauthenticated) && (s.cfg.Token != "" || s.cfg.Files.Token != "") { // no grant helps
@@ -94,24 +103,24 @@ func (s *survey) begin(ctx context.Context) (namespaces []string, err error) {
 			}
 			s.tell(d)
 		}()
-		s.miss("agents that this identity may not read", nil)
+		s.miss(isWarning, "agents that this identity may not read", nil)
 	}
 	for namespace, err := range conn.Namespaces(ctx) {
 		if errors.Is(err, hawser.ErrUnimplemented) {
-			s.miss("tokens and other namespaces", err)
+			s.miss(isWarning, "tokens and other namespaces", err)
 			return []string{conn.Namespace()}, nil
 		}
 		if err != nil {
 			return nil, err
 		}
 		if len(namespaces) == doctorNamespaces {
-			s.miss("namespaces from "+namespace+" on", nil)
+			s.miss(isWarning, "namespaces from "+namespace+" on", nil)
 			break
 		}
 		namespaces = append(namespaces, namespace)
 	}
 	if err := s.lookAtTokens(ctx, conn); err != nil {
-		s.miss("tokens", err)
+		s.miss(isWarning, "tokens", err)
 	}
 	return namespaces, nil
 }
@@ -121,7 +130,7 @@ func (s *survey) lookAtTokens(ctx context.Context, conn *client.Client) error {
 	state, err := conn.Access().Show(ctx, "")
 	s.hasAllTokens = err == nil
 	if errors.Is(err, hawser.ErrPermissionDenied) {
-		s.miss("tokens of other identities", errors.New("it takes the role admin to name them"))
+		s.miss("", "tokens of other identities", errors.New("it takes the role admin to name them")) // the leader's condition token-ends covers them
 		var own client.AccessExplanation
 		if own, err = conn.Access().Explain(ctx, "", "impact", ""); err == nil {
 			state, err = conn.Access().Show(ctx, own.Identity)
@@ -174,14 +183,18 @@ func (s *survey) tellWith(d diagnosis, more func() string) {
 	s.found = append(s.found, d)
 }
 
-// miss notes what could not be examined. why may be nil.
-func (s *survey) miss(what string, why error) {
+// miss records a check that did not finish. severity is the worst that the check could have found, or ""
+// if another check covers it. why may be nil.
+func (s *survey) miss(severity, what string, why error) {
 	if why != nil {
 		what += ": " + why.Error()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.missed = append(s.missed, what)
+	if severity != "" && s.incomplete != isWarning {
+		s.incomplete = severity
+	}
 }
 
 // findings returns what was found, in order. The last one of a kind says how many were left out.

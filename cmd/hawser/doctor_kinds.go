@@ -52,6 +52,11 @@ var ailments = []condition.Kind{
 		Do:      "hawser access grant NAME read --everywhere   # as an administrator\nhawser doctor --token-file FILE", More: "access.md#4-tokens-and-roles-for-the-others",
 	},
 	{
+		Name: "checks-incomplete", Help: "The doctor found no problem, but a check failed or ran out of time. This is a hint if the unfinished checks find only hints.",
+		Follows: "The cluster or its agents may have problems that the doctor did not see.",
+		Do:      "hawser doctor --patience 30s", More: "operations.md#watch-it",
+	},
+	{
 		Name: "not-ready", Help: "A node answers, but cannot serve yet, or no longer.",
 		Follows: "Clients use the other nodes.",
 		Do:      "hawser cluster status --endpoints ADDRESS", More: "operations.md#watch-it",

@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -41,11 +42,12 @@ func isOne(about string, names ...string) func(diagnosis) bool {
 func (e *examination) lookAtNodes() {
 	e.Findings = []diagnosis{}
 	members := membersOf(e.replies)
+	e.addUnreached(members)
 	clusters := map[string]bool{}
 	for _, r := range e.replies {
 		n := nodeView{ID: r.status.Self.ID, Address: r.address, Answers: r.err == nil}
 		if r.err != nil {
-			n.ID, n.Error = memberAt(members, r.address).ID, r.err.Error()
+			n.ID, n.Error = r.memberIn(members).ID, r.err.Error()
 		} else if r.status.ClusterID != "" {
 			clusters[r.status.ClusterID] = true
 		}
@@ -69,6 +71,7 @@ func (e *examination) lookAtNodes() {
 	}
 	e.lookAtLeadersClock()
 	e.lookAtVoters(members)
+	e.noteHiddenStatus()
 }
 
 // takeConditions adds what the nodes have noticed, each thing once.
@@ -95,19 +98,9 @@ func (e *examination) serving() (addresses []string) {
 	return addresses
 }
 
-// memberAt returns the member with an address for clients, the zero value for none.
-func memberAt(members []client.Member, address string) client.Member {
-	for _, m := range members {
-		if m.ClientAddress == address {
-			return m
-		}
-	}
-	return client.Member{}
-}
-
 // lookAtSilence says why a node does not answer, unless the leader has said that it does not.
 func (e *examination) lookAtSilence(r reply, members []client.Member) {
-	m := memberAt(members, r.address)
+	m := r.memberIn(members)
 	if cause := tlsCauseOf(r.err); cause != nil {
 		name := "tls-refused"
 		if cause.text == certificateExpired {
@@ -124,6 +117,10 @@ func (e *examination) lookAtSilence(r reply, members []client.Member) {
 	}
 	problem, isRefused := e.silence(r)
 	switch {
+	case errors.As(r.err, new(unreachedError)):
+		problem = r.err.Error()
+	case m.ID == "" && slices.ContainsFunc(members, func(m client.Member) bool { return m.ClientAddress == "" }):
+		problem += ". It may belong to a member whose client address is unknown"
 	case m.ID == "" && len(members) > 0:
 		problem += ". No member of the cluster names this address: if its node was removed, take it out of --endpoints (HAWSER_ENDPOINTS)"
 	case m.FreeBytes > 0 && m.FreeBytes < littleSpace:
@@ -182,7 +179,7 @@ func (e *examination) lookAtOutage(members []client.Member) {
 		if m.Role != client.RoleVoter {
 			continue
 		}
-		if voters++; e.has("no-answer", m.ID) {
+		if voters++; e.has("no-answer", m.ID) || e.has("member-silent", m.ID) {
 			silent = append(silent, m.ID)
 		}
 	}
@@ -193,7 +190,7 @@ func (e *examination) lookAtOutage(members []client.Member) {
 }
 
 // lookAtLeadersClock names the leader if it blames all other members for the same difference, as a
-// leader of commit bc06c10a does when its own clock is wrong.
+// leader of 0.1.0 does when its own clock is wrong.
 func (e *examination) lookAtLeadersClock() {
 	var others []string
 	var offsets []time.Duration

@@ -71,6 +71,81 @@ func TestDoctor_DeadAndHungNodes(t *testing.T) {
 	}
 }
 
+// Claim: after all nodes were killed and two have restarted, the doctor names the third voter, although no
+// node knows its client address. The status of a node names it too.
+func TestDoctor_VoterDownAfterRestart(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 3)
+	down := c.Node(2).ID()
+	for i := range 3 {
+		c.Kill(i)
+	}
+	c.StartNode(0)
+	c.StartNode(1)
+	c.AwaitReady(0)
+	c.AwaitReady(1)
+	got := command(t, nil, "doctor", "--endpoints", c.Endpoint(0), "--patience", "30s")
+	if got.code != codeError || !strings.HasPrefix(got.stdout, "2 of 3 nodes answer") || !strings.Contains(got.stdout, "("+down+")") {
+		t.Errorf("code %d: %s", got.code, got.stdout)
+	}
+	if got = command(t, nil, "cluster", "status", "--endpoints", c.Endpoint(0)); !strings.Contains(got.stdout, "note: "+down+" did not report its status") {
+		t.Errorf("status: %s", got.stdout)
+	}
+}
+
+// Claim: each member of the configuration is counted once, whatever is known of its address.
+func TestExamination_CountsMembers(t *testing.T) {
+	withoutAddress := func(id string) reply {
+		r := soundReply(id)
+		r.status.Members[2].ClientAddress = ""
+		return r
+	}
+	replaced := soundReply("n1")
+	replaced.status.Members[2].ClientAddress = "n2:7420"
+	alone := withoutAddress("n1")
+	alone.status.Ready, alone.status.Leader, alone.status.Members[1].ClientAddress = false, "", ""
+	for name, test := range map[string]struct {
+		replies  []reply
+		want     []string
+		answered int
+	}{
+		"no address":              {[]reply{withoutAddress("n1"), withoutAddress("n2")}, []string{"no-answer n3"}, 2},
+		"its endpoint is silent":  {[]reply{withoutAddress("n1"), withoutAddress("n2"), {address: "x:1", err: errors.New("refused")}}, []string{"no-answer n3"}, 2},
+		"another has its address": {[]reply{replaced, soundReply("n2")}, []string{"no-answer n3"}, 2},
+		"two have no address":     {[]reply{alone}, []string{"majority-lost", "not-ready n1", "no-answer n2", "no-answer n3"}, 1},
+	} {
+		e := &examination{replies: test.replies}
+		e.lookAtNodes()
+		if answered, total := e.countNodes(); !slices.Equal(e.names(), test.want) || answered != test.answered || total != 3 || len(e.Nodes) != 3 {
+			t.Errorf("%s: found %v, %d of %d answer: %+v", name, e.names(), answered, total, e.Nodes)
+		}
+	}
+}
+
+// Claim: the result is not healthy if a check for a problem did not finish.
+func TestExamination_IncompleteChecks(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*examination)
+		want   []string
+		code   int
+	}{
+		"no schedule":        {func(e *examination) { e.lookAtBackups(t.Context(), "", nil, time.Now()) }, []string{}, codeOK},
+		"unreadable backups": {func(e *examination) { e.lookAtBackups(t.Context(), filepath.Join(t.TempDir(), "x"), nil, time.Now()) }, []string{"checks-incomplete"}, codeError},
+		"a check for hints":  {func(e *examination) { e.skip(isHint, "odd agents") }, []string{"checks-incomplete"}, codeOK},
+		"both kinds":         {func(e *examination) { e.skip(isWarning, "tokens"); e.skip(isHint, "odd agents") }, []string{"checks-incomplete"}, codeError},
+		"a node of 0.0.1":    {func(e *examination) { e.replies[1].status.Self.FeatureLevel = 1; e.lookAtNodes() }, []string{"checks-incomplete"}, codeError},
+		"hidden members":     {func(e *examination) { e.replies[0].status.Members = nil; e.lookAtNodes() }, []string{"checks-incomplete"}, codeError},
+	} {
+		e := &examination{replies: []reply{soundReply("n1"), soundReply("n2"), soundReply("n3")}}
+		e.lookAtNodes()
+		test.change(e)
+		if e.reportIncomplete(); !slices.Equal(e.names(), test.want) || e.exitCode() != test.code {
+			t.Errorf("%s: found %v, code %d", name, e.names(), e.exitCode())
+		}
+	}
+}
+
 // Claim: an old archive, one of another cluster, and none are told; a new one of this cluster
 // is well.
 func TestDoctor_Backups(t *testing.T) {
@@ -243,6 +318,9 @@ func TestExamination_SaysWhyNothingAnswers(t *testing.T) {
 		{"n3:7420", errors.New("refused"), "does not answer within 2s: refused"},
 	} {
 		e := &examination{patience: doctorPatience, replies: []reply{soundReply("n1"), soundReply("n2"), {address: test.address, err: test.err}}}
+		if test.address != "n3:7420" {
+			e.replies = append(e.replies, soundReply("n3"))
+		}
 		e.lookAtNodes()
 		if len(e.Findings) != 1 || !strings.Contains(e.Findings[0].Problem, test.says) {
 			t.Errorf("%s: %v: found %+v, want %q", test.address, test.err, e.Findings, test.says)
