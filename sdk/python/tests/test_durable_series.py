@@ -22,9 +22,10 @@ from hawserdb.calls import in_thread
 from hawserdb.durable import steer
 from hawserdb.durable.presence import Presence, lock_of
 from hawserdb.durable.run import Stopped
-from hawserdb.durable.series import DAY, SECOND, UTC, Series
+from hawserdb.durable.series import DAY, SECOND, TAKEOVER, UTC, Series
 
 NOON = datetime.datetime(2027, 3, 26, 12, tzinfo=UTC)
+HOUR = datetime.timedelta(hours=1)
 
 
 @pytest.fixture
@@ -70,6 +71,132 @@ def test_a_series_recovers_from_a_clock_that_was_ahead(db: Hawser) -> None:
     series = Series("n", DAY, None, catch_up=False)
     started(db, series, 1000)
     assert started(db, series, 1) == ["n/2027-03-27T00:00:00Z"]
+
+
+def daily(hour: int, **options: Any) -> Series:
+    return Series("n", DAY, datetime.datetime(2027, 1, 1, hour, tzinfo=UTC), catch_up=False, **options)
+
+
+def simulate(db: Hawser, workers: list[Series], start: int, end: int) -> list[str]:
+    """Run workers side by side between two offsets from NOON, in hours. Return the day and time of each new run."""
+    runs: list[str] = []
+    for hour in range(start, end):
+        now = NOON + hour * HOUR
+        for series in workers:
+            for moment in (now, now + TAKEOVER):
+                while series.advance(db, lambda run, _: runs.append(run[10:-4]), moment) <= moment:
+                    pass
+    return runs
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        (13, 15, ["26T13:00", "27T15:00"]),
+        (13, 23, ["26T13:00", "27T23:00"]),
+        (13, 9, ["26T13:00", "27T09:00"]),
+    ],
+)
+def test_a_moved_time_of_day_gives_one_run_per_day(db: Hawser, old: int, new: int, expected: list[str]) -> None:
+    assert simulate(db, [daily(old)], 0, 2) + simulate(db, [daily(new)], 2, 36) == expected
+
+
+def test_two_schedules_side_by_side_give_one_run_per_day(db: Hawser) -> None:
+    assert simulate(db, [daily(15), daily(13)], 0, 36) == ["26T13:00", "27T13:00"]
+
+
+def test_two_schedules_that_are_due_at_once_agree_on_one_run(db: Hawser) -> None:
+    started(db, daily(13), 0)
+    runs: list[str] = []
+
+    def start_while_another_worker_advances(run: str, _: object) -> None:
+        runs.extend([run, *started(db, daily(15), 0.25)])
+
+    daily(13).advance(db, start_while_another_worker_advances, NOON + DAY / 4)
+    assert set(runs + started(db, daily(15), 0.25)) == {"n/2027-03-26T13:00:00Z"}
+
+
+def test_a_changed_period_neither_repeats_nor_stalls(db: Hawser) -> None:
+    hourly = Series("n", HOUR, None, catch_up=True)
+    assert simulate(db, [daily(13)], 0, 6) == ["26T13:00"]
+    assert simulate(db, [hourly, daily(13)], 6, 8) == ["26T18:00", "26T19:00"]
+    assert simulate(db, [daily(3)], 8, 17) == ["27T03:00"]
+
+
+def test_a_series_from_now_keeps_the_time_of_its_first_worker(db: Hawser) -> None:
+    def restart(days: float) -> list[datetime.datetime]:
+        periods: list[datetime.datetime] = []
+        series = Series("n", DAY, datetime.datetime.now(UTC), catch_up=False)
+        series._since += days * DAY  # as if the process had started that much later
+        now = series._since + SECOND
+        while series.advance(db, lambda _, period: periods.append(period), now) <= now:
+            pass
+        return periods
+
+    periods = [period for tenth in range(0, 33, 4) for period in restart(tenth / 10 + 0.01 * bool(tenth))]
+    assert [period - periods[0] for period in periods] == [0 * DAY, DAY, 2 * DAY]
+
+
+def test_a_second_workflow_is_refused_and_a_renamed_one_takes_over(db: Hawser, caplog: pytest.LogCaptureFixture) -> None:
+    old, new = (Series("n", 2 * SECOND, None, catch_up=False, workflow=name) for name in ("jobs:old", "jobs:new"))
+    runs: list[tuple[str, int]] = []
+    for second in range(50):
+        now = NOON + second * SECOND
+        for series in [old] if second < 1 else [new, old] if second < 25 else [new]:
+            while series.advance(db, lambda _, period, s=series: runs.append((s._workflow, period.second)), now) <= now:
+                pass
+    assert runs == [("jobs:old" if second < 25 else "jobs:new", second) for second in range(2, 50, 2)]
+    assert caplog.text.count("series 'n' is used by workflow 'jobs:old', so workflow 'jobs:new' gets no run") == 1
+
+
+def test_workflows_that_share_a_name_at_different_times_both_run(db: Hawser, caplog: pytest.LogCaptureFixture) -> None:
+    workers = [daily(13, workflow="jobs:a"), daily(15, workflow="jobs:b")]
+    assert simulate(db, workers, 0, 28) == ["26T13:00", "26T15:00", "27T13:00", "27T15:00"]
+    assert "give one of the two series another name" in caplog.text
+
+
+def test_a_run_of_another_workflow_does_not_block_a_series(db: Hawser) -> None:
+    old, new = (durable.workflow(lambda run, period: None, name=name) for name in ("old", "new"))
+    series = Series("n", DAY, None, catch_up=True, workflow=new.full_name)
+    started(db, series, 0)
+    old.start("n/2027-03-27T00:00:00Z", NOON + DAY / 2)
+    while series.advance(db, new.start, NOON + 2 * DAY) <= NOON + 2 * DAY:
+        pass
+    assert [run.workflow for run in durable.list("n")] == ["old", "new"]
+
+
+def test_a_series_shares_its_state_with_workers_of_0_2_0(db: Hawser) -> None:
+    job = durable.workflow(lambda run, period: None, name="job")
+    agent = db.agent("runs/n")
+    agent.save({"started_until": "2027-03-26T13:00:00+00:00"})
+    job.start("n/2027-03-26T13:00:00Z", NOON + HOUR)
+    assert simulate(db, [daily(15, workflow=job.full_name)], 2, 28) == ["27T15:00"]
+    states = [agent.load(version=version.number) for version in agent.versions()]
+    assert states[0] == {"started_until": "2027-03-27T15:00:00+00:00"}
+    assert all(state.keys() == {"started_until"} for state in states)
+
+
+def test_a_period_is_skipped_while_the_previous_run_is_active(db: Hawser) -> None:
+    @durable.workflow
+    def job(run: durable.Run, period: datetime.datetime) -> None:
+        if period.day == 29:
+            raise ValueError("failed")
+
+    def runs_after(days: int) -> list[str]:
+        series = daily(0, workflow=job.full_name, skip_if_running=True)  # each day has another worker
+        while series.advance(db, job.start, NOON + days * DAY) <= NOON + days * DAY:
+            pass
+        return [run.id[10:12] for run in durable.list("n", ended=True)]
+
+    def finish(day: int) -> None:
+        job.run(f"n/2027-03-{day}T00:00:00Z", datetime.datetime(2027, 3, day, tzinfo=UTC))
+
+    assert [runs_after(days) for days in (0, 1, 2)] == [[], ["27"], ["27"]]
+    finish(27)
+    assert [runs_after(days) for days in (2, 3)] == [["27"], ["27", "29"]]
+    with pytest.raises(ValueError, match="failed"):
+        finish(29)
+    assert [runs_after(days) for days in (4, 5, 6)] == [["27", "29", "30"]] * 3
 
 
 def test_workers_do_each_period_once(db: Any) -> None:

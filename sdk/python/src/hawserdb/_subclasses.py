@@ -79,6 +79,7 @@ class StandIn:
 
     _recorded_class: str
     _recorded_traits: tuple[str, ...]
+    __deepcopy__ = None  # the method of some bases would drop the attributes
 
     def __getattr__(self, name: str) -> NoReturn:
         raise _MissingAttribute(f"attribute {name!r} is not available: {_not_restored(self._recorded_class)}")

@@ -14,7 +14,7 @@ from ..agent import Agent
 from ..client import Hawser
 from ..errors import Conflict, Invalid, NotFound
 from .journal import PREFIX
-from .steer import status
+from .steer import RunStatus, status
 
 log = logging.getLogger("hawserdb")
 
@@ -23,6 +23,7 @@ EPOCH = datetime.datetime(1970, 1, 1, tzinfo=UTC)
 SECOND, DAY = datetime.timedelta(seconds=1), datetime.timedelta(days=1)
 AHEAD = datetime.timedelta(hours=1)  # a period that was started this much too early came from a wrong clock
 TAKEOVER = 10 * SECOND  # a due period is left to the workflow that owns the series for this long
+MAX_WAIT = 60 * SECOND  # a longer wait for the owner was an outage, and begins again
 
 # Labels of the series' versions. Workers of release 0.2.0 reject other keys in the state, and drop the labels when they save.
 OWNER = "series-workflow"
@@ -87,9 +88,12 @@ class Series:
         labels = {key: value for key, value in version.labels.items() if key in (OWNER, PERIOD, PENDING, LAST_RUN)}
         if self._is_from_now and until <= now + AHEAD:
             self._since = until.astimezone(self._since.tzinfo).replace(microsecond=0)
-        is_foreign = self._check_owner(labels.get(OWNER, ""), until)
+        owner = labels.get(OWNER) or (run.workflow if (run := self._status(hawser, until)) else "")
+        is_foreign = self._check_owner(owner, until)
+        if self._waiting_since and now > self._waiting_since + MAX_WAIT:
+            self._waiting_since = None
 
-        first, coming = self._next_period(until, labels, now), self._first_after(now)
+        first, coming = self._next_period(until, labels, now, is_foreign=is_foreign), self._first_after(now)
         if first >= coming and PENDING not in labels:
             self._waiting_since = None
             return self._begin(coming)
@@ -97,7 +101,7 @@ class Series:
             self._waiting_since = self._waiting_since or now
             if now < self._waiting_since + TAKEOVER:
                 return now + SECOND
-            log.warning("workflow %r takes over series %r from workflow %r", self._workflow, self.name, labels[OWNER])
+            log.warning("workflow %r takes over series %r from workflow %r", self._workflow, self.name, owner)
 
         if PENDING in labels:
             period = datetime.datetime.fromisoformat(labels[PENDING])
@@ -119,12 +123,12 @@ class Series:
 
     def _check_owner(self, owner: str, until: datetime.datetime) -> bool:
         """Report whether another workflow owns the series, and log that once."""
-        if not (owner and self._workflow) or owner == self._workflow:
+        if not (owner and self._workflow) or owner.removeprefix(":") == self._workflow.removeprefix(":"):
             self._seen = None
             return False
         if not self._seen or self._seen[0] != owner:
             log.error(
-                "series %r belongs to workflow %r, so workflow %r gets no runs while that workflow's workers start them; "
+                "series %r is used by workflow %r, so workflow %r gets no run in any period that both have; "
                 "give one of the two series another name, unless you have renamed the workflow",
                 *(self.name, owner, self._workflow),
             )
@@ -132,13 +136,13 @@ class Series:
             self._seen, self._waiting_since = (owner, until), None
         return True
 
-    def _next_period(self, until: datetime.datetime, labels: Mapping[str, str], now: datetime.datetime) -> int:
+    def _next_period(self, until: datetime.datetime, labels: Mapping[str, str], now: datetime.datetime, *, is_foreign: bool) -> int:
         """Return the number of the first period that needs a run. ``until`` may be a period of another schedule."""
         newest = max(self._first_after(now) - 1, 0)
         if until > now + AHEAD:
             return newest
         first = self._first_after(until)
-        if until.microsecond:  # the series has not had a period yet
+        if until.microsecond or is_foreign:  # there was no period yet, or it was not this workflow's
             return first
         old_length = int(labels[PERIOD]) * SECOND if PERIOD in labels else self._length
         if old_length > self._length:  # the last run covered a longer period, so the shorter periods in it were not missed
@@ -166,11 +170,15 @@ class Series:
 
     def _is_active(self, hawser: Hawser, period: datetime.datetime) -> bool:
         """Report whether the run of a period is active. A failed run is not: it would block the series indefinitely."""
-        try:
-            run = status(self._run_id(period), hawser=hawser)
-        except (NotFound, Invalid):
+        run = self._status(hawser, period)
+        if run is None or run.state in ("done", "failed"):
             return False
-        return run.state not in ("done", "failed", "cancelled") or (run.state == "cancelled" and bool(run.owner))
+        return run.state != "cancelled" or bool(run.owner)
+
+    def _status(self, hawser: Hawser, period: datetime.datetime) -> RunStatus | None:
+        with contextlib.suppress(NotFound, Invalid):
+            return status(self._run_id(period), hawser=hawser)
+        return None
 
     def _save(self, agent: Agent, until: datetime.datetime, labels: Mapping[str, str]) -> None:
         owner = {OWNER: self._workflow} if self._workflow else {}
