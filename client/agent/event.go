@@ -35,8 +35,8 @@ const (
 	// Finished: another instance has done the agent's last step, and this one does none.
 	Finished
 	// Stalled: a step has failed for a reason that passes, or its save sends to an agent that
-	// does not exist yet. The step or the save is repeated until it succeeds; another event
-	// follows only when the reason changes.
+	// does not exist yet, or an effect needs a resolution (Config.WaitForResolution). The step or
+	// the save is repeated until it succeeds; another event follows only when the reason changes.
 	Stalled
 )
 

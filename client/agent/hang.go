@@ -17,7 +17,7 @@ import (
 
 const (
 	// firstPatience is the limit for a silence where a takeover may do harm or repeat itself.
-	firstPatience = 10 * time.Minute
+	firstPatience = hang.Long
 	// maxDoublings bounds that limit at about a week.
 	maxDoublings = 10
 	// repeatedSteps is how many steps of a later owner may lead up to the step that the owner
@@ -30,18 +30,20 @@ const (
 // owner that saves nothing. Thus every step finishes. The mutex of vitals guards a habit.
 type habit struct {
 	// longest is the longest silence of this process that has ended well.
-	longest time.Duration
-	// patient is the limit until untried more steps are saved, and during risky calls: effects
-	// that a takeover would leave in doubt, and saves.
+	// longestCall is the same during effects and saves, and does not raise the limit outside of them.
+	longest, longestCall time.Duration
+	// patient is the limit until untried more steps are saved, and during effects and saves.
 	patient time.Duration
 	untried int
-	risky   int
 	// fruitless counts the ownerships of this process since it has saved a whole step.
 	fruitless uint64
 }
 
-func (h *habit) limit() time.Duration {
-	if h.untried > 0 || h.risky > 0 {
+func (h *habit) limit(inCall bool) time.Duration {
+	switch {
+	case inCall:
+		return max(h.patient, hang.Limit(max(h.longest, h.longestCall)))
+	case h.untried > 0:
 		return max(h.patient, hang.Limit(h.longest))
 	}
 	return hang.Limit(h.longest)
@@ -69,14 +71,18 @@ func (v *vitals) allowedLocked() time.Duration {
 	if v.habit == nil {
 		return v.patience
 	}
-	return max(v.patience, v.habit.limit())
+	return max(v.patience, v.habit.limit(v.inCallLocked()))
 }
 
 // learnLocked notes that a silence has ended well. A silence that the step has announced, or that
 // the loss of the agent has ended, says nothing about the next one.
 func (v *vitals) learnLocked() {
 	if v.habit != nil && v.patience <= v.limit && v.waiting.IsZero() && !v.began.IsZero() && (v.claim == nil || v.claim.Err() == nil) {
-		v.habit.longest = max(v.habit.longest, time.Since(v.gotOn))
+		longest := &v.habit.longest
+		if v.inCallLocked() {
+			longest = &v.habit.longestCall
+		}
+		*longest = max(*longest, time.Since(v.gotOn))
 	}
 }
 

@@ -19,6 +19,13 @@ func TestVitals_TellsAHangFromLongWork(t *testing.T) {
 		time.Sleep(d)
 		v.endStep(true)
 	}
+	effect := func(v *vitals, d time.Duration) {
+		v.beginStep()
+		done := v.Running()
+		time.Sleep(d)
+		done()
+		v.endStep(true)
+	}
 	const never = 1000 * time.Hour
 	for name, c := range map[string]struct {
 		cfg    Config[int]
@@ -36,15 +43,20 @@ func TestVitals_TellsAHangFromLongWork(t *testing.T) {
 			v.resume()
 			v.endStep(true)
 		}, limit: 20 * time.Second, yields: true},
-		"the first step":            {before: func(v *vitals) { v.habit.begin(1, 0) }, limit: 10 * time.Minute, yields: true},
-		"after fruitless owners":    {before: func(v *vitals) { v.habit.begin(8, 5) }, limit: 40 * time.Minute, yields: true},
-		"after saves within a step": {before: func(v *vitals) { v.habit.begin(1, 0); v.habit.begin(3, 2) }, limit: 20 * time.Minute, yields: true},
-		"after a whole step":        {before: func(v *vitals) { v.habit.begin(1, 0); v.habit.stepSaved(); v.habit.begin(3, 2) }, limit: 10 * time.Minute, yields: true},
-		"in a payment":              {before: func(v *vitals) { v.habit.begin(1, 0); v.habit.untried, v.habit.risky = 0, 1 }, limit: 10 * time.Minute, yields: true},
-		"Failover":                  {cfg: Config[int]{Failover: true}, before: func(v *vitals) { step(v, time.Minute) }, limit: 20 * time.Second, yields: true},
-		"StepLimit":                 {cfg: Config[int]{StepLimit: time.Minute}, limit: time.Minute},
-		"Yield":                     {cfg: Config[int]{Yield: true}, limit: never, yields: true},
-		"switched off":              {cfg: Config[int]{StepLimit: -1}, limit: never},
+		"the first step":                       {before: func(v *vitals) { v.habit.begin(1, 0) }, limit: 10 * time.Minute, yields: true},
+		"after fruitless owners":               {before: func(v *vitals) { v.habit.begin(8, 5) }, limit: 40 * time.Minute, yields: true},
+		"after saves within a step":            {before: func(v *vitals) { v.habit.begin(1, 0); v.habit.begin(3, 2) }, limit: 20 * time.Minute, yields: true},
+		"after a whole step":                   {before: func(v *vitals) { v.habit.begin(1, 0); v.habit.stepSaved(); v.habit.begin(3, 2) }, limit: 10 * time.Minute, yields: true},
+		"in a payment":                         {before: func(v *vitals) { v.habit.begin(1, 0); v.habit.untried = 0; v.Running() }, limit: 10 * time.Minute, yields: true},
+		"in an effect after a long effect":     {before: func(v *vitals) { effect(v, 5*time.Minute); v.Running() }, limit: 20 * time.Minute, yields: true},
+		"after a long effect":                  {before: func(v *vitals) { effect(v, 5*time.Minute) }, limit: 20 * time.Second, yields: true},
+		"after BeginEffect in the step before": {before: func(v *vitals) { v.Begun("pay"); step(v, time.Minute) }, limit: 20 * time.Second, yields: true},
+		"Failover in an effect":                {cfg: Config[int]{Failover: true}, before: func(v *vitals) { v.Running() }, limit: 20 * time.Second, yields: true},
+		"StepLimit in an effect":               {cfg: Config[int]{StepLimit: time.Minute}, before: func(v *vitals) { v.Running() }, limit: time.Minute},
+		"Failover":                             {cfg: Config[int]{Failover: true}, before: func(v *vitals) { step(v, time.Minute) }, limit: 20 * time.Second, yields: true},
+		"StepLimit":                            {cfg: Config[int]{StepLimit: time.Minute}, limit: time.Minute},
+		"Yield":                                {cfg: Config[int]{Yield: true}, limit: never, yields: true},
+		"switched off":                         {cfg: Config[int]{StepLimit: -1}, limit: never},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			if err := c.cfg.withDefaults(); err != nil {

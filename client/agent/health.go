@@ -70,6 +70,7 @@ type vitals struct {
 	gotOn    time.Time
 	patience time.Duration
 	habit    *habit // nil if the program has set how it is judged
+	calls    inFlight
 }
 
 // running are the agents that this process runs.
@@ -215,14 +216,14 @@ func (v *vitals) endStep(succeeded bool) {
 		v.status.Steps++
 		v.status.WaitsFor = ""
 	}
-	v.began = time.Time{}
+	v.began, v.calls.begun = time.Time{}, nil
 }
 
 // stall notes why the last step is done again, and returns how many were done.
-func (v *vitals) stall(err error) (steps uint64) {
+func (v *vitals) stall(reason string) (steps uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.status.WaitsFor = err.Error()
+	v.status.WaitsFor = reason
 	return v.status.Steps
 }
 

@@ -6,14 +6,16 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/internal/sleep"
 )
 
-// maxRest is the longest pause before a step is done again.
+// maxRest is the longest pause before a step is done again, unless a service requests more.
 const maxRest = 3 * time.Second
 
 // IsTransient reports whether a step that failed with err may succeed later: errors of the
@@ -28,7 +30,7 @@ func IsTransient(err error) bool { return transient.Outage(err) || transient.Par
 
 // isOutage reports whether the agent is kept, and its step done again, after err.
 func (r *runner[S]) isOutage(err error) bool {
-	return err != nil && !transient.Lost(err) && r.cfg.IsTransient(err)
+	return err != nil && !transient.Lost(err) && (r.awaitedEffect(err) != nil || r.cfg.IsTransient(err))
 }
 
 // persist uses the ownership, and goes on from the last save whenever an outage of others
@@ -36,6 +38,8 @@ func (r *runner[S]) isOutage(err error) bool {
 func (r *runner[S]) persist(ctx, owned context.Context, claim *client.Claim) error {
 	for {
 		err := r.use(ctx, owned, claim)
+		reclaim := r.reclaim
+		r.reclaim = false
 		_, isSaved := errors.AsType[*StepError](err) // all but the step that has failed
 		switch {
 		case !r.isOutage(err):
@@ -46,13 +50,23 @@ func (r *runner[S]) persist(ctx, owned context.Context, claim *client.Claim) err
 			return nil
 		case ctx.Err() != nil:
 			return err
+		case reclaim:
+			return errReclaim
 		}
 	}
 }
 
-// rest waits after a failure, longer each time that no step was done since the last one.
-func (r *runner[S]) rest(ctx, owned context.Context, err error) {
-	steps := r.vitals.stall(err)
+// rest waits after a failure, longer each time that no step was done since the last one. It waits
+// at least as long as the service has requested, or until an unknown effect is resolved.
+func (r *runner[S]) rest(ctx, owned context.Context, claim *client.Claim, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(owned, cancel)()
+	effect, reason := r.awaitedEffect(err), err.Error()
+	if effect != nil {
+		reason = fmt.Sprintf("the resolution of effect %q", effect.ID)
+	}
+	steps := r.vitals.stall(reason)
 	if r.pause = min(2*r.pause, maxRest); r.pause == 0 || steps != r.rested {
 		r.pause = firstPause
 	}
@@ -60,12 +74,9 @@ func (r *runner[S]) rest(ctx, owned context.Context, err error) {
 		r.stalled = err.Error()
 		r.tell(Event{Kind: Stalled, Err: err})
 	}
-	timer := time.NewTimer(restAfter(err, r.pause/2+rand.N(r.pause/2+1)))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	case <-owned.Done():
+	pause := max(restAfter(err, r.pause/2+rand.N(r.pause/2+1)), transient.RetryAfter(err))
+	if sleep.For(ctx, pause) && effect != nil {
+		r.awaitResolution(ctx, claim, effect)
 	}
 }
 
@@ -97,7 +108,7 @@ func (t *tenure[S]) recover(ctx context.Context) error {
 // stall waits until the step is to be done again. If the steps before it are saved,
 // transactions change it meanwhile, and stall ends between two of them.
 func (t *tenure[S]) stall(ctx, owned context.Context, err error) error {
-	t.rest(ctx, owned, err)
+	t.rest(ctx, owned, t.claim, err)
 	if t.turns.has(stepper) {
 		return err
 	}

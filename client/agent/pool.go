@@ -245,7 +245,7 @@ func (f *fleet[S]) tend(ctx context.Context, m *member) {
 		if f.OnError != nil {
 			f.OnError(name, err)
 		}
-		if !wait(ctx, m.claim, time.After(min(firstRetry<<min(failures, 10), maxRetry))) {
+		if !wait(ctx, m.claim, time.After(max(min(firstRetry<<min(failures, 10), maxRetry), transient.RetryAfter(err)))) {
 			return
 		}
 	}

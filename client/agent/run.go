@@ -92,8 +92,8 @@ type Config[S any] struct {
 	//
 	// If StepLimit, Failover and Yield are all unset, an instance that waits takes over when this
 	// one fails checks or hangs. A step hangs if it shows no progress for 20 s, and for four times
-	// as long as any step before. The first steps of an owner have 10 minutes or more. See
-	// docs/agents.md.
+	// as long as any step before. Effects in flight and the first steps of an owner have 10 minutes
+	// or more. See docs/agents.md.
 	StepLimit time.Duration
 
 	// Health are checks of this process, which the caller starts and closes: what they
@@ -119,10 +119,14 @@ type Config[S any] struct {
 	Yield bool
 
 	// IsTransient reports whether a step that failed with an error may succeed later. The
-	// step is then done again, after pauses of at most 3 s, for as long as it takes; the agent
-	// stays here. Nil is [IsTransient]. With a function that always returns false every such
-	// error ends Run, but for those of the store.
+	// step is then done again, for as long as it takes; the agent stays here. The pauses last at
+	// most 3 s, or as long as the service requests with Retry-After. Nil is [IsTransient]. With a
+	// function that always returns false every such error ends Run, except errors of the store.
 	IsTransient func(error) bool
+	// WaitForResolution makes Run wait when a step returns a *hawser.UnknownEffectError, and repeat
+	// the step after the effect is resolved ("hawser effect resolve"). By default that error ends
+	// Run, in the owner and then in every standby.
+	WaitForResolution bool
 
 	// Participant takes part in transactions; its zero value in none.
 	Participant Participant[S]
@@ -220,6 +224,8 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 		switch {
 		case err == nil:
 			return nil
+		case errors.Is(err, errReclaim) && claim == nil:
+			continue
 		case !transient.Lost(err) && !transient.Is(err):
 			return err
 		case ctx.Err() != nil:
@@ -240,7 +246,7 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 
 // over reports whether nothing can be done under a claim any more.
 func over(claim *client.Claim, err error) bool {
-	return claim.Err() != nil || errors.Is(err, hawser.ErrFenced)
+	return claim.Err() != nil || errors.Is(err, hawser.ErrFenced) || errors.Is(err, errReclaim)
 }
 
 type runner[S any] struct {
@@ -259,6 +265,10 @@ type runner[S any] struct {
 	pause   time.Duration
 	rested  uint64
 	stalled string
+	// reclaim is set when the claim must be released so that an effect can be resolved. reclaimed
+	// is the fence of the last claim that was released for that reason.
+	reclaim   bool
+	reclaimed uint64
 }
 
 func (r *runner[S]) tell(e Event) {
@@ -297,10 +307,12 @@ func (r *runner[S]) own(ctx context.Context) (err error) {
 	}
 	r.vitals.hold(claim)
 	r.tell(Event{Kind: Owned})
+	r.logTakeover(ctx, claim)
 	stopLearning := r.learn(ctx)
 	// The ownership outlives ctx: the last save needs it.
 	err = claim.Do(context.WithoutCancel(ctx), func(owned context.Context) error {
 		defer r.keepListed(ctx, claim)()
+		defer r.logLoss(owned, claim)()
 		return r.persist(ctx, owned, claim)
 	})
 	stopLearning()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/hang"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
 	"github.com/hawserdb/hawser/internal/sleep"
@@ -78,7 +79,7 @@ const (
 func (r *runner[S]) use(ctx, owned context.Context, claim *client.Claim) error {
 	found, err := r.restore(owned, claim)
 	if r.isOutage(err) {
-		r.rest(ctx, owned, err)
+		r.rest(ctx, owned, claim, err)
 	}
 	if err != nil || found.finished {
 		return err
@@ -157,7 +158,7 @@ func (t *tenure[S]) doStep(ctx, owned context.Context) (done bool, err error) {
 	defer cancel()
 	t.vitals.beginStep()
 	t.current = turn
-	err = t.step(working, turn)
+	err = t.step(hang.WithTracker(working, t.vitals), turn)
 	t.current = nil
 	done = isDone(err)
 	t.vitals.endStep(err == nil || done)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/client/internal/hang"
 )
 
 // ErrStopping is what waiting in a step ends with when Run's context has ended. A
@@ -81,8 +82,7 @@ func (t *Turn[S]) Save(ctx context.Context) (hawser.Version, error) {
 	if err := t.mayWait(); err != nil {
 		return hawser.Version{}, err
 	}
-	t.tenure.vitals.adjust(func(h *habit) { h.risky++ }) // on a slow line it may take minutes
-	defer t.tenure.vitals.adjust(func(h *habit) { h.risky-- })
+	defer t.tenure.vitals.saving()() // on a slow link it may take minutes
 	v, err := t.tenure.saveNow(ctx, t)
 	if err == nil {
 		t.Progress(0)
@@ -97,17 +97,17 @@ func (t *Turn[S]) Progress(next time.Duration) { t.tenure.vitals.progress(next) 
 
 // Effect runs a call to the world outside once for all repetitions of the step, as
 // [client.Agent.Effect] describes. The id is to be the same when the step is done
-// again.
+// again. Unless the program sets a limit, an effect in flight counts as a hang only after 10
+// minutes or more. A limit announced with [Turn.Progress] before the effect lasts until its end.
 func (t *Turn[S]) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...client.EffectOption,
 ) ([]byte, error) {
-	if policy != hawser.OnUnknownRetry { // a takeover would leave it in doubt
-		t.tenure.vitals.adjust(func(h *habit) { h.risky++ })
-		defer t.tenure.vitals.adjust(func(h *habit) { h.risky-- })
+	vitals := t.tenure.vitals
+	result, err := t.tenure.claim.Effect(hang.WithTracker(ctx, vitals), id, policy, run, opts...)
+	if !vitals.hasEffects() {
+		t.Progress(0)
 	}
-	t.Progress(0)
-	defer t.Progress(0)
-	return t.tenure.claim.Effect(ctx, id, policy, run, opts...)
+	return result, err
 }
 
 // Message waits for the next message of the agent's inbox, which is consumed by the

@@ -34,17 +34,20 @@ const (
 // A run seems to hang if it has saved three times, and then does not save, write or compute for
 // 20 s and four times as long as any silence before. Each hang is such a silence, so a program
 // that only needed more time finishes in a later run. A run that listens on a TCP port is a server,
-// which may be idle for ever.
+// which may be idle for ever. While an effect that the run has begun is open, the limit is 10
+// minutes or more.
 type Witness struct {
 	// head returns the number of the agent's newest version, computed the processor time of a process.
 	head     func(ctx context.Context) (uint64, error)
 	computed func(pid int) time.Duration
 	listens  func(pid int) bool
 	files    kernel.Files
+	journal  journal
 
-	mu      sync.Mutex
-	longest time.Duration
-	run     witnessed
+	mu sync.Mutex
+	// longest is the longest silence so far outside of effects, longestEffect during an effect.
+	longest, longestEffect time.Duration
+	run                    witnessed
 }
 
 // witnessed holds the observations of one run.
@@ -56,6 +59,10 @@ type witnessed struct {
 	version uint64
 	isKnown bool
 	saves   int
+	// first is the newest version before the run saved.
+	first uint64
+	// effect is the id of an effect that was found in flight, "" for none.
+	effect string
 	// active is when the run last saved or wrote, and quiet since when it has not computed either.
 	active, quiet time.Time
 	// used is its processor time at the time sampled.
@@ -73,7 +80,7 @@ func NewWitness(a *client.Agent) *Witness {
 		}
 		return v.Number, err
 	}
-	return &Witness{head: head, computed: proctable.Computed, listens: proctable.Listens, files: "/", run: witnessed{tail: &tail{}}}
+	return &Witness{head: head, computed: proctable.Computed, listens: proctable.Listens, files: "/", journal: a, run: witnessed{tail: &tail{}}}
 }
 
 // Begin is called before each run, and Started when its process exists.
@@ -102,7 +109,10 @@ func (w *Witness) Write(b []byte) (int, error) {
 
 func (w *Witness) signLocked() {
 	r, now := &w.run, time.Now()
-	if !r.quiet.IsZero() {
+	switch {
+	case r.effect != "":
+		w.longestEffect = max(w.longestEffect, now.Sub(r.quiet))
+	case !r.quiet.IsZero():
 		w.longest = max(w.longest, now.Sub(r.quiet))
 	}
 	r.active, r.quiet = now, now
@@ -124,6 +134,9 @@ func (w *Witness) look(ctx context.Context) {
 		r.saves += int(min(version-r.version, habitSaves))
 		w.signLocked()
 	}
+	if !r.isKnown {
+		r.first = version
+	}
 	if err == nil {
 		r.version, r.isKnown = version, true
 	}
@@ -137,6 +150,7 @@ func (w *Witness) Running(ctx context.Context) Evidence {
 	w.mu.Unlock()
 	if isDue {
 		w.look(ctx)
+		w.checkEffects(ctx)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -146,10 +160,19 @@ func (w *Witness) Running(ctx context.Context) Evidence {
 		w.sampleLocked()
 	}
 	e := Evidence{Ready: r.saves > 0, Well: r.saves > 0, Idle: r.looked.Sub(r.active), ShortOfMemory: r.memory.shortage(), Tail: r.tail.String()}
-	if silence := r.looked.Sub(r.quiet); r.saves >= habitSaves && silence > hang.Limit(w.longest) {
-		e.Hang = fmt.Sprintf("it has not saved, written or computed for %v and %s", silence.Round(time.Second), hang.Seems)
+	if w.isOverdueLocked() {
+		e.Hang = fmt.Sprintf("it has not saved, written or computed for %v and %s", r.looked.Sub(r.quiet).Round(time.Second), hang.Seems)
 	}
 	return e
+}
+
+// isOverdueLocked reports whether the run has been silent for longer than its limit.
+func (w *Witness) isOverdueLocked() bool {
+	r, limit := &w.run, hang.Limit(w.longest)
+	if r.effect != "" {
+		limit = max(limit, hang.Long, hang.Limit(w.longestEffect))
+	}
+	return r.saves >= habitSaves && r.looked.Sub(r.quiet) > limit
 }
 
 // sampleLocked looks now and then whether a silent run computes or serves. That reads all processes.

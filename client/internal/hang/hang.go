@@ -13,5 +13,9 @@ const Seems = "seems to hang"
 // Quiet is the shortest silence that counts as a hang.
 const Quiet = 20 * time.Second
 
+// Long is the shortest silence that counts as a hang while a takeover could do harm, such as during
+// an effect.
+const Long = 10 * time.Minute
+
 // Limit returns how long a program may be silent whose longest silence so far has ended well.
 func Limit(longest time.Duration) time.Duration { return max(Quiet, 4*longest) }

@@ -1,0 +1,71 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/sleep"
+)
+
+// lossDelay is how long a step may take to return after the loss of the claim before the loss is
+// logged separately from the [Lost] event.
+const lossDelay = time.Second
+
+// logTakeover logs why the previous owner lost the agent, unless that owner released it. Pools skip
+// the lookup, because they take over thousands of agents at once.
+func (r *runner[S]) logTakeover(ctx context.Context, claim *client.Claim) {
+	if _, epoch := hawser.SplitToken(claim.Fence().Token); epoch <= 1 || r.claim != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, noteTime)
+	defer cancel()
+	holding, err := claim.Agent().Owner(ctx)
+	if err != nil || len(holding.Holders) == 0 {
+		return
+	}
+	granted := holding.Holders[0].Since
+	m, ok := r.firstOwnerChange(ctx, client.HistoryQuery{Since: granted})
+	if ok && m.Kind == hawser.MomentTakenOver { // the claim was lost before the grant
+		m, ok = r.firstOwnerChange(ctx, client.HistoryQuery{Since: m.Since, Before: granted})
+	}
+	if ok {
+		r.cfg.Logger.WarnContext(ctx, "agent: taken over", "agent", r.cfg.Name, "reason", m.Text)
+	}
+}
+
+// firstOwnerChange returns the first loss or takeover of the agent that q selects.
+func (r *runner[S]) firstOwnerChange(ctx context.Context, q client.HistoryQuery) (client.Moment, bool) {
+	q.Agent = r.client.Agent(r.cfg.Name).ID().Name
+	for m, err := range r.client.Cluster().History(ctx, q) {
+		if err != nil {
+			break // a log line is not worth a retry
+		}
+		if m.Kind == hawser.MomentClaimLost || m.Kind == hawser.MomentTakenOver {
+			return m, true
+		}
+	}
+	return client.Moment{}, false
+}
+
+// logLoss logs the loss of the claim if a step keeps running, until stop is called. A step that
+// hangs never causes a [Lost] event.
+func (r *runner[S]) logLoss(ctx context.Context, claim *client.Claim) (stop func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var task sync.WaitGroup
+	task.Go(func() {
+		wait(ctx, claim, nil)
+		if sleep.For(ctx, lossDelay) {
+			r.cfg.Logger.WarnContext(ctx, "agent: ownership lost, and the step is still running", "agent", r.cfg.Name, "error", claim.Err())
+		}
+	})
+	return func() {
+		cancel()
+		task.Wait()
+	}
+}
