@@ -72,25 +72,47 @@ def test_the_limit_follows_the_habit(monkeypatch: pytest.MonkeyPatch) -> None:
     assert step(1) == 2400
 
 
-def test_an_effect_in_doubt_gets_patience_and_off_is_off(hawser: testing.Server, agent: Agent) -> None:
+def test_a_long_effect_does_not_raise_the_limit_outside_of_effects(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock, pulse = [0.0], Pulse()
+    monkeypatch.setattr(_pulse, "now", lambda: clock[0])
+    pulse.saved()
+    with pulse.stepping(is_retry=False):
+        with pulse.in_effect():
+            with pulse.in_effect():
+                clock[0] += 300
+            assert pulse.silence == (300, 1500)  # the other effect is still in flight
+        assert pulse.silence == (300, 320)
+
+
+@pytest.mark.parametrize(("options", "want"), [({}, 600), ({"step_limit": 50}, 50), ({"failover": False}, None)])
+def test_every_effect_gets_the_long_limit_unless_one_is_set(hawser: testing.Server, agent: Agent, options: Any, want: Any) -> None:
     def step(turn: Turn[list[float | None]]) -> None:
-        def limit() -> float | None:
+        def limit(**_: str) -> float | None:
             silence = turn.agent.hold._pulse.silence
             return round(silence[1] - silence[0]) if silence else None
 
-        if turn.state:
-            turn.state = [turn.effect("pay", limit), turn.effect("ask", limit, on_unknown="retry")]
-            raise Done
-        turn.state = [0]
+        if not turn.state:
+            turn.state = [0]
+            return
+        turn.state = [turn.effect(policy, limit, on_unknown=policy) for policy in ("ask", "retry", "skip")]
+        turn.state += [turn.effect("key", limit, key_as="key"), other.effect("other handle", limit)]
+        with ThreadPoolExecutor() as threads:
+            turn.state.append(threads.submit(turn.effect, "thread", limit, on_unknown="retry").result())
+        turn.progress(900)
+        turn.state += [turn.effect("announced", limit), limit()]
+        raise Done
 
-    paying, asking = hawser.run(agent.name, step, start=list[float | None]())
-    assert paying == 600
-    assert asking is not None
-    assert 20 <= asking < 600
-    assert hawser.run(agent.name + "-off", step, start=list[float | None](), failover=False) == [None, None]
+    other = hawser.agent(agent.name + "-other")
+    other.save(0)
+    *effects, announced, outside = hawser.run(agent.name, step, start=list[float | None](), **options)
+    assert effects == [want] * 6
+    assert announced == (want and 900)
+    assert 20 <= outside < 600 if want == 600 else outside == want
 
 
-def test_a_hang_fails_the_probes_and_moves_the_agent(hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_hang_fails_the_probes_and_moves_the_agent(
+    hawser: testing.Server, agent: Agent, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
     monkeypatch.setattr(_pulse, "PATIENT", 0.2)
     monkeypatch.setattr(health, "STUCK", 0)
     woken = threading.Event()
@@ -111,6 +133,8 @@ def test_a_hang_fails_the_probes_and_moves_the_agent(hawser: testing.Server, age
             assert [status("/health"), status("/ready")] == [503, 503]
             assert hawser.run(agent.name, finish, start="", ttl=1) == "by the second"
             until(lambda: owner(agent).get("problem", "").endswith("after the claim was lost"))
+            for start in ("this process has lost", "this process takes over"):  # while the step still hangs
+                assert any(line.startswith(start) and "no progress" in line for line in caplog.messages), caplog.messages
         finally:
             woken.set()
             server.shutdown()

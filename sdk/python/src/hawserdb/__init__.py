@@ -4,7 +4,7 @@
 """Hawser keeps the state of agents when processes, machines and networks fail."""
 
 from .agent import Agent, Owned
-from .aio import AsyncAgent, AsyncHawser, AsyncTurn
+from .aio import AsyncAgent, AsyncHawser, AsyncOwned, AsyncTransaction, AsyncTurn, AsyncWatch
 from .calls import CallPolicy
 from .client import Hawser
 from .errors import (
@@ -47,8 +47,11 @@ __all__ = [
     "AgentInfo",
     "AsyncAgent",
     "AsyncHawser",
+    "AsyncOwned",
     "AsyncService",
+    "AsyncTransaction",
     "AsyncTurn",
+    "AsyncWatch",
     "Busy",
     "CallFailed",
     "CallPolicy",

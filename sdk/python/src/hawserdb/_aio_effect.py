@@ -25,10 +25,10 @@ class LoopCall:
         self._task: asyncio.Task[Any] | None = None
         self._is_cancelled = False
 
-    def __call__(self, *args: Any, **more: Any) -> Any:
+    def __call__(self, /, *args: Any, **kwargs: Any) -> Any:
         if self._is_cancelled:
             raise NotCalled
-        result = self._function(*args, **more)
+        result = self._function(*args, **kwargs)
         if not inspect.isawaitable(result):
             return result
         return asyncio.run_coroutine_threadsafe(self._run(result), self._loop).result()

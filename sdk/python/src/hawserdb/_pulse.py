@@ -37,6 +37,8 @@ class Pulse:
         """A silence that ends after the loss of the claim has not ended well."""
         self._limit = limit
         self._longest = 0.0
+        self._longest_effect = 0.0  # a silence during an effect does not raise the limit outside of effects
+        self._was_in_effect = False  # when the current silence began
         self._patience = PATIENT
         self._unproven = 1
         self._fruitless = 0  # ownerships of this process since its last whole step
@@ -44,7 +46,7 @@ class Pulse:
         self._least = QUIET
         self._announced = self._told = 0.0
         self._waits: list[None] = []  # lists, because threads append and pop at once
-        self._doubts: list[None] = []
+        self._effects: list[None] = []
 
     def own(self, epoch: int, saved_under: int) -> None:
         """Begin an ownership. Each one that has ended without a save, or here without a whole step, doubles the patience."""
@@ -71,17 +73,35 @@ class Pulse:
         """End a silence well. The next one may take the seconds that are announced."""
         at, before = now(), self.silence
         if before and not self._announced and self.is_owner():
-            self._longest = max(self._longest, at - before[0])
+            if self._was_in_effect:
+                self._longest_effect = max(self._longest_effect, at - before[0])
+            else:
+                self._longest = max(self._longest, at - before[0])
         self._announced = announced or 0
-        if not self._is_stepping or self._waits:
-            self.silence = None
-            return
-        usual = self._patience if self._unproven or self._doubts else self._least
-        limit = max(usual, HABIT * self._longest) if self._limit is None else self._limit
-        due = at + max(limit, self._announced)
-        self.silence = (at, due) if due < math.inf else None
-        if abs((due if self.silence else 0) - self._told) > 1:
+        phase = None
+        while phase != (latest := self._phase()):  # another thread may begin or end an effect meanwhile
+            phase = is_watched, self._was_in_effect = latest
+            due = at + max(self._allowed(), self._announced) if is_watched else math.inf
+            self.silence = (at, due) if due < math.inf else None
+        if is_watched and abs((due if self.silence else 0) - self._told) > 1:
             self.changed()
+
+    def _phase(self) -> tuple[bool, bool]:
+        """Report whether progress is expected, and whether an effect is in flight."""
+        return self._is_stepping and not self._waits, self.has_effects
+
+    def _allowed(self) -> float:
+        """Return the seconds that the current silence may last."""
+        if self._limit is not None:
+            return self._limit
+        if self._was_in_effect:
+            return max(self._patience, HABIT * self._longest, HABIT * self._longest_effect)
+        return max(self._patience if self._unproven else self._least, HABIT * self._longest)
+
+    @property
+    def has_effects(self) -> bool:
+        """Whether an effect is in flight."""
+        return bool(self._effects)
 
     def touch(self) -> None:
         """Note progress that the package has seen. What the step has announced stays."""
@@ -97,9 +117,9 @@ class Pulse:
         """Expect no progress for the time of a block."""
         return self._during(self._waits)
 
-    def in_doubt(self) -> contextlib.AbstractContextManager[None]:
-        """Be patient for the time of a call whose outcome nobody would know after a takeover."""
-        return self._during(self._doubts)
+    def in_effect(self) -> contextlib.AbstractContextManager[None]:
+        """Use the long limit during a block, because a takeover would repeat the effect or leave its outcome unknown."""
+        return self._during(self._effects)
 
     @contextlib.contextmanager
     def _during(self, blocks: list[None]) -> Iterator[None]:

@@ -16,9 +16,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, SupportsFloat, TypeVar, overload
 
-from . import _delta, _state
+from . import _delta, _pulse, _state
 from ._http import BYTES_PER_SECOND
-from .effect import Policy, resolution_of, run_once
+from .effect import Policy, Scalar, bind, resolution_of, run_once
 from .errors import Conflict, Corrupt, HawserError, Invalid, NotFound, OutcomeUnknown
 from .hold import LONG_POLL, TTL, Hold, held, now
 from .message import ANSWERS, NO_MESSAGES, Message, Messages
@@ -420,28 +420,79 @@ class Agent:
         query = {"after": after, "wait_ms": int(1000 * wait)}
         return [Message.of(m) for m in self._db.call("GET", "messages/" + self.name, query=query, wait=wait).json()["messages"]]
 
+    @overload
     def effect(
         self,
-        id: str,  # noqa: A002
-        call: Callable[..., T],
+        id: str,
+        call: Callable[..., object],
         *args: Any,
         on_unknown: Policy | None = None,
         key_as: str | None = None,
-    ) -> T:
-        """Make a call to the outside that must not happen twice, and return what it returns.
+        as_: type[T],
+        **kwargs: Any,
+    ) -> T: ...
+    @overload
+    def effect(
+        self,
+        id: str,
+        call: Callable[..., Scalar],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: object = None,
+        **kwargs: Any,
+    ) -> Any: ...
+    def effect(
+        self,
+        id: str,  # noqa: A002
+        call: Callable[..., Any],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: Any = None,
+        **kwargs: Any,
+    ) -> Any:
+        """Make a call to the outside that must not happen twice, and return its result.
 
         The result is recorded under ``id``, and later calls return it without calling again, in
-        any process and after a rollback. It is kept as JSON, so a tuple comes back as a list.
+        any process and after a rollback. It is kept as JSON: without ``as_``, a tuple comes back
+        as a list, a date as a string, and a dataclass or a model as a dict, even from the first call.
         A result that plain JSON cannot hold, such as a ``Decimal``, a set or bytes, keeps its types.
         A result of more than 1 MB, or one that cannot be kept at all, is returned, and other
         processes get :class:`EffectResultGone`. While the cluster is away, the result waits for
         up to five minutes to be recorded.
 
-        If a process dies during the call, nobody knows whether it happened. ``on_unknown`` says
-        what then: ``"retry"`` calls again, ``"ask"`` raises :class:`EffectUnknown` until somebody
-        has found out, ``"skip"`` raises :class:`EffectSkipped`. ``key_as`` names a parameter of
-        the function that gets a key, the same for all attempts, for services that honour one.
-        The default is ``"retry"`` with such a key and ``"ask"`` without.
+        Args:
+            id: The name of the effect within the agent. A repeated step must compute the same id.
+            call: The function that makes the call.
+            *args: Positional arguments for ``call``.
+            on_unknown: What to do if an earlier attempt failed or its process died. ``"retry"`` calls again,
+                ``"ask"`` raises until the effect is resolved, and ``"skip"`` always raises.
+                The default is ``"retry"`` with ``key_as``, and ``"ask"`` without.
+            key_as: The parameter of ``call`` that gets an idempotency key, which is the same for all attempts.
+            as_: The type of the result, such as a dataclass, a pydantic model or ``list[Receipt]``.
+            **kwargs: Keyword arguments for ``call``. Pass one that has the name of a parameter above with a lambda.
+
+        Returns:
+            The recorded result, converted to ``as_`` if that is given.
+
+        Raises:
+            EffectUnknown: The outcome of an earlier attempt is unknown, and the policy is ``"ask"``.
+            EffectSkipped: The outcome of an earlier attempt is unknown, and the policy is ``"skip"``.
+            EffectFailed: An earlier attempt raised :class:`NotDone`, or the effect was resolved as failed.
+            EffectResultGone: The effect has happened, and the journal does not have its result.
+            Invalid: The result does not match ``as_``. The effect stays recorded.
 
         >>> version = agent.save({"orders": [7]})
         >>> def pay(order):
@@ -453,9 +504,11 @@ class Agent:
         >>> agent.effect("pay order 7", pay, "order 7")
         'receipt'
         """
-        may_repeat = on_unknown == "retry" or (on_unknown is None and key_as is not None)
-        with contextlib.nullcontext() if may_repeat else self._in_doubt():
-            return run_once(self, id, call, args, on_unknown, key_as)
+        function = bind(id, call, args, kwargs, key_as)
+        with contextlib.ExitStack() as stack:
+            for pulse in self._pulses():
+                stack.enter_context(pulse.in_effect())
+            return run_once(self, id, function, args, on_unknown, key_as, as_)
 
     def resolve_effect(
         self,
@@ -475,9 +528,10 @@ class Agent:
         body = {"id": id, "state": state, "reason": reason, "force": force, **resolution_of(state, result)}
         self._db.call("POST", "resolve/" + self.name, body=json.dumps(body).encode(), write=True)
 
-    def _in_doubt(self) -> contextlib.AbstractContextManager[None]:
-        """Return a block for a call whose outcome nobody would know after a takeover."""
-        return contextlib.nullcontext()
+    def _pulses(self) -> set[_pulse.Pulse]:
+        """Return the hang detectors that an effect of this handle concerns. A step may use any handle."""
+        current = _pulse.current.get()
+        return {current} if current else set()
 
     def observe(self, /, **metrics: float) -> str:
         """Have the cluster judge metrics by the agent's earlier ones. Return what is odd, or "" for nothing.
@@ -547,8 +601,8 @@ class Owned(Agent):
         self.hold._pulse.touch()
         return {"Hawser-Fence": self.hold.fence}
 
-    def _in_doubt(self) -> contextlib.AbstractContextManager[None]:
-        return self.hold._pulse.in_doubt()
+    def _pulses(self) -> set[_pulse.Pulse]:
+        return {self.hold._pulse, *super()._pulses()}
 
     def _inbox(self, after: int, wait: float) -> list[Message]:
         self.check()

@@ -15,13 +15,13 @@ import os
 import sys
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast, overload
 
 from ._aio_effect import LoopCall
 from ._receipt import PATIENCE
 from .agent import Agent, Owned
 from .client import ASKER_TTL, Hawser
-from .effect import Policy, check_function
+from .effect import Policy, Scalar, bind
 from .errors import OwnershipLost
 from .health import Checks, Vitals
 from .hold import TTL, Hold
@@ -204,6 +204,50 @@ class AsyncAgent:
             self.sync._taken = message.number
         return message
 
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: type[T],
+        **kwargs: Any,
+    ) -> T: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., Awaitable[Scalar]],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., Scalar],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: object = None,
+        **kwargs: Any,
+    ) -> Any: ...
     async def effect(
         self,
         id: str,  # noqa: A002
@@ -211,13 +255,14 @@ class AsyncAgent:
         *args: Any,
         on_unknown: Policy | None = None,
         key_as: str | None = None,
+        as_: Any = None,
+        **kwargs: Any,
     ) -> Any:
         """Make a call that must not happen twice. See :meth:`Agent.effect`; ``call`` may be a coroutine function.
 
         When the claim is lost, a running call gets 30 seconds to end before it is cancelled, so that its result can be recorded.
         """
-        check_function(id, call)
-        on_loop = LoopCall(call)
+        on_loop = LoopCall(bind(id, call, args, kwargs, key_as))
 
         def stop() -> None:
             try:
@@ -227,7 +272,7 @@ class AsyncAgent:
             else:
                 on_loop.cancel(0)
 
-        return await _wait(functools.partial(self.sync.effect, id, on_loop, *args, on_unknown=on_unknown, key_as=key_as), stop)
+        return await _wait(lambda: self.sync.effect(id, on_loop, *args, on_unknown=on_unknown, key_as=key_as, as_=as_), stop)
 
     @contextlib.asynccontextmanager
     async def claim(self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0) -> AsyncIterator[AsyncOwned]:
@@ -244,6 +289,11 @@ class AsyncOwned(AsyncAgent):
     """An agent that this process owns."""
 
     sync: Owned
+
+    @property
+    def hold(self) -> Hold:
+        """The claim on the agent."""
+        return self.sync.hold
 
     def check(self) -> None:
         """Raise :class:`OwnershipLost` if the agent may belong to somebody else by now."""
@@ -302,6 +352,50 @@ class AsyncTurn(Generic[S]):
             with self.sync._waiting("a transaction"):
                 return await _wait(lambda: self.sync.agent._db.transact(payloads, timeout=timeout), lambda: None, leave=True)
 
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: type[T],
+        **kwargs: Any,
+    ) -> T: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., Awaitable[Scalar]],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., Scalar],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    async def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: object = None,
+        **kwargs: Any,
+    ) -> Any: ...
     async def effect(
         self,
         id: str,  # noqa: A002
@@ -309,13 +403,16 @@ class AsyncTurn(Generic[S]):
         *args: Any,
         on_unknown: Policy | None = None,
         key_as: str | None = None,
+        as_: Any = None,
+        **kwargs: Any,
     ) -> Any:
-        """Make a call to the outside once for all repetitions of the step. See :meth:`Agent.effect`."""
-        self.progress()
-        try:
-            return await self.agent.effect(id, call, *args, on_unknown=on_unknown, key_as=key_as)
-        finally:
-            self.progress()
+        """Make a call to the outside once for all repetitions of the step. See :meth:`Turn.effect`."""
+        with self.sync._effect():
+            return await self.agent.effect(id, call, *args, on_unknown=on_unknown, key_as=key_as, as_=as_, **kwargs)
+
+    def check(self) -> None:
+        """Raise :class:`OwnershipLost` if the agent may run elsewhere by now."""
+        self.sync.check()
 
     async def receive(self, *, timeout: float | None = None) -> Message | None:
         """Wait for the agent's next message, which the save after this step consumes."""
@@ -424,6 +521,18 @@ class AsyncHawser:
         """Close the connections that are kept."""
         self.sync.close()
 
+    @property
+    def namespace(self) -> str:
+        """The namespace of all calls."""
+        return self.sync.namespace
+
+    @property
+    def instance(self) -> str:
+        """The name of this process for others, such as in lists of owners."""
+        return self.sync.instance
+
+    call = _awaited(Hawser.call)
+
     def agent(self, name: str) -> AsyncAgent:
         """Return a new handle for an agent, which need not exist."""
         return AsyncAgent(self.sync.agent(name))
@@ -516,6 +625,7 @@ class AsyncHawser:
         prepare: Callable[[S, TxnRequest], Awaitable[S | None] | S | None] | None = None,
         checks: Checks | None = None,
         failover: bool = True,
+        wait_for_resolution: bool = False,
     ) -> S:
         """Run an agent in steps, which are coroutines. See :meth:`Hawser.run`.
 
@@ -531,12 +641,13 @@ class AsyncHawser:
         def finish(check: Coroutine[Any, Any, object], timeout: float) -> object:
             return asyncio.run_coroutine_threadsafe(asyncio.wait_for(check, timeout), back.loop).result()
 
-        more: dict[str, Any] = {
+        options: dict[str, Any] = {
+            "wait_for_resolution": wait_for_resolution,
             "check": check and (lambda state: beside.call(check, state)),
             "prepare": prepare and (lambda state, request: beside.call(prepare, state, request)),
             "vitals": Vitals(self.sync.agent(name), checks, failover, step_limit, finish),
         }
-        runner = Runner(self.sync, name, on_thread, start, ttl, once, step_limit, transient, schema, migrations or {}, **more)
+        runner = Runner(self.sync, name, on_thread, start, ttl, once, step_limit, transient, schema, migrations or {}, **options)
 
         def stop() -> None:
             back.close()

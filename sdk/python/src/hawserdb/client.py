@@ -218,6 +218,7 @@ class Hawser:
         prepare: Callable[[S, TxnRequest], S | None] | None = None,
         checks: Checks | None = None,
         failover: bool = True,
+        wait_for_resolution: bool = False,
     ) -> S:
         """Run an agent in steps until one raises :class:`Done`, and return its state.
 
@@ -232,28 +233,39 @@ class Hawser:
         changes ``turn.state``, which is saved when it returns. If it fails or its process dies,
         its changes are dropped, and it is done again from the last save, there or elsewhere.
 
-        ``start`` is the state of a new agent. With ``once`` an agent that is done stays done
-        for processes that start later. A step that shows no progress for ``step_limit`` seconds
-        loses the agent to another process; saves, messages, effects and ``turn.progress()`` are
-        progress. By default the limit follows the agent's habit, and is at least 20 s. A step
-        whose error is ``transient`` is done again after a pause; any other error is raised.
+        Args:
+            name: The name of the agent.
+            step: The function that does one step. It gets a :class:`Turn`.
+            start: The state of a new agent.
+            ttl: The seconds after the death of the owner until another process takes over.
+            once: Whether an agent that is done stays done for processes that start later.
+            step_limit: The seconds that a step may show no progress before another process takes over. Saves,
+                messages, the start and end of an effect, and ``turn.progress()`` are progress. By default the
+                limit adapts to the agent: it is at least 20 s, and at least 10 minutes during an effect.
+            transient: Reports whether a step that raised an error is retried. The pause lasts at most 3 s, or
+                as long as the service requests with ``Retry-After``.
+            schema: The name of the state's format, which is stored with each version.
+            migrations: A function for each older schema, which converts a state to ``schema``.
+            check: Gets a restored state, and raises or returns False if the steps cannot use it. The agent
+                then rolls back to the newest version that ``check`` accepts.
+            prepare: Votes in transactions (:meth:`Hawser.transact`), between steps and while a step waits. It
+                changes a copy of the state or returns the next state, or raises :class:`VoteNo`. It may be
+                called more than once for a transaction, and must change nothing else.
+            checks: Health checks of this process, by name; see :class:`Check`.
+            failover: Whether a healthy standby takes over if a check fails or a step hangs.
+            wait_for_resolution: Whether to wait when a step raises :class:`EffectUnknown`, and to repeat the
+                step after the effect is resolved. By default the owner raises that error, and then each standby.
 
-        ``schema`` names the form of the state, and is kept with each version. ``migrations`` has a
-        function for each older one, which returns the state in the form of today.
+        Returns:
+            The state that the last step saved.
 
-        ``check`` gets a restored state, and raises or returns False if the steps cannot use it. The
-        agent then goes back to the newest version that ``check`` accepts.
-
-        ``prepare`` votes in transactions (:meth:`Hawser.transact`), between steps and while a step
-        waits. It changes a copy of the state or returns the next state, or raises :class:`VoteNo`.
-        It may be called more than once for a transaction, and must change nothing else.
-
-        ``checks`` names functions that check this process; see :class:`Check`. If a check fails or a
-        step hangs, the agent moves to a healthy process that waits, unless ``failover`` is off.
+        Raises:
+            Corrupt: The agent has no version that can be used.
+            Exception: Any error of a step that is not transient.
         """
         vitals = Vitals(self.agent(name), checks, failover, step_limit)
-        more: dict[str, Any] = {"check": check, "prepare": prepare, "vitals": vitals}
-        return Runner(self, name, step, start, ttl, once, step_limit, transient, schema, migrations or {}, **more).run()
+        options: dict[str, Any] = {"check": check, "prepare": prepare, "vitals": vitals, "wait_for_resolution": wait_for_resolution}
+        return Runner(self, name, step, start, ttl, once, step_limit, transient, schema, migrations or {}, **options).run()
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
         """Ask the owners of agents to change them together, and return the new versions by agent.

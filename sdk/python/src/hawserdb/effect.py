@@ -6,15 +6,17 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import inspect
 import json
 import logging
 import secrets
 import time
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar
 
 from . import _state
+from ._convert import convert
 from ._receipt import Receipt, Stage, receipts_of
 from ._values import Values
 from .errors import EffectFailed, EffectResultGone, EffectSkipped, EffectUnknown, HawserError, Invalid, NotDone, TooLarge
@@ -23,7 +25,8 @@ from .message import payload_of
 if TYPE_CHECKING:
     from .agent import Agent
 
-T = TypeVar("T")
+Scalar = TypeVar("Scalar", bool, int, float, str, bytes, None)
+"""The types that the journal returns unchanged. A subclass, such as an enum of strings, comes back as its base."""
 Policy = Literal["retry", "ask", "skip"]
 log = logging.getLogger("hawserdb")
 
@@ -38,29 +41,50 @@ class NotCalled(Exception):
     """The function of an effect was not started."""
 
 
-def check_function(name: str, call: object) -> None:
-    """Refuse an effect without a function before it begins."""
+def bind(
+    name: str, call: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any], key_as: str | None
+) -> Callable[..., Any]:
+    """Return the function of an effect with its keyword arguments.
+
+    Mistakes are refused before the effect begins. Afterwards a TypeError would leave its outcome unknown.
+    """
     if not callable(call):
         raise TypeError(f"effect {name!r} needs a function, not {call!r}: write effect(id, pay, order), not effect(id, pay(order))")
+    if not kwargs:
+        return call
+    if key_as in kwargs:
+        raise TypeError(f"effect {name!r} got {key_as}=, but key_as={key_as!r} passes the idempotency key in that argument")
+    try:
+        inspect.signature(call, follow_wrapped=False).bind(*args, **kwargs, **({key_as: ""} if key_as else {}))
+    except ValueError:  # a built-in function without a signature
+        pass
+    except TypeError as error:
+        raise TypeError(f"the function of effect {name!r} does not accept its arguments: {error}") from None
+    return functools.partial(call, **kwargs)
 
 
 def run_once(
-    agent: Agent, name: str, call: Callable[..., T], args: Sequence[Any], on_unknown: Policy | None, key_as: str | None
-) -> T:
+    agent: Agent, name: str, call: Callable[..., Any], args: Sequence[Any], on_unknown: Policy | None, key_as: str | None, as_: Any
+) -> Any:
     """Make a call unless the journal has its result, and return that. See :meth:`Agent.effect`."""
-    check_function(name, call)
     if inspect.iscoroutinefunction(call):
         raise TypeError(f"the function of effect {name!r} is a coroutine function; use AsyncHawser")
+    if isinstance(as_, str):
+        raise TypeError(f"as_= of effect {name!r} takes a type, not the string {as_!r}")
     with receipts_of(agent._db).use(agent.name, name) as receipt:
-        effect = _Effect(agent, name, on_unknown or ("retry" if key_as else "ask"), receipt)
-        return cast("T", effect.run(lambda key: call(*args, **({key_as: key} if key_as else {}))))
+        effect = _Effect(agent, name, on_unknown or ("retry" if key_as else "ask"), receipt, as_)
+        result = effect.run(lambda key: call(*args, **({key_as: key} if key_as else {})))
+    try:
+        return result if as_ is None else convert(result, as_)
+    except Invalid as error:
+        raise Invalid(f"effect {name!r} of {agent.name!r} has happened, but its result does not match as_: {error}") from error
 
 
 class _Effect:
     """One attempt at an effect."""
 
-    def __init__(self, agent: Agent, name: str, policy: Policy, receipt: Receipt) -> None:
-        self._agent, self._name, self._policy, self._receipt = agent, name, policy, receipt
+    def __init__(self, agent: Agent, name: str, policy: Policy, receipt: Receipt, as_: Any) -> None:
+        self._agent, self._name, self._policy, self._receipt, self._as = agent, name, policy, receipt, as_
         self._what = f"effect {name!r} of {agent.name!r}"
         self._fence = agent._fence()  # the end is recorded with it, even if the claim is over by then
 
@@ -88,7 +112,7 @@ class _Effect:
             raise
         if inspect.isawaitable(result):
             self._refuse(result)
-        receipt.stage, receipt.data = Stage.NOT_RECORDED, _encode(result)
+        receipt.stage, receipt.data = Stage.NOT_RECORDED, _encode_as(result, self._as)
         receipt.value = result if receipt.data is None else None
         self._record()
         return self._result()
@@ -130,11 +154,15 @@ class _Effect:
                 raise EffectResultGone(
                     f"{self._what} has happened and does not run again, but its result could not be kept; go on without the result"
                 )
-            return _decode(data)
+            return _decode(data, strict=self._as is None)
         if known["state"] == "failed":
             raise EffectFailed(f"{self._what} did not happen and must not: {known['reason']}")
-        kind = EffectSkipped if self._policy == "skip" else EffectUnknown
-        raise kind(f"{self._what} began at {known['begun_at']}, and nobody knows whether it happened")
+        detail = f"{self._what} began at {known['begun_at']}, and nobody knows whether it happened"
+        if self._policy == "skip":
+            raise EffectSkipped(detail)
+        unknown = EffectUnknown(detail)
+        unknown._effect = (self._agent._db.namespace, self._agent.name, self._name)
+        raise unknown
 
     def _result(self) -> Any:
         """Return the result of this process's call as other processes get it."""
@@ -180,11 +208,31 @@ def _encode(result: Any) -> bytes | None:
         data, kind = _state.encode(result)
         if kind == _state.JSON and not _is_packed(json.loads(data)):
             return data
+    return _pack(result, exact=False)
+
+
+def _pack(result: Any, *, exact: bool) -> bytes | None:
+    """Return a result as JSON with a list of its types, or None if it cannot be stored."""
     with contextlib.suppress(Exception):
-        data, _ = _state.encode({PACKED + "_types": [], **Values().pack(PACKED, result, "the result")})
+        data, _ = _state.encode({PACKED + "_types": [], **Values().pack(PACKED, result, "the result", exact=exact)})
         _decode(data)  # another process must be able to read it
         return data
     return None
+
+
+def _encode_as(result: Any, as_: Any) -> bytes | None:
+    """Return what _encode returns, unless ``as_`` would restore another value from it: then also record the types.
+
+    That is the case for an instance of a subclass, or a field with the type Any that holds a date.
+    """
+    data = _encode(result)
+    if as_ is None or data is None:
+        return data
+    with contextlib.suppress(Exception):  # raised by the class's own code
+        if convert(_decode(data), as_) == result:
+            return data
+    packed = _pack(result, exact=True)
+    return packed if packed and len(packed) <= MOST_RESULT and json.loads(packed)[PACKED + "_types"] else data
 
 
 def resolution_of(state: str, result: Any) -> dict[str, str]:
@@ -198,9 +246,10 @@ def resolution_of(state: str, result: Any) -> dict[str, str]:
     return {"result": data.decode()}
 
 
-def _decode(data: bytes) -> Any:
+def _decode(data: bytes, *, strict: bool = True) -> Any:
+    """Return a recorded result. Unless ``strict`` is set, a value whose class is missing stays JSON."""
     value: Any = _state.decode(data, _state.JSON) if data else None  # `hawser effect resolve --done` needs no result
-    return Values().unpack(PACKED, value) if _is_packed(value) else value
+    return Values().unpack(PACKED, value, strict=strict) if _is_packed(value) else value
 
 
 def _is_packed(value: Any) -> bool:

@@ -121,6 +121,7 @@ class EffectUnknown(HawserError):
 
     code = "effect_unknown"
     advice = "Find out at the other side, then record it with `hawser effect resolve` or agent.resolve_effect"
+    _effect: tuple[str, str, str] | None = None  # the namespace, the agent and the id
 
 
 class EffectSkipped(HawserError):

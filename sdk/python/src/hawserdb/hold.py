@@ -56,6 +56,7 @@ class Hold:
         self._seen: str | None = None
         self.on_lost: Callable[[], object] | None = None
         """Called once on a thread of the package when the ownership is lost."""
+        self._log_loss: Callable[[str], None] | None = None  # gets the reason when a granted ownership is lost
         self.waits_for = ""
         """What the work waits for, for those who look at its health."""
         self._report: Callable[[], dict[str, Any]] | None = None
@@ -77,6 +78,11 @@ class Hold:
         if self._reason:
             raise OwnershipLost(f"{self.name!r} is not owned by this process any more: {self._reason}")
 
+    @property
+    def _epoch(self) -> int:
+        """The epoch of a claim, which is part of its fence."""
+        return int(self.fence) & 0xFFFFFFFF
+
     def _judge(self) -> None:
         """Note that the ownership is over if its time is, or if the work shows no progress."""
         if now() >= self._due:
@@ -94,6 +100,8 @@ class Hold:
                 return
             self._reason = reason
             self._unshare()
+        if self._log_loss and self.fence:
+            self._log_loss(reason)
         if self.on_lost:
             try:
                 self.on_lost()

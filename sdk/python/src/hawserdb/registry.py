@@ -308,6 +308,7 @@ class AsyncService:
 
     def __init__(self, sync: Service) -> None:
         self.sync = sync
+        self.name = sync.name
 
     async def instances(self) -> list[Instance]:
         """Return the registered instances, by name."""

@@ -10,21 +10,25 @@ import functools
 import inspect
 import logging
 import random
-import time
+import threading
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
 from . import _state
 from ._form import Form
+from ._lease import now
+from ._resolution import ResolutionWait, unknown_effect
+from ._takeover import log_loss, log_takeover
 from .agent import Owned
-from .effect import Policy
-from .errors import Conflict, Corrupt, Fenced, HawserError, Invalid, NotFound, OwnershipLost, VersionGone
+from .effect import Policy, Scalar
+from .errors import Conflict, Corrupt, EffectUnknown, Fenced, HawserError, Invalid, NotFound, OwnershipLost, VersionGone
 from .errors import Done as Done
 from .health import Vitals
 from .hold import Hold, held
 from .message import ANSWER_TO, ANSWERS, Message, Messages
 from .question import Questions
 from .transient import is_transient as is_transient
+from .transient import retry_after
 from .version import FINISHED, AgentInfo, Version
 from .votes import TIMEOUT, Prepare, Voter
 
@@ -36,11 +40,16 @@ T = TypeVar("T")
 log = logging.getLogger("hawserdb")
 
 FIRST_PAUSE, LAST_PAUSE = 0.05, 3.0
+POLL = 1.0  # seconds between two checks of the claim, or of an unknown effect, during a long wait
 MOST_REASON = 64  # characters of an error for those who look at the health: a node takes 256 bytes
 
 
 class _Moved(Exception):
     """This process may not own the agent any more."""
+
+
+class _Reclaim(Exception):
+    """The claim must be released, so that an effect that began under it can be resolved."""
 
 
 def require_functions(**functions: object) -> None:
@@ -71,6 +80,8 @@ class Turn(Generic[S]):
         self._voter: Voter | None = None
         own._taken = 0  # what no save has consumed comes again
         self._limit = limit
+        self._announced = 0.0
+        self._has_failed = False  # then an effect that is still running must not set a deadline for the pause
         self.progress()
 
     @property
@@ -88,6 +99,9 @@ class Turn(Generic[S]):
 
     def progress(self, limit: float | None = None) -> None:
         """Say that the step gets on, and may take ``limit`` seconds until it does so again."""
+        if self._has_failed:
+            return
+        self._announced = limit or 0
         self.agent.hold._pulse.progress(limit)
         self.agent.hold.progress(limit or self._limit)
 
@@ -204,20 +218,71 @@ class Turn(Generic[S]):
         """Raise OwnershipLost if the agent may run elsewhere by now. Long steps call it."""
         self.agent.check()
 
+    @overload
     def effect(
         self,
-        id: str,  # noqa: A002
-        call: Callable[..., T],
+        id: str,
+        call: Callable[..., object],
         *args: Any,
         on_unknown: Policy | None = None,
         key_as: str | None = None,
-    ) -> T:
-        """Make a call to the outside once for all repetitions of the step. See :meth:`Agent.effect`."""
-        self.progress()
+        as_: type[T],
+        **kwargs: Any,
+    ) -> T: ...
+    @overload
+    def effect(
+        self,
+        id: str,
+        call: Callable[..., Scalar],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: None = None,
+        **kwargs: Any,
+    ) -> Scalar: ...
+    @overload
+    def effect(
+        self,
+        id: str,
+        call: Callable[..., object],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: object = None,
+        **kwargs: Any,
+    ) -> Any: ...
+    def effect(
+        self,
+        id: str,  # noqa: A002
+        call: Callable[..., Any],
+        *args: Any,
+        on_unknown: Policy | None = None,
+        key_as: str | None = None,
+        as_: Any = None,
+        **kwargs: Any,
+    ) -> Any:
+        """Make a call to the outside once for all repetitions of the step. See :meth:`Agent.effect`.
+
+        Unless ``run`` has a ``step_limit``, an effect in flight counts as a hang only after 10 minutes or more.
+        """
+        with self._effect():
+            return self.agent.effect(id, call, *args, on_unknown=on_unknown, key_as=key_as, as_=as_, **kwargs)
+
+    @contextlib.contextmanager
+    def _effect(self) -> Iterator[None]:
+        """Count the start and the end of an effect as progress. A longer limit that was announced lasts until the end."""
+        self._renew()
         try:
-            return self.agent.effect(id, call, *args, on_unknown=on_unknown, key_as=key_as)
+            yield
         finally:
-            self.progress()
+            if self.agent.hold._pulse.has_effects:
+                self._renew()
+            else:
+                self.progress()
+
+    def _renew(self) -> None:
+        if not self._has_failed:
+            self.agent.hold.progress(self._limit and max(self._limit, self._announced))
 
 
 class Runner(Generic[S]):
@@ -239,13 +304,14 @@ class Runner(Generic[S]):
         check: Callable[[Any], object] | None = None,
         prepare: Prepare | None = None,
         vitals: Vitals | None = None,
+        wait_for_resolution: bool = False,
     ) -> None:
         require_functions(check=check, prepare=prepare)
         for what, function in (("the step", step), ("check", check), ("prepare", prepare)):
             if inspect.iscoroutinefunction(function):
                 raise TypeError(f"{what} is a coroutine function; call it with AsyncHawser.run")
         self._agent, self._step, self._ttl, self._once, self._limit = db.agent(name), step, ttl, once, limit
-        self._transient = transient
+        self._transient, self._wait_for_resolution = transient, wait_for_resolution
         self._vitals = vitals or Vitals(self._agent, limit=limit)
         self._schema, self._migrations = schema, migrations
         self._steps, self._trouble = 0, ""
@@ -254,7 +320,7 @@ class Runner(Generic[S]):
         self._pause = FIRST_PAUSE
         self._hold: Hold | None = None
         self._voter: Voter | None = None
-        self._stopped = False
+        self._stopped = threading.Event()
         self._generation = 0  # of the cluster; 0 while it is not known
 
     def run(self) -> S:
@@ -271,12 +337,15 @@ class Runner(Generic[S]):
         while True:
             self._hold = Hold(self._agent._db, "claims", self._agent.name, self._ttl, {})
             self._hold._report = self._report
+            self._hold._log_loss = functools.partial(log_loss, self._hold)
             self._vitals.attend(self._hold)
-            if self._stopped:
+            if self._stopped.is_set():
                 raise OwnershipLost(f"{self._agent.name!r} is not run any more")
             try:
                 with held(self._hold, None):
                     return self._work(Owned(self._agent._db, self._hold))
+            except _Reclaim:
+                log.info("agent %r is claimed again, so that its effect can be resolved", self._agent.name)
             except _Moved as moved:
                 log.warning("this process waits for the agent again: %s", moved)
             except HawserError as error:
@@ -291,19 +360,20 @@ class Runner(Generic[S]):
 
     def stop(self) -> None:
         """Have the thread in run end: give the agent back, or stop waiting for it."""
-        self._stopped = True
+        self._stopped.set()
         if self._hold:
             self._hold.release()
 
     def _work(self, own: Owned) -> S:
         """Do steps for as long as this process owns the agent."""
         self._check_cluster(own)
+        log_takeover(own.hold)
         newest = Version.of(own.hold._grant["version"]) if own.head else None
         self._saved = self._restore(own, newest) if newest else self._begin
         if newest and self._is_finished(newest):
             return self._decode()
         pulse = self._vitals.pulse
-        pulse.own(int(own.hold.fence) & 0xFFFFFFFF, own.hold._grant["version"]["epoch"] if newest else 0)
+        pulse.own(own.hold._epoch, own.hold._grant["version"]["epoch"] if newest else 0)
         if self._prepare:
             self._found(own)
             self._voter = Voter(own, self._saved, self._form, self._prepare)
@@ -316,9 +386,15 @@ class Runner(Generic[S]):
                     done = self._do(turn)
             except Exception as error:
                 self._check(own)  # what fails after the loss of the claim may fail because of it
-                if not self._transient(error):
+                turn._has_failed = True
+                own.hold.progress(None)  # step_limit does not apply to the pause
+                if self._wait_for_resolution and (unknown := unknown_effect(error)):
+                    self._between_steps(own, functools.partial(self._await_resolution, own, unknown))
+                elif self._transient(error):
+                    self._between_steps(own, functools.partial(self._rest, error, own))
+                else:
                     raise
-                self._between_steps(own, functools.partial(self._rest, error))
+                self._check(own)
                 continue
             finally:
                 own.hold.progress(None)
@@ -457,10 +533,37 @@ class Runner(Generic[S]):
             else:
                 return
 
-    def _rest(self, error: Exception) -> None:
-        """Wait before the next attempt, longer each time that no step was done since the last one."""
-        log.warning("agent %r goes on in a moment: %s", self._agent.name, error)
+    def _rest(self, error: Exception, own: Owned | None = None) -> None:
+        """Wait before the next attempt, longer each time that no step was done, and at least as long as a service requests."""
+        requested = retry_after(error)
+        when = f"in {requested:.0f} s" if requested > LAST_PAUSE else "in a moment"
+        log.warning("agent %r goes on %s: %s", self._agent.name, when, error)
         reason = f"no agent {error.agent}" if isinstance(error, NotFound) and error.agent else str(error)
         self._trouble = reason[:MOST_REASON] or type(error).__name__
-        time.sleep(self._pause * random.uniform(0.5, 1))  # noqa: S311
-        self._pause = min(2 * self._pause, LAST_PAUSE)
+        self._sleep(max(self._next_pause(), requested), own)
+
+    def _next_pause(self) -> float:
+        pause, self._pause = self._pause, min(2 * self._pause, LAST_PAUSE)
+        return pause * random.uniform(0.5, 1)  # noqa: S311
+
+    def _sleep(self, seconds: float, own: Owned | None) -> bool:
+        """Wait, and report whether the time passed without a stop or the loss of the claim."""
+        end, logged = now() + seconds, now()
+        while not self._stopped.wait(max(min(end - now(), POLL), 0)) and not (own and own.hold._reason):
+            if now() >= end:
+                return True
+            if own and not own.hold.lease and now() - logged > LAST_PAUSE:  # `hawser agent run` takes silence for a hang
+                log.warning("agent %r waits for another %.0f s", own.name, end - now())
+                logged = now()
+        return False
+
+    def _await_resolution(self, own: Owned, unknown: EffectUnknown) -> None:
+        """Wait until an effect with an unknown outcome is resolved, or until the claim ends."""
+        log.warning("agent %r waits for a resolution: %s", own.name, unknown)
+        wait = ResolutionWait(own, unknown)
+        self._trouble = wait.reason[:MOST_REASON]
+        pause = self._next_pause()
+        while self._sleep(pause, own) and wait.is_open():
+            if wait.needs_release:
+                raise _Reclaim
+            pause = POLL

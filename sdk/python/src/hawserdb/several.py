@@ -147,6 +147,14 @@ class Transaction(MutableMapping[str, Any]):
         _ = self[name]  # what is written over has to be known
         self._states[name] = state
 
+    def load(self, name: str) -> Any:
+        """Return the state of an agent, or None if it does not exist. This is the same as ``t[name]``."""
+        return self[name]
+
+    def save(self, name: str, state: Any) -> None:
+        """Save a state at the end of the block. This is the same as ``t[name] = state``."""
+        self[name] = state
+
     def __delitem__(self, name: str) -> None:
         raise TypeError("a transaction deletes no agents; use agent.delete()")
 
