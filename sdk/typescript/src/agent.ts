@@ -4,12 +4,21 @@
 import { base64, hex, random, sha256 } from "./bytes.js";
 import type { Hawser } from "./client.js";
 import { deltaType, difference } from "./delta.js";
-import { type EffectOptions, type Resolution, resolutionOf, runOnce } from "./effect.js";
+import {
+  type AnyEffectOptions,
+  type EffectOptions,
+  type ParsedEffectOptions,
+  type Resolution,
+  resolutionOf,
+  runOnce,
+} from "./effect.js";
 import { corrupt, HawserError, hasCode, invalid } from "./errors.js";
+import { inEffect } from "./health.js";
 import { type ClaimOptions, type Hold, hold, longPoll } from "./hold.js";
 import { type Answer, type Call, timeFor } from "./http.js";
 import { Message } from "./message.js";
 import { answers } from "./question.js";
+import type { IfChanged } from "./recorded.js";
 import { type Saving, type Sending, saveAll } from "./several.js";
 import { decode, type Encoded, encode, json } from "./state.js";
 import { type AgentInfo, type Diff, labelHeader, labelQuery, lastSave, type Version } from "./version.js";
@@ -400,11 +409,21 @@ export class Agent {
    * an idempotency key for the other side. Results are kept as JSON, and `Set`, `Map` and `Uint8Array`
    * survive. A result of more than 1 MB, or one that cannot be kept, is returned, and other processes
    * get the error `effect_result_gone`. While the cluster is away, the result waits for up to five
-   * minutes to be recorded.
+   * minutes to be recorded. `parse` converts the recorded result, for the first call and for a replay.
    */
-  async effect<T>(id: string, call: (key: string) => Promise<T> | T, options: EffectOptions = {}): Promise<T> {
-    const run = () => runOnce(this, id, call, options);
-    return this instanceof Owned && options.onUnknown !== "retry" ? this.hold.pulse.during("doubt", run) : run();
+  effect<T, R>(id: string, call: (key: string) => Promise<T> | T, options: ParsedEffectOptions<T, R>): Promise<R>;
+  /**
+   * Makes a call whose result does not survive JSON.
+   *
+   * @deprecated The result has the type `Recorded<T>`, not `T`: a `Date` comes back as a string, and an instance
+   * without its methods. Pass `parse`, or return plain data.
+   */
+  effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions, ...none: IfChanged<T>): Promise<T>;
+  /** Makes a call whose result is plain data. */
+  effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions): Promise<T>;
+  async effect(id: string, call: (key: string) => unknown, options: AnyEffectOptions = {}): Promise<unknown> {
+    const run = () => inEffect(() => runOnce(this, id, call, options));
+    return this instanceof Owned ? this.hold.pulse.during("effect", run) : run();
   }
 
   /**

@@ -9,6 +9,7 @@ import { HawserError, hasCode, invalid } from "./errors.js";
 import { sleep } from "./http.js";
 import { payloadOf } from "./message.js";
 import { type Receipt, Receipts } from "./receipt.js";
+import type { Recorded } from "./recorded.js";
 import { decodeResult, encodeResult, unpack } from "./result.js";
 import { decodeJson, stringify } from "./state.js";
 
@@ -33,6 +34,18 @@ export interface EffectOptions {
   /** What the call is made with. Another input under the same id is refused. */
   input?: unknown;
 }
+
+/** The options of an effect whose result is converted. */
+export interface ParsedEffectOptions<T, R> extends EffectOptions {
+  /** Converts or checks the recorded result, such as the `parse` of a schema. If it throws, the effect stays recorded. */
+  parse: (recorded: Recorded<T>) => R;
+}
+
+/** The options of any overload of `effect`. */
+export type AnyEffectOptions = EffectOptions & { parse?: (recorded: never) => unknown };
+
+/** The effect that an error with the code `effect_unknown` is about. */
+export const unknownEffects = new WeakMap<object, { agent: Agent; id: string }>();
 
 /** What somebody has found out about an effect. */
 export interface Resolution {
@@ -72,12 +85,12 @@ interface Effect {
 }
 
 /** Makes a call unless the journal has its result, and returns that. */
-export async function runOnce<T>(
+export async function runOnce(
   agent: Agent,
   id: string,
-  call: (key: string) => Promise<T> | T,
-  options: EffectOptions,
-): Promise<T> {
+  call: (key: string) => unknown,
+  options: AnyEffectOptions,
+): Promise<unknown> {
   if (typeof call !== "function") {
     throw new TypeError(
       `effect ${JSON.stringify(id)} needs a function: write effect(id, () => pay(order)), not effect(id, pay(order))`,
@@ -85,10 +98,12 @@ export async function runOnce<T>(
   }
   const own = receipts.get(agent.db) ?? new Receipts();
   receipts.set(agent.db, own);
-  return own.use(
-    JSON.stringify([agent.name, id]),
-    async (receipt) => (await new Attempt(agent, id, options, receipt).run(call)) as T,
-  );
+  const result = await own.use(JSON.stringify([agent.name, id]), (receipt) => new Attempt(agent, id, options, receipt).run(call));
+  try {
+    return options.parse ? await options.parse(result as never) : result;
+  } catch (cause) {
+    throw invalid(`effect ${JSON.stringify(id)} of ${agent.name} has happened, but parse refuses its result: ${cause}`, cause);
+  }
 }
 
 /** One attempt at an effect. */
@@ -174,7 +189,9 @@ class Attempt {
     }
     if (effect.state === "failed") throw refuse("effect_failed", `did not happen and must not: ${effect.reason}`);
     const code = this.#options.onUnknown === "skip" ? "effect_skipped" : "effect_unknown";
-    throw refuse(code, `began at ${effect.begun_at}, and nobody knows whether it happened`);
+    const error = refuse(code, `began at ${effect.begun_at}, and nobody knows whether it happened`);
+    if (code === "effect_unknown") unknownEffects.set(error, { agent: this.#agent, id: this.#id });
+    throw error;
   }
 
   /** Returns the result of this process's call as other processes get it. */

@@ -193,6 +193,11 @@ export function waiting<T>(work: () => Promise<T>): Promise<T> {
   return current?.getStore()?.during("wait", work) ?? work();
 }
 
+/** Gives the calling step, if there is one, the long hang limit during an effect. */
+export function inEffect<T>(work: () => Promise<T>): Promise<T> {
+  return current?.getStore()?.during("effect", work) ?? work();
+}
+
 /**
  * Answers a probe about the agents of this process, for a web server of your own. `/health` is 503
  * while a step hangs or a check fails. `/ready` is also 503 until all checks have passed, and while

@@ -57,6 +57,9 @@ const queued = 60_000; // ms that a blocked process keeps its place in a queue: 
 const silent = 5000; // ms after which a wait without a timeout looks whether it waits for this process
 const mostLate = 3; // grants that come too late, after which a wait whose time is over ends
 
+/** The reason for the end of a hold that this process has released. */
+export const givenBack = "it was given back";
+
 /** What this process owns: an agent or a lock. */
 export class Hold {
   readonly name: string;
@@ -91,6 +94,11 @@ export class Hold {
   /** Aborts when the ownership is lost. */
   get signal(): AbortSignal {
     return this.#lost.signal;
+  }
+
+  /** @internal The epoch of a claim, which is part of its fence. */
+  get epoch(): number {
+    return Number(BigInt.asUintN(32, BigInt(this.fence)));
   }
 
   /** ms for which the ownership is sure. */
@@ -244,7 +252,7 @@ async function open(db: Hawser, name: string, ttl: number): Promise<Hold> {
 
 /** Gives back what is owned, or stops waiting. If no node answers, the lease ends with its TTL. */
 async function release(db: Hawser, held: Hold): Promise<void> {
-  held.lose("it was given back"); // before the next process can get it
+  held.lose(givenBack); // before the next process can get it
   if (!held.lease) return;
   db.keeper.remove(held);
   const call = { query: { namespace: undefined }, timeout: held.ttl };

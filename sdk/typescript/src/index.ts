@@ -16,6 +16,7 @@ export { type Check, type CheckFunction, type HealthOptions, type Probes, probe,
 export type { ClaimOptions, HoldOptions, Lock, LockOptions } from "./hold.js";
 export type { Answer, Call } from "./http.js";
 export type { Message } from "./message.js";
+export type { Recorded } from "./recorded.js";
 export type { Instance, RegisterOptions, Registration, Service } from "./registry.js";
 export type { RetentionOptions } from "./retention.js";
 export { type Done, done, type RunOptions, type Step, type Turn } from "./run.js";

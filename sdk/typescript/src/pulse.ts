@@ -48,7 +48,10 @@ export class Pulse {
   /** A silence that ends after the loss of the claim has not ended well. */
   isOwner = () => true;
   readonly #limit: number | undefined;
-  #longest = 0;
+  /** The longest silences that have ended well. One during an effect does not raise the limit outside of effects. */
+  readonly #longest = { step: 0, effect: 0 };
+  /** Where the current silence began. */
+  #place: "step" | "effect" = "step";
   #patience = rule.patient;
   #unproven = 1;
   /** Ownerships of this process since its last whole step. */
@@ -57,7 +60,7 @@ export class Pulse {
   #announced = 0;
   #told = 0;
   #isStepping = false;
-  readonly #during = { wait: 0, doubt: 0 };
+  readonly #during = { wait: 0, effect: 0 };
 
   /** With `limit` each silence may take so many ms. Without it the limit follows the agent's habit. */
   constructor(limit?: number) {
@@ -95,14 +98,23 @@ export class Pulse {
   /** Ends a silence well. The next one may take the ms that are announced. */
   progress(announced = 0): void {
     const [at] = now();
-    if (this.silence && !this.#announced && this.isOwner()) this.#longest = Math.max(this.#longest, at - this.silence[0]);
+    const longest = this.#longest;
+    if (this.silence && !this.#announced && this.isOwner()) {
+      longest[this.#place] = Math.max(longest[this.#place], at - this.silence[0]);
+    }
+    this.#place = this.hasEffects ? "effect" : "step";
     this.#announced = announced;
     this.silence = undefined;
     if (!this.#isStepping || this.#during.wait > 0) return;
-    const usual = this.#unproven > 0 || this.#during.doubt > 0 ? this.#patience : this.#least;
-    const due = at + Math.max(this.#limit ?? Math.max(usual, habit * this.#longest), announced);
+    const usual = this.#unproven > 0 || this.hasEffects ? this.#patience : this.#least;
+    const due = at + Math.max(this.#limit ?? Math.max(usual, habit * longest.step, habit * longest[this.#place]), announced);
     if (Number.isFinite(due)) this.silence = [at, due];
     if (Math.abs((this.silence?.[1] ?? 0) - this.#told) > 1000) this.changed();
+  }
+
+  /** Whether an effect is in flight. */
+  get hasEffects(): boolean {
+    return this.#during.effect > 0;
   }
 
   /** Notes progress that the package has seen. What the step has announced stays. */
@@ -116,8 +128,8 @@ export class Pulse {
     return this.silence;
   }
 
-  /** Expects no progress during a `wait`, and is patient during a call that a takeover would put in `doubt`. */
-  async during<T>(what: "wait" | "doubt", work: () => Promise<T>): Promise<T> {
+  /** Expects no progress during a `wait`, and uses the long limit during an `effect`. */
+  async during<T>(what: "wait" | "effect", work: () => Promise<T>): Promise<T> {
     this.#during[what]++;
     this.touch();
     try {

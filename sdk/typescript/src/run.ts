@@ -5,16 +5,19 @@
 
 import type { Agent, Owned, ReceiveOptions } from "./agent.js";
 import { unlessAborted } from "./calls.js";
-import type { EffectOptions } from "./effect.js";
+import type { AnyEffectOptions, EffectOptions, ParsedEffectOptions } from "./effect.js";
 import { HawserError, hasCode, invalid } from "./errors.js";
 import { type HealthOptions, Vitals } from "./health.js";
 import type { Hold } from "./hold.js";
 import { sleep } from "./http.js";
 import type { Message } from "./message.js";
 import { answers, answerTo, Questions } from "./question.js";
+import type { IfChanged } from "./recorded.js";
+import { poll, type UnknownEffect, unknownEffect } from "./resolution.js";
 import type { Saving, Sending } from "./several.js";
 import { decode, type Encoded, encode } from "./state.js";
-import { causes, isAbsent, isTransient } from "./transient.js";
+import { logLoss, logTakeover } from "./takeover.js";
+import { causes, isAbsent, isTransient, retryAfterMs } from "./transient.js";
 import { finished, type Version } from "./version.js";
 import { overtaken, type TransactOptions, type TxnRequest, Voter } from "./votes.js";
 
@@ -57,16 +60,26 @@ export interface RunOptions<S> extends HealthOptions {
   once?: boolean;
   /**
    * ms for which a step may show no progress until another process takes over. By default the
-   * limit follows the agent's habit. Saves, messages, effects and `turn.progress()` are progress.
+   * limit follows the agent's habit, and is at least 10 minutes during an effect. Saves, messages,
+   * the start and end of an effect, and `turn.progress()` are progress.
    */
   stepLimit?: number;
   /**
    * Reports whether a step that failed with an error may succeed later. It is then repeated, after
-   * pauses of at most 3 s. By default these are errors of networks, timeouts, answers of HTTP that
+   * pauses of at most 3 s, or as long as the service requests with `Retry-After`.
+   * By default these are errors of networks, timeouts, answers of HTTP that
    * say so, errors with `transient: true`, and a message to an agent that has not started yet.
    */
   isTransient?: (error: unknown) => boolean;
-  /** Told when `run` waits or repeats, and why: `console.warn` for example. */
+  /**
+   * Waits when a step throws `effect_unknown`, and repeats the step after the effect is resolved. By default that error
+   * ends `run`, in the owner and then in each standby.
+   */
+  waitForResolution?: boolean;
+  /**
+   * Gets a message when `run` waits or retries. Without it only takeovers and waits for a resolution are logged, with
+   * `console.warn`.
+   */
   log?: (message: string) => void;
   /** Ends the run after the step that is running, or that waits for a message. */
   signal?: AbortSignal;
@@ -74,11 +87,15 @@ export interface RunOptions<S> extends HealthOptions {
 
 const firstPause = 50;
 const lastPause = 3000;
+const pollEvery = 1000; // ms between two polls of an unknown effect
 const prepareTime = 30_000; // a prepare that hangs must not keep the steps from the state
 const mostReason = 80; // characters of an error for those who look at the health
 
 /** This process may not own the agent any more. */
 class Moved extends Error {}
+
+/** The claim must be released, so that an effect that began under it can be resolved. */
+class Reclaim extends Error {}
 
 /** What a step works with. Use it until the step returns. */
 export class Turn<S> {
@@ -88,6 +105,9 @@ export class Turn<S> {
   readonly signal: AbortSignal;
   /** @internal Votes while the step waits. */
   voter: Voter | undefined;
+  /** @internal After a failure, an effect that is still running must not set a deadline for the pause. */
+  hasFailed = false;
+  #announced = 0;
   #state: S;
   readonly #save: (turn: Turn<S>) => Promise<void>;
   readonly #limit: number | undefined;
@@ -126,6 +146,8 @@ export class Turn<S> {
 
   /** Says that the step gets on, and may take `ms` until it does so again; by default `stepLimit`. */
   progress(ms?: number): void {
+    if (this.hasFailed) return;
+    this.#announced = ms ?? 0;
     this.agent.hold.pulse.progress(ms);
     this.agent.hold.progress(ms ?? this.#limit);
   }
@@ -135,14 +157,33 @@ export class Turn<S> {
     this.agent.check();
   }
 
-  /** Makes a call that must not happen twice: see `Agent.effect`. */
-  async effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions): Promise<T> {
-    this.progress();
+  /**
+   * Makes a call that must not happen twice: see `Agent.effect`. Unless `run` has a `stepLimit`, an effect in flight
+   * counts as a hang only after 10 minutes or more.
+   */
+  effect<T, R>(id: string, call: (key: string) => Promise<T> | T, options: ParsedEffectOptions<T, R>): Promise<R>;
+  /**
+   * Makes a call whose result does not survive JSON.
+   *
+   * @deprecated The result has the type `Recorded<T>`, not `T`: a `Date` comes back as a string, and an instance
+   * without its methods. Pass `parse`, or return plain data.
+   */
+  effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions, ...none: IfChanged<T>): Promise<T>;
+  /** Makes a call whose result is plain data. */
+  effect<T>(id: string, call: (key: string) => Promise<T> | T, options?: EffectOptions): Promise<T>;
+  async effect(id: string, call: (key: string) => unknown, options?: AnyEffectOptions): Promise<unknown> {
+    this.#renew();
     try {
       return await this.agent.effect(id, call, options);
     } finally {
-      this.progress();
+      if (this.agent.hold.pulse.hasEffects) this.#renew();
+      else this.progress();
     }
+  }
+
+  /** Counts as progress, and keeps a longer limit that the step has announced. */
+  #renew(): void {
+    if (!this.hasFailed) this.agent.hold.progress(this.#limit && Math.max(this.#limit, this.#announced));
   }
 
   /**
@@ -310,7 +351,8 @@ export class Runner<S> {
         return await this.#agent.claim((own) => this.#work(own, before), { ...this.#options, attend: this.#attend });
       } catch (error) {
         signal?.throwIfAborted();
-        if (error instanceof Moved) this.#log(`this process waits for the agent again: ${error.message}`);
+        if (error instanceof Reclaim) this.#log("it is claimed again, so that its effect can be resolved");
+        else if (error instanceof Moved) this.#log(`this process waits for the agent again: ${error.message}`);
         else if (error instanceof HawserError && this.#isTransient(error)) await this.#rest(error);
         else throw error;
       }
@@ -343,11 +385,13 @@ export class Runner<S> {
   async #work(own: Owned, before: number): Promise<S> {
     this.#checkCluster(own);
     if (this.#options.signal) own.stop = AbortSignal.any([own.signal, this.#options.signal]);
+    logLoss(own, this.#warn);
+    await logTakeover(own, this.#warn);
     const newest = own.hold.version;
     this.#saved = newest ? await this.#restore(own, newest) : encode(this.#options.start);
     if (newest && this.#isFinished(newest, before)) return this.#state();
     const { pulse } = this.#vitals;
-    pulse.own(Number(BigInt.asUintN(32, BigInt(own.hold.fence))), newest?.epoch ?? 0);
+    pulse.own(own.hold.epoch, newest?.epoch ?? 0);
     this.#voter = await this.#vote(own);
     for (;;) {
       await this.#betweenSteps(own, async () => {});
@@ -363,8 +407,11 @@ export class Runner<S> {
       } catch (error) {
         turn.voter = undefined;
         this.#check(own); // what fails after the loss of the claim may fail because of it
-        if (!this.#isTransient(error) || this.#isCancelled(error)) throw error;
-        await this.#betweenSteps(own, () => this.#rest(error));
+        turn.hasFailed = true;
+        own.hold.progress(); // stepLimit does not apply to the pause
+        const unknown = this.#options.waitForResolution ? unknownEffect(error) : undefined;
+        if (!unknown && (!this.#isTransient(error) || this.#isCancelled(error))) throw error;
+        await this.#betweenSteps(own, () => (unknown ? this.#awaitResolution(own, unknown) : this.#rest(error, own)));
         continue;
       } finally {
         turn.voter = undefined;
@@ -541,16 +588,51 @@ export class Runner<S> {
     return (this.#options.isTransient ?? isTransient)(error);
   }
 
-  /** Waits before the next attempt, longer each time that no step was done since the last one. */
-  async #rest(error: unknown): Promise<void> {
+  /** Waits before the next attempt, longer each time that no step was done, and at least as long as a service requests. */
+  async #rest(error: unknown, own?: Owned): Promise<void> {
     const reason = error instanceof Error ? error.message || error.name : String(error);
-    this.#log(`it goes on in a moment: ${reason}`);
+    const requested = retryAfterMs(error);
+    this.#log(`it goes on in ${requested > lastPause ? `${Math.round(requested / 1000)} s` : "a moment"}: ${reason}`);
     this.#trouble = (isAbsent(error) ? `no agent ${error.agent}` : reason).slice(0, mostReason);
-    await sleep(this.#pause * (0.5 + Math.random() / 2), this.#options.signal);
-    this.#pause = Math.min(2 * this.#pause, lastPause);
+    await this.#sleep(Math.max(this.#nextPause(), requested), own);
+  }
+
+  #nextPause(): number {
+    const pause = this.#pause;
+    this.#pause = Math.min(2 * pause, lastPause);
+    return pause * (0.5 + Math.random() / 2);
+  }
+
+  /** Waits. A stop or the loss of the claim ends the wait with an error. */
+  async #sleep(ms: number, own?: Owned): Promise<void> {
+    try {
+      await sleep(ms, own?.stop ?? this.#options.signal);
+    } finally {
+      if (own) this.#check(own);
+    }
+  }
+
+  /** Waits until an effect with an unknown outcome is resolved. */
+  async #awaitResolution(own: Owned, effect: UnknownEffect): Promise<void> {
+    const awaited = `the resolution of effect ${JSON.stringify(effect.id)}`;
+    this.#warn(`it waits for ${awaited}, whose outcome is unknown; record the outcome with \`hawser effect resolve\``);
+    this.#trouble = awaited.slice(0, mostReason);
+    for (let pause = this.#nextPause(); ; pause = pollEvery) {
+      await this.#sleep(pause, own);
+      const next = await poll(own, effect);
+      this.#check(own);
+      if (next === "release") throw new Reclaim();
+      if (next === "repeat") return;
+    }
   }
 
   #log(message: string): void {
     this.#options.log?.(`agent ${this.#agent.name}: ${message}`);
   }
+
+  /** Logs a message that the user needs even without the option `log`. */
+  readonly #warn = (message: string): void => {
+    if (this.#options.log) this.#log(message);
+    else console.warn(`hawserdb: agent ${this.#agent.name}: ${message}`);
+  };
 }

@@ -41,7 +41,7 @@ test("the limit of a silence follows the habit, and is patient where a takeover 
   pulse.own(3, 1);
   assert.deepEqual([await step(1), await step(1), await step(1), await step(30), await step(1)], [1200, 1200, 1200, 20, 120]);
   await pulse.stepping(false, async () => {
-    assert.equal(await pulse.during("doubt", async () => limit()), 1200);
+    assert.equal(await pulse.during("effect", async () => limit()), 1200);
     assert.equal(await pulse.during("wait", async () => limit()), undefined);
     clock += 121_000;
     assert.equal(hang(pulse.silence), "a step shows no progress for 121s");
@@ -50,6 +50,53 @@ test("the limit of a silence follows the habit, and is patient where a takeover 
   assert.equal(await step(1), 120);
   for (const epoch of [5, 7, 9]) pulse.own(epoch, epoch - 1); // a step that saves in its middle, and then loses the agent each time
   assert.equal(await step(1), 2400);
+});
+
+test("a long effect does not raise the limit outside of effects", async (t) => {
+  let clock = 0;
+  t.mock.method(performance, "now", () => clock);
+  const pulse = new Pulse();
+  pulse.saved();
+  await pulse.stepping(false, async () => {
+    await pulse.during("effect", async () => {
+      await pulse.during("effect", async () => {
+        clock += 300_000;
+      });
+      assert.deepEqual(pulse.silence, [300_000, 1_500_000]); // the other effect is still in flight
+    });
+    assert.deepEqual(pulse.silence, [300_000, 320_000]);
+  });
+});
+
+test("every effect gets the long limit, unless a limit is set", async () => {
+  const other = hawser.agent("limits-other");
+  await other.save(0);
+  for (const [options, want] of [
+    [{}, 600],
+    [{ stepLimit: 50_000 }, 50],
+  ] as const) {
+    const step = async (turn: Turn<number[]>) => {
+      const limit = () => {
+        const [since, due] = turn.agent.hold.pulse.silence ?? [0, 0];
+        return Math.round((due - since) / 1000);
+      };
+      if (turn.state.push(0) === 1) return;
+      const policies = ["ask", "retry", "skip"] as const;
+      turn.state = await Promise.all(policies.map((onUnknown) => turn.effect(onUnknown, limit, { onUnknown })));
+      turn.state.push(await other.effect(`other ${want}`, limit));
+      turn.progress(900_000);
+      turn.state.push(await turn.effect("announced", limit));
+      assert.ok(limit() < 600);
+      return done;
+    };
+    assert.deepEqual(await hawser.run(`limits-${want}`, step, { start: [] as number[], ...options }), [
+      want,
+      want,
+      want,
+      want,
+      900,
+    ]);
+  }
 });
 
 test("a step that hangs fails the probes, stays visible without its claim, and loses the agent", async (t) => {
@@ -65,11 +112,15 @@ test("a step that hangs fails the probes, stays visible without its claim, and l
   const woken = new Promise<void>((resolve) => {
     wake = resolve;
   });
+  const warn = t.mock.method(console, "warn", () => {});
   const first = hawser.run("hangs", () => woken, { start: {}, once: true, ttl: 1000 });
   await until(async () => (await status("/health")) === 503);
   await until(async () => (await instances("hangs"))[0]?.state === "unhealthy");
   assert.deepEqual(await hawser.run("hangs", () => done, { start: { by: "second" }, ttl: 1000 }), { by: "second" });
   await until(async () => (await instances("hangs"))[0]?.problem?.includes("seems to hang: it goes on after") ?? false);
+  const logged = warn.mock.calls.map((call) => call.arguments[0]).join("\n");
+  assert.match(logged, /not owned by this process any more: .*no progress/);
+  assert.match(logged, /this process takes over: .*no progress/);
   wake();
   assert.deepEqual(await first, { by: "second" });
 });

@@ -1,0 +1,44 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// The types of the results of effects after JSON. This file has no code.
+
+type Callable = (...args: never[]) => unknown;
+
+/**
+ * The type of a value that an effect has recorded. A value with `toJSON`, such as a `Date` or a `URL`, is replaced by
+ * the result of that method. An instance loses its methods and getters, and a small `bigint` becomes a number.
+ */
+export type Recorded<T> = T extends { toJSON(...args: never[]): infer J }
+  ? Recorded<J>
+  : T extends bigint
+    ? bigint | number
+    : T extends Uint8Array | string | number | boolean
+      ? T
+      : T extends ReadonlySet<infer V>
+        ? Set<Recorded<V>>
+        : T extends ReadonlyMap<infer K, infer V>
+          ? Map<Recorded<K>, Recorded<V>>
+          : T extends readonly unknown[]
+            ? { [I in keyof T]: Recorded<T[I]> }
+            : T extends object
+              ? { [K in keyof T as T[K] extends Callable ? (0 extends 1 & T[K] ? K : never) : K]: Recorded<T[K]> }
+              : T;
+
+/** Includes `true` if JSON changes a part of T. The depth is limited, because types can be recursive. */
+type Changes<T, Depth extends unknown[] = []> = 0 extends 1 & T
+  ? false
+  : Depth["length"] extends 5
+    ? false
+    : T extends { toJSON(...args: never[]): unknown } | Callable | bigint
+      ? true
+      : T extends Uint8Array | string | number | boolean
+        ? false
+        : T extends Iterable<infer V>
+          ? Changes<V, [...Depth, 0]>
+          : T extends object
+            ? Changes<T[keyof T], [...Depth, 0]>
+            : false;
+
+/** Rest parameters with which an overload matches only if JSON changes T. */
+export type IfChanged<T> = true extends Changes<T> ? [] : [never];
