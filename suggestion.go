@@ -4,11 +4,15 @@
 package hawser
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 )
 
-// Suggestion is a command that a person can paste into a POSIX shell.
+// Suggestion is a command that a person can paste into a POSIX shell. It is one line of printable
+// UTF-8. Print it unchanged: escaping it again breaks its quotes.
 type Suggestion string
 
 // Suggest builds a command, such as "hawser agent show", with arguments and flags. Every command that
@@ -16,18 +20,61 @@ type Suggestion string
 //
 // Suggest quotes whatever a shell would interpret, except in command. Flags follow the arguments.
 // If an argument begins with a dash, the flags and "--" come first, so that no argument counts as a flag.
+// Control characters, format characters and invalid UTF-8 are written as "$(printf '\ooo')".
+// A shell drops NUL bytes, because no argument can contain one.
 func Suggest(command string, arguments []string, flags ...string) Suggestion {
 	words := slices.Concat(arguments, flags)
 	if slices.ContainsFunc(arguments, func(a string) bool { return strings.HasPrefix(a, "-") }) {
 		words = slices.Concat(flags, []string{"--"}, arguments)
 	}
 	for _, word := range words {
-		if word == "" || word[0] == '=' || strings.ContainsFunc(word, needsQuotes) { // zsh expands =NAME
-			word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-		command += " " + word
+		command += " " + quote(word)
 	}
 	return Suggestion(strings.TrimPrefix(command, " "))
+}
+
+// quote returns printable text that a POSIX shell expands to word.
+func quote(word string) string {
+	if word == "" {
+		return "''"
+	}
+	if word[0] != '=' && !strings.ContainsFunc(word, needsQuotes) { // zsh expands =NAME
+		return word
+	}
+	var quoted strings.Builder
+	body := strings.TrimRight(word, "\n")
+	for rest := body; rest != ""; {
+		n := printablePrefix(rest)
+		if n > 0 {
+			quoted.WriteString("'" + strings.ReplaceAll(rest[:n], "'", `'\''`) + "'")
+			rest = rest[n:]
+			continue
+		}
+		// Command substitution removes trailing newlines, so a newline takes the next character with it.
+		for n < len(rest) && (n == 0 || rest[n-1] == '\n' || printablePrefix(rest[n:min(n+utf8.UTFMax, len(rest))]) == 0) {
+			_, size := utf8.DecodeRuneInString(rest[n:])
+			n += size
+		}
+		quoted.WriteString(`"$(printf '`)
+		for _, b := range []byte(rest[:n]) {
+			fmt.Fprintf(&quoted, `\%03o`, b)
+		}
+		quoted.WriteString(`')"`)
+		rest = rest[n:]
+	}
+	// A shell starts with space, tab and newline in IFS. dash has no $'\n'.
+	return quoted.String() + strings.Repeat(`"${IFS#??}"`, len(word)-len(body))
+}
+
+// printablePrefix returns the length of the longest prefix of s that a terminal only displays.
+func printablePrefix(s string) int {
+	for i, r := range s {
+		isInvalid := r == utf8.RuneError && !strings.HasPrefix(s[i:], string(utf8.RuneError))
+		if isInvalid || !isJoiner(r) && unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp) {
+			return i
+		}
+	}
+	return len(s)
 }
 
 func needsQuotes(r rune) bool {
@@ -38,7 +85,7 @@ func needsQuotes(r rune) bool {
 // InText returns the command for the middle of a sentence: in double quotes, unless it has quotes of its
 // own. If a person pasted the double quotes too, a shell would ignore the quotes within them.
 func (s Suggestion) InText() string {
-	if strings.Contains(string(s), "'") {
+	if strings.ContainsAny(string(s), `'"`) {
 		return string(s)
 	}
 	return `"` + string(s) + `"`

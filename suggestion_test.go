@@ -26,6 +26,8 @@ func TestSuggest(t *testing.T) {
 		"--everywhere": `"hawser agent show --stale -- --everywhere"`,
 		"x$(touch f)":  `hawser agent show 'x$(touch f)' --stale`,
 		"it's":         `hawser agent show 'it'\''s' --stale`,
+		"a\u00adb":     `hawser agent show 'a'"$(printf '\302\255')"'b' --stale`,
+		"a\nbc\n":      `hawser agent show 'a'"$(printf '\012\142')"'c'"${IFS#??}" --stale`,
 	} {
 		if got := hawser.Suggest("hawser agent show", []string{name}, "--stale").InText(); got != want {
 			t.Errorf("got %s, want %s", got, want)

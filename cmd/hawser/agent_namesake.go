@@ -43,6 +43,6 @@ func (p *program) tellOfNamesake(ctx context.Context, c *cli.Context, conn *clie
 		"This warning ends when you delete the old agent, with its history, messages and effects:",
 		"  " + string(suggest(c, "hawser agent delete", v.Agent.Name)),
 	} {
-		say(p.stderr, "%s\n", escape(line))
+		say(p.stderr, "%s\n", line)
 	}
 }

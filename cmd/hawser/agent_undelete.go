@@ -27,8 +27,8 @@ the last version before the delete, under this name or another.
 
 With --prefix, the command shows which agents it would bring back and when they were
 deleted, and asks. It leaves out a name that a new agent has, unless you add --force. It
-names the agents that it left out, and then exits with code 4. To resume after an
-interruption, repeat the command.
+names the agents that it left out, and then exits with code 4, or with 1 if you lack the
+role for one of them. To resume after an interruption, repeat the command.
 
 Examples:
    hawser agent undelete researcher-7
@@ -117,5 +117,5 @@ func continueFrom(c *cli.Context, name string, number uint64) string {
 	rollback := hawser.Suggest("hawser state rollback", []string{name, text}, append(flags, "--"+flagForce)...)
 	fork := hawser.Suggest("hawser agent fork", []string{name + "@" + text, name + "-" + text}, flags...)
 	return fmt.Sprintf("it was deleted after version %d and made anew; to continue from that version:\n   %s\nor under another name:\n   %s\n",
-		number, escape(string(rollback)), escape(string(fork)))
+		number, rollback, fork)
 }

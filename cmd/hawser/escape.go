@@ -11,17 +11,10 @@ import (
 	"unicode/utf8"
 )
 
-// escape makes text from elsewhere safe for a terminal: control and
-// formatting characters, invalid UTF-8 and line breaks become escapes as in
-// Go strings. A backslash stays as it is unless something else was escaped,
-// so that what is printed cannot be mistaken for it.
-func escape(s string) string {
-	if strings.IndexFunc(s, dangerous) < 0 && utf8.ValidString(s) {
-		return s
-	}
-	quoted := strconv.QuoteToGraphic(s)
-	return strings.ReplaceAll(quoted[1:len(quoted)-1], "\\\"", "\"")
-}
+// escape makes untrusted text safe for a terminal: control and format characters, invalid UTF-8 and
+// line breaks become escapes as in Go strings. It changes nothing else, not even a backslash, so
+// a [hawser.Suggestion] in the text keeps its quoting.
+func escape(s string) string { return visible(s, "") }
 
 // escapeCell is [escape] for a cell of a table. It quotes a text that ends in a space, which a column would hide.
 func escapeCell(s string) string {
@@ -31,13 +24,14 @@ func escapeCell(s string) string {
 	return escape(s)
 }
 
-// visible is [escape] that leaves every backslash and the characters of kept as they are.
+// visible is [escape] that leaves the characters of kept unchanged.
 func visible(s, kept string) string {
 	var shown strings.Builder
 	for len(s) > 0 {
 		r, size := utf8.DecodeRuneInString(s)
 		if dangerous(r) && !strings.ContainsRune(kept, r) || r == utf8.RuneError && size == 1 {
-			shown.WriteString(escape(s[:size]))
+			quoted := strconv.Quote(s[:size])
+			shown.WriteString(quoted[1 : len(quoted)-1])
 		} else {
 			shown.WriteString(s[:size])
 		}
@@ -46,18 +40,18 @@ func visible(s, kept string) string {
 	return shown.String()
 }
 
-// escapeLines escapes each line of a message and keeps the line breaks. It keeps backslashes too, on
-// which the quotes of a suggested command depend. Of a word that
-// would fill the screen, such as a file's content given as a name, the beginning is left.
+// escapeLines escapes each line of a message and keeps the line breaks. It shortens a word
+// that would fill the screen, such as a file's content given as a name.
 func escapeLines(s string) string {
 	lines := strings.Split(s, "\n")
 	for i, line := range lines {
-		lines[i] = visible(shortenWords(line), "")
+		lines[i] = escape(shortenWords(line))
 	}
 	return strings.Join(lines, "\n")
 }
 
-// shortenWords cuts words of more than 1000 bytes.
+// shortenWords cuts words of more than 1000 bytes. It keeps a word with a single quote, because
+// removing the quote from a suggested command would expose the following text to the shell.
 func shortenWords(line string) string {
 	const most, kept = 1000, 100
 	if len(line) <= most {
@@ -65,7 +59,7 @@ func shortenWords(line string) string {
 	}
 	words := strings.Split(line, " ")
 	for i, word := range words {
-		if len(word) <= most {
+		if len(word) <= most || strings.Contains(word, "'") {
 			continue
 		}
 		end := kept
