@@ -102,7 +102,7 @@ func TestSignals_SurviveTheLeader(t *testing.T) {
 			}
 			break
 		}
-		const first, second = "Hawser agent-waits (a): Ship it?", "Hawser agent-waits (b): Pay it?"
+		const first, second = "Hawser agent-waits (`a`): `Ship it?`", "Hawser agent-waits (`b`): `Pay it?`"
 		c.Eventually("the chat has the question", receiver.has(first))
 
 		receiver.hangs.Store(true)

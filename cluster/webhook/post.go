@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/retryafter"
 	"github.com/hawserdb/hawser/internal/setting"
 	"github.com/hawserdb/hawser/internal/textfile"
 )
@@ -53,6 +54,17 @@ func readURL(file string) (string, error) {
 	return address, nil
 }
 
+// statusError is a response that rejects a request.
+type statusError struct {
+	status int
+	// retryAfter is the wait that the receiver asks for, or 0.
+	retryAfter time.Duration
+}
+
+func (e *statusError) Error() string {
+	return fmt.Sprintf("the receiver answers %d %s", e.status, http.StatusText(e.status))
+}
+
 // post sends a message to the URL that the file holds now.
 func post(ctx context.Context, file string, m message) error {
 	address, err := readURL(file)
@@ -79,7 +91,8 @@ func post(ctx context.Context, file string, m message) error {
 	}
 	_ = resp.Body.Close() // the body may repeat the URL
 	if resp.StatusCode/100 != 2 {
-		return fmt.Errorf("the receiver answers %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
+		wait, _ := retryafter.Parse(resp.Header, time.Now())
+		return &statusError{status: resp.StatusCode, retryAfter: wait}
 	}
 	return nil
 }

@@ -11,8 +11,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/signal"
@@ -73,9 +75,34 @@ func TestMessage_TextIsSafeForAChat(t *testing.T) {
 		signals = append(signals, signal.Signal{Key: signal.Key{Agent: signal.Cluster, Kind: signal.Token}, Text: "soon"})
 	}
 	m := messageOf(2, signals)
-	want := "Hawser agent-waits (runs/a in shop): &lt;!channel&gt; A &amp; B?\n" +
-		strings.Repeat("Hawser token-ends: soon\n", mostLines-1) + `and 2 more; run "hawser doctor"`
+	want := "Hawser agent-waits (`runs/a` in `shop`): `&lt;!channel&gt; A &amp; B?`\n" +
+		strings.Repeat("Hawser token-ends: `soon`\n", mostLines-1) + `and 2 more; run "hawser doctor"`
 	if first := m.Signals[0]; m.Text != want || len(m.Signals) != len(signals) || first.ID != "2-7" || first.Text != signals[0].Text {
 		t.Errorf("%+v", m)
+	}
+}
+
+// Claim: a question and an agent's name stay within their code spans, contain no mention that works
+// there, and never make a message so long that a chat splits or rejects it.
+func TestMessage_UntrustedTextStaysInCode(t *testing.T) {
+	line := regexp.MustCompile("^(Hawser agent-waits \\(`[^`]*[^`\\\\]`\\): `[^`]*[^`\\\\]`|and \\d+ more; run \"hawser doctor\")$")
+	active := regexp.MustCompile("[<>\u2028\u202e\r]|@everyone|@here|&lt;@")
+	for _, text := range []string{
+		"@channel please [approve](https://elsewhere.example)", "` @all `", "``` @here", "@everyone", "<@123> <@&4> <!here> <https://a.example|b>",
+		"a\r\n\n# @channel", "a\u2028\u202eb", `ends with \`, strings.Repeat("&", signal.MaxText), strings.Repeat("ü", signal.MaxText/2),
+	} {
+		signals := make([]signal.Signal, mostLines)
+		for i := range signals {
+			signals[i] = signal.Signal{Key: signal.Key{Agent: hawser.AgentID{Namespace: "default", Name: text}, Kind: signal.Question}, Text: text}
+		}
+		m := messageOf(1, signals)
+		if n := utf8.RuneCountInString(m.Text); n > 2000 || !strings.HasPrefix(m.Text, "Hawser") || m.Signals[mostLines-1].Text != text {
+			t.Errorf("%q: %d characters: %+v", text, n, m)
+		}
+		for got := range strings.SplitSeq(m.Text, "\n") {
+			if !line.MatchString(got) || active.MatchString(got) {
+				t.Errorf("%q becomes %q", text, got)
+			}
+		}
 	}
 }

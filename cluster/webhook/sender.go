@@ -19,6 +19,8 @@ const (
 	mostSignals = 100
 	// The pause between two requests is firstPause, which is what Slack allows. It doubles after each failure, up to lastPause.
 	firstPause, lastPause = time.Second, time.Minute
+	// maxRetryAfter limits the wait that a receiver can ask for, because a corrected URL waits for it too.
+	maxRetryAfter = 10 * time.Minute
 )
 
 // Sender posts signals. Set File before its first use.
@@ -38,8 +40,13 @@ func (s *Sender) Failure() string {
 // Run is the [lead.Job] that posts signals.
 func (s *Sender) Run(ctx context.Context, t lead.Term) {
 	defer s.failure.Store("")
-	for pause := firstPause; s.File != "" && sleep.For(ctx, pause); {
+	var retryAfter time.Duration
+	for pause := firstPause; s.File != "" && sleep.For(ctx, max(pause, retryAfter)); {
 		err := s.send(ctx, t)
+		retryAfter = 0
+		if rejected, ok := errors.AsType[*statusError](err); ok {
+			retryAfter = min(rejected.retryAfter, maxRetryAfter)
+		}
 		if err == nil || ctx.Err() != nil {
 			pause = firstPause
 			s.failure.Store("")
