@@ -5,10 +5,14 @@ package gateway
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/net/idna"
 
 	"github.com/hawserdb/hawser"
 )
@@ -27,9 +31,30 @@ func ParseOrigins(texts []string) ([]string, error) {
 				Msg:  fmt.Sprintf("origin %d is malformed; write https://HOST or http://HOST:PORT, without a path or a wildcard", i+1),
 			}
 		}
+		if host, err := ASCIIHost(u.Hostname()); err != nil {
+			return nil, &hawser.Error{Code: hawser.CodeInvalid, Msg: fmt.Sprintf("origin %d: %v", i+1, err)}
+		} else if host != u.Hostname() {
+			origin = u.Scheme + "://" + strings.TrimSuffix(net.JoinHostPort(host, u.Port()), ":")
+		}
 		origins[i] = strings.TrimSuffix(origin, map[string]string{"http": ":80", "https": ":443"}[u.Scheme])
 	}
 	return origins, nil
+}
+
+// browserIDNA converts host names by the rules of the URL standard.
+var browserIDNA = idna.New(idna.MapForLookup(), idna.BidiRule(), idna.StrictDomainName(false), idna.CheckHyphens(false))
+
+// ASCIIHost returns an internationalized host name in the form that clients send, such as
+// xn--bcher-kva.example for bücher.example. It returns an ASCII name unchanged.
+func ASCIIHost(host string) (string, error) {
+	if !strings.ContainsFunc(host, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return host, nil
+	}
+	ascii, err := browserIDNA.ToASCII(host)
+	if err != nil || !utf8.ValidString(host) {
+		return "", fmt.Errorf("%q is not a valid international host name", host)
+	}
+	return ascii, nil
 }
 
 // isAllowed reports whether a request comes from a page of [Config.Origins].

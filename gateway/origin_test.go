@@ -68,3 +68,15 @@ func TestParseOrigins(t *testing.T) {
 		}
 	}
 }
+
+// Claim: an origin with an internationalized host has the form that browsers send.
+func TestParseOrigins_InternationalHost(t *testing.T) {
+	got, err := gateway.ParseOrigins([]string{"https://Bücher.example:443", "http://straße.example:8080/", "https://xn--bcher-kva.example", "http://[::1]:80"})
+	want := []string{"https://xn--bcher-kva.example", "http://xn--strae-oqa.example:8080", "https://xn--bcher-kva.example", "http://[::1]"}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v", got, err)
+	}
+	if _, err := gateway.ParseOrigins([]string{"https://a\u200d.example"}); !errors.Is(err, hawser.ErrInvalid) {
+		t.Errorf("a host with a misplaced joiner: %v", err)
+	}
+}

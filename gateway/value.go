@@ -91,7 +91,10 @@ func (d *digest) UnmarshalText(text []byte) error {
 		if err != nil || len(sum) != sha256.Size {
 			return fmt.Errorf("%.80q is not sha-256=:BASE64: with the sum", text)
 		}
-		copy(d[:], sum)
+		if *d != (digest{}) && *d != digest(sum) {
+			return errors.New("sha-256 is given twice, with different values")
+		}
+		*d = digest(sum)
 	}
 	return nil
 }
@@ -112,10 +115,18 @@ func (l *labels) UnmarshalText(text []byte) error {
 	if !utf8.ValidString(key) || !utf8.ValidString(value) {
 		return fmt.Errorf("%.80q is not UTF-8", text)
 	}
-	if *l == nil {
-		*l = labels{}
+	return addLabel(l, key, value)
+}
+
+// addLabel adds a label to a map, which may be nil. It rejects a second value for a key.
+func addLabel[M ~map[string]string](to *M, key, value string) error {
+	if first, isGiven := (*to)[key]; isGiven && first != value {
+		return fmt.Errorf("the key %.80q is given twice, with different values; a label has one value", key)
 	}
-	(*l)[key] = value
+	if *to == nil {
+		*to = M{}
+	}
+	(*to)[key] = value
 	return nil
 }
 
@@ -139,11 +150,7 @@ func (l *wanted) UnmarshalText(text []byte) error {
 	if !ok {
 		return fmt.Errorf("%.80q is not key=value", text)
 	}
-	if *l == nil {
-		*l = wanted{}
-	}
-	(*l)[key] = value
-	return nil
+	return addLabel(l, key, value)
 }
 
 func (l wanted) options() []client.ListOption {
