@@ -24,7 +24,7 @@ type answerRequest struct {
 		Message  uint64          `json:"message,omitempty" doc:"the number of a question in the agent's inbox"`
 		Question string          `json:"question,omitempty" doc:"what a durable run asks, word for word"`
 		Version  uint64          `json:"version,omitempty" doc:"the version of a LangGraph thread that asks"`
-		Answer   json.RawMessage `json:"answer" doc:"a text, or another value"`
+		Answer   json.RawMessage `json:"answer" schema:"required" doc:"a text, or another value"`
 	} `body:"json"`
 }
 

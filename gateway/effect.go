@@ -120,9 +120,9 @@ func (s *Server) effects(ctx context.Context, in *effectsRequest) (*effectsAnswe
 type resolveRequest struct {
 	named
 	Resolution struct {
-		ID     string `json:"id"`
-		State  string `json:"state" enum:"done,failed,retry" doc:"retry: it did not happen, and the next one that begins it runs it"`
-		Reason string `json:"reason" doc:"how it was found out"`
+		ID     string `json:"id" schema:"required"`
+		State  string `json:"state" schema:"required" enum:"done,failed,retry" doc:"retry: it did not happen, and the next one that begins it runs it"`
+		Reason string `json:"reason" schema:"required" doc:"how it was found out"`
 		Force  bool   `json:"force,omitempty" doc:"also while the one that began it still owns the agent"`
 		view.Result
 	} `body:"json"`

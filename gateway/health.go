@@ -18,9 +18,9 @@ import (
 
 // report is what an instance says of how it does. It comes with a renewal.
 type report struct {
-	Lease     nonce              `json:"lease"`
+	Lease     nonce              `json:"lease" schema:"required"`
 	Namespace string             `json:"namespace,omitempty"`
-	Agent     string             `json:"agent"`
+	Agent     string             `json:"agent" schema:"required"`
 	Steps     uint64             `json:"steps" doc:"counts the steps that the agent has done"`
 	Waiting   bool               `json:"waiting,omitempty" doc:"whether no step is to be expected now"`
 	Limit     uint64             `json:"limit_ms,omitempty" doc:"how long there may be no step otherwise; 0 is for ever"`

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/view"
 )
 
 var writeReference = flag.Bool("reference.write", false, "write openapi.json from the routes")
@@ -50,16 +51,34 @@ var everywhere = []hawser.Code{
 	hawser.CodeInternal, hawser.CodeUnimplemented, hawser.CodeUnavailable, hawser.CodeDeadline,
 }
 
+// schemaUse is the type and the direction that a named schema describes.
+type schemaUse struct {
+	typ       reflect.Type
+	isRequest bool
+}
+
 type document struct {
 	schemas object
-	types   map[string]reflect.Type
+	types   map[string]schemaUse
+	// isRequest is true while the document describes a request. A response has every key without
+	// omitempty. A request needs only the keys with the tag required, which strictjson checks, or
+	// with the tag schema:"required", which the handler checks.
+	isRequest bool
+}
+
+// inBothDirections are the types of both requests and responses. Each has a second schema for requests.
+var inBothDirections = []reflect.Type{reflect.TypeFor[view.LimitValues](), reflect.TypeFor[view.Rules](), reflect.TypeFor[view.Ref]()}
+
+func (d document) request(t reflect.Type) object {
+	d.isRequest = true
+	return d.schema(t)
 }
 
 func newDocument() object {
-	d := document{object{}, map[string]reflect.Type{}}
-	for _, t := range []reflect.Type{reflect.TypeFor[problem](), reflect.TypeFor[savePart](), reflect.TypeFor[restoredPart]()} {
-		d.schema(t)
-	}
+	d := document{schemas: object{}, types: map[string]schemaUse{}}
+	d.schema(reflect.TypeFor[problem]())
+	d.schema(reflect.TypeFor[restoredPart]())
+	d.request(reflect.TypeFor[savePart]())
 	paths := object{}
 	for _, r := range routes {
 		path := strings.ReplaceAll(r.path, "...", "")
@@ -106,7 +125,7 @@ func (d document) operation(r route) object {
 	if takes.raw {
 		o["requestBody"] = object{"required": true, "content": object{"*/*": object{"schema": object{"description": takes.body.Tag.Get("doc")}}}}
 	} else if takes.body != nil {
-		o["requestBody"] = object{"required": !takes.isOptional, "content": object{"application/json": object{"schema": d.schema(takes.body.Type)}}}
+		o["requestBody"] = object{"required": !takes.isOptional, "content": object{"application/json": object{"schema": d.request(takes.body.Type)}}}
 	}
 	o["responses"] = d.responses(r)
 	return o
@@ -212,11 +231,15 @@ func (d document) schema(t reflect.Type) object {
 			return d.fields(t)
 		}
 		name := strings.ToLower(t.Name()[:1]) + t.Name()[1:]
+		if d.isRequest && slices.Contains(inBothDirections, t) {
+			name += "Input"
+		}
+		use := schemaUse{t, d.isRequest}
 		if other, known := d.types[name]; !known {
-			d.types[name] = t
+			d.types[name] = use
 			d.schemas[name] = d.fields(t)
-		} else if other != t {
-			panic(fmt.Sprintf("%s and %s would have one schema", other, t))
+		} else if other != use {
+			panic(fmt.Sprintf("%v and %v would have one schema; rename one, or see inBothDirections", other, use))
 		}
 		return object{"$ref": "#/components/schemas/" + name}
 	}
@@ -236,7 +259,11 @@ func (d document) fields(t reflect.Type) object {
 		}
 		name = cmp.Or(name, field.Name)
 		properties[name] = schema
-		if !strings.Contains(options, "omit") {
+		isRequired := !strings.Contains(options, "omit")
+		if d.isRequest {
+			isRequired = field.Tag.Get("required") != "" || field.Tag.Get("schema") == "required"
+		}
+		if isRequired {
 			required = append(required, name)
 		}
 	}

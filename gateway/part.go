@@ -45,7 +45,7 @@ type sendPart struct {
 }
 
 type effectPart struct {
-	ID     string `json:"id"`
+	ID     string `json:"id" schema:"required"`
 	Failed string `json:"failed,omitempty" doc:"why it is certain that it did not happen"`
 	view.Result
 }

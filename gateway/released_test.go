@@ -63,6 +63,7 @@ type httpSchema struct {
 
 // httpMessage is a request's body, or a response.
 type httpMessage struct {
+	Required    *bool
 	Description string
 	Headers     map[string]any
 	Content     map[string]struct{ Schema httpSchema }
@@ -84,12 +85,18 @@ type httpLister struct {
 	lines      []string
 }
 
-func listHTTP(t *testing.T, openapi []byte) []string {
+func readOpenAPI(t *testing.T, openapi []byte) *httpLister {
 	t.Helper()
 	var l httpLister
 	if err := json.Unmarshal(openapi, &l); err != nil {
 		t.Fatal(err)
 	}
+	return &l
+}
+
+func listHTTP(t *testing.T, openapi []byte) []string {
+	t.Helper()
+	l := readOpenAPI(t, openapi)
 	for path, methods := range l.Paths {
 		for method, op := range methods {
 			route := strings.ToUpper(method) + " " + path

@@ -67,7 +67,7 @@ type resolveTxnRequest struct {
 	txnRequest
 	Resolution struct {
 		Agent  string `json:"agent" required:"true" exact:"true" doc:"the participant that is gone for good"`
-		Reason string `json:"reason" doc:"how its part was looked after"`
+		Reason string `json:"reason" schema:"required" doc:"how its part was looked after"`
 	} `body:"json"`
 }
 

@@ -1,0 +1,154 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package gateway
+
+import (
+	"bytes"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hawserdb/hawser/internal/released"
+)
+
+// requiredFile is the recording of what the requests of a release must contain.
+const requiredFile = "http-required.txt"
+
+// Claim: no request needs a parameter, body or key that a release did not require.
+func TestReleased_HTTPRequiresNothingNew(t *testing.T) {
+	now := listRequired(readOpenAPI(t, description))
+	if released.Writing() {
+		released.Write(t, requiredFile, now.text())
+		return
+	}
+	for commit, was := range releasedRequirements(t) {
+		for _, added := range now.addedSince(was) {
+			t.Errorf("%s is required, but commit %s did not require it; make it optional", added, commit)
+		}
+	}
+}
+
+// Claim: the comparison with each release fails for anything newly required. Method: changes to openapi.json.
+func TestReleased_HTTPFindsNewRequirements(t *testing.T) {
+	if released.Writing() {
+		return // the recording is incomplete
+	}
+	require := func(schema, key string) func(*httpLister) {
+		return func(l *httpLister) {
+			s := l.Components.Schemas[schema]
+			s.Required = append(s.Required, key)
+			l.Components.Schemas[schema] = s
+		}
+	}
+	for want, change := range map[string]func(*httpLister){
+		"PUT /v1/limits body: more":                    require("limitValuesInput", "more"),
+		"POST /v1/fork/{name} body.from: namespace":    require("refInput", "namespace"),
+		"POST /v1/renew body.reports[]: waiting":       require("report", "waiting"),
+		"savePart: labels":                             require("savePart", "labels"),
+		"PUT /v1/limits: query.namespace":              func(l *httpLister) { l.Paths["/v1/limits"]["put"].Parameters[0].Required = true },
+		"POST /v1/transactions body.participants[]: x": require("participates", "x"),
+		"GET /v1/limits: body": func(l *httpLister) {
+			op := l.Paths["/v1/limits"]["get"]
+			op.RequestBody = l.Paths["/v1/limits"]["put"].RequestBody
+			l.Paths["/v1/limits"]["get"] = op
+		},
+	} {
+		l := readOpenAPI(t, description)
+		change(l)
+		for commit, was := range releasedRequirements(t) {
+			if added := listRequired(l).addedSince(was); !slices.Contains(added, want) {
+				t.Errorf("commit %s: found %q, want %q", commit, added, want)
+			}
+		}
+	}
+	// 0.2.0 required a key that 0.1.0 did not have.
+	releases := releasedRequirements(t)
+	if added := releases["8fa9f673"].addedSince(releases["bc06c10a"]); !slices.Equal(added, []string{"PUT /v1/limits body: saves"}) {
+		t.Errorf("from 0.1.0 to 0.2.0: found %q", added)
+	}
+}
+
+// requirements maps each route, and each object in a request body, to the names that it requires.
+type requirements map[string][]string
+
+func listRequired(l *httpLister) requirements {
+	all := requirements{}
+	var walk func(where string, s httpSchema)
+	walk = func(where string, s httpSchema) {
+		if name, ok := strings.CutPrefix(s.Ref, "#/components/schemas/"); ok {
+			s = l.Components.Schemas[name]
+		}
+		if s.Type == "object" {
+			all[where] = s.Required
+		}
+		for name, field := range s.Properties {
+			walk(where+"."+name, field)
+		}
+		if s.Items != nil {
+			walk(where+"[]", *s.Items)
+		}
+		if s.AdditionalProperties != nil {
+			walk(where+"{}", *s.AdditionalProperties)
+		}
+	}
+	for path, methods := range l.Paths {
+		for method, op := range methods {
+			route := strings.ToUpper(method) + " " + path
+			all[route] = nil
+			for _, p := range op.Parameters {
+				if p.Required {
+					all[route] = append(all[route], p.In+"."+p.Name)
+				}
+			}
+			// 0.1.0 did not state whether a body is required.
+			if body := op.RequestBody; body.Content != nil && (body.Required == nil || *body.Required) {
+				all[route] = append(all[route], "body")
+			}
+			for _, body := range op.RequestBody.Content {
+				walk(route+" body", body.Schema)
+			}
+		}
+	}
+	walk("savePart", l.Components.Schemas["savePart"])
+	return all
+}
+
+// addedSince returns the new requirements of the routes and objects that a release had.
+func (r requirements) addedSince(was requirements) (added []string) {
+	for where, before := range was {
+		for _, name := range r[where] {
+			if !slices.Contains(before, name) {
+				added = append(added, where+": "+name)
+			}
+		}
+	}
+	slices.Sort(added)
+	return added
+}
+
+// text returns one line "WHERE: NAME NAME" for each route and object.
+func (r requirements) text() []byte {
+	var text bytes.Buffer
+	for _, where := range slices.Sorted(maps.Keys(r)) {
+		text.WriteString(strings.TrimSpace(where+": "+strings.Join(slices.Sorted(slices.Values(r[where])), " ")) + "\n")
+	}
+	return text.Bytes()
+}
+
+// releasedRequirements returns the requirements of every release with an HTTP API, by commit.
+func releasedRequirements(t *testing.T) map[string]requirements {
+	t.Helper()
+	releases := map[string]requirements{}
+	for _, file := range released.Files(t, "http.txt") {
+		r := requirements{}
+		for line := range strings.Lines(string(released.Read(t, filepath.Join(filepath.Dir(file), requiredFile)))) {
+			where, names, _ := strings.Cut(line, ":")
+			r[where] = strings.Fields(names)
+		}
+		releases[released.Commit(file)] = r
+	}
+	return releases
+}
