@@ -35,8 +35,8 @@ archives, use "hawser snapshot purge".
 
 With --prefix, the command shows which agents it would delete, and asks. It leaves out
 an agent that has an owner or that was saved since, unless you add --force. It names the
-agents that it left out, and then exits with code 4. To resume after an interruption,
-repeat the command.
+agents that it left out, and then exits with code 4, or with 1 if you lack the role for one
+of them. To resume after an interruption, repeat the command.
 
 Examples:
    hawser agent delete researcher-7

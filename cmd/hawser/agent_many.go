@@ -73,6 +73,8 @@ type member struct {
 	// LeftOut says why the agent is not changed.
 	LeftOut string `json:"left_out,omitempty"`
 	head    uint64
+	// isDenied is true if the caller lacks the role to change the agent.
+	isDenied bool
 }
 
 func deletedMember(d hawser.DeletedAgent) member {
@@ -109,7 +111,11 @@ func (p *program) changeMany(c *cli.Context, call caller, m many) (changed int, 
 		return changed, err
 	}
 	if left := m.where(true); len(left) > 0 && !c.Bool(flagDryRun) {
-		return changed, &hawser.Error{Code: hawser.CodeConflict, Op: m.verb, Key: below(c), Msg: "left out " + plural(len(left), "agent")}
+		code := hawser.CodeConflict
+		if slices.ContainsFunc(left, func(one member) bool { return one.isDenied }) {
+			code = hawser.CodePermissionDenied // repeating the command cannot succeed
+		}
+		return changed, &hawser.Error{Code: code, Op: m.verb, Key: below(c), Msg: "left out " + plural(len(left), "agent")}
 	}
 	return changed, nil
 }
@@ -172,7 +178,7 @@ func (p *program) runMany(call caller, m many) (changed int, err error) {
 		group.Go(func() error {
 			err := call(func(ctx context.Context) error { return m.change(ctx, *one) })
 			if concernsOne(err) {
-				one.LeftOut = err.Error()
+				one.LeftOut, one.isDenied = err.Error(), hawser.CodeOf(err) == hawser.CodePermissionDenied
 				return nil
 			}
 			mu.Lock()

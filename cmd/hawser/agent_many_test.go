@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -213,5 +214,32 @@ func TestMessage_Drop(t *testing.T) {
 	o.types(codeOK, "", "audit --agent books", "drop message", "message 2: words", "127.0.0.1")
 	if a, err := o.Client().Agent("books").Show(t.Context()); err != nil || a.Head != 1 {
 		t.Errorf("%+v, %v", a, err)
+	}
+}
+
+// Claim: a reader's delete by prefix fails as a denied permission, not as a conflict.
+func TestAgents_DeleteByPrefixWithoutTheRole(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	reader := filepath.Join(t.TempDir(), "reader")
+	o.types(codeOK, "{}", "state save crew/a")
+	o.types(codeOK, "", "token create reader --expires 1d --save-token "+reader)
+	o.types(codeOK, "", "access grant reader read crew")
+	o.types(codeOK, "", "access enable --save-token "+filepath.Join(t.TempDir(), "admin"))
+	o.types(codeError, "", "agent delete --prefix crew --yes --token-file "+reader, "permission denied: left out 1 agent")
+}
+
+// Claim: the command that a drop prints passes the original labels through a shell.
+func TestMessage_DropSuggestsTheSameLabels(t *testing.T) {
+	t.Parallel()
+	o := operator{t, startAtMaxLevel(t)}
+	const label = "subject=Rück\u00adfrage '$(echo ran)'\n"
+	o.types(codeOK, "{}", "state save books")
+	o.run(strings.NewReader("hello"), "message", "send", "books", "--label", label)
+	got := o.types(codeOK, "", "message drop books 1 -f "+filepath.Join(t.TempDir(), "kept"))
+	_, command, _ := strings.Cut(got.stderr, "sends it again:\n")
+	out, err := exec.CommandContext(t.Context(), "sh", "-c", `hawser() { printf '<%s>' "$@"; }; `+command).Output()
+	if err != nil || !strings.HasSuffix(string(out), "<--label><"+label+">") {
+		t.Errorf("%s passes %q: %v", command, out, err)
 	}
 }

@@ -53,8 +53,10 @@ func (p *program) app() *cli.App {
 		},
 	}
 	p.addStale(app.Commands, "")
-	for _, leaf := range leaves(app.Commands) {
-		p.finish(leaf)
+	for _, top := range app.Commands {
+		for _, leaf := range leaves([]*cli.Command{top}) {
+			p.finish(top.Name, leaf)
+		}
 	}
 	app.Setup() // which cli runs once: after nameAll it would put the program's name before the names again
 	nameAll(app.Name, app.Commands)
@@ -104,12 +106,14 @@ func leaves(commands []*cli.Command) []*cli.Command {
 
 // finish gives a leaf what every leaf has: the global flags, the names of
 // environment variables in its help, a check of the number of arguments.
-func (p *program) finish(leaf *cli.Command) {
+func (p *program) finish(top string, leaf *cli.Command) {
 	if !slices.ContainsFunc(leaf.Flags, func(f cli.Flag) bool { return f.Names()[0] == flagOutput }) {
 		leaf.Flags = append(leaf.Flags, globalFlags()...)
 	}
 	for _, f := range leaf.Flags {
-		document(leaf, f)
+		if top != "context" || f.Names()[0] == flagOutput { // a context stores only its command line
+			document(leaf, f)
+		}
 	}
 	leaf.HideHelpCommand = true // or an agent called "help" would print help
 	leaf.OnUsageError = func(_ *cli.Context, err error, _ bool) error { return ofCommand(leaf.HelpName, badValue(leaf, err)) }

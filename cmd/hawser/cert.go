@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/internal/authority"
 	"github.com/hawserdb/hawser/internal/setting"
 )
@@ -116,9 +117,13 @@ func hostFlag(of string) cli.Flag {
 
 func certifiedHosts(c *cli.Context) ([]string, error) {
 	hosts := setting.Addresses(c.StringSlice(flagHost)...)
-	for _, host := range hosts {
+	for i, host := range hosts {
 		if strings.ContainsAny(host, "/*") || strings.Count(host, ":") == 1 {
 			return nil, usageErrorf("--%s %q: must be a host name or an IP address, without a port", flagHost, host)
+		}
+		var err error
+		if hosts[i], err = gateway.ASCIIHost(host); err != nil {
+			return nil, usageErrorf("--%s: %v", flagHost, err)
 		}
 	}
 	return hosts, nil

@@ -17,6 +17,9 @@ func labelsOf(c *cli.Context) (map[string]string, error) {
 		if !found || key == "" {
 			return nil, usageErrorf("--%s %q: is not KEY=VALUE", flagLabel, label)
 		}
+		if first, isGiven := labels[key]; isGiven && first != value {
+			return nil, usageErrorf("--%s: the key %q is given twice, with different values; a label has one value", flagLabel, key)
+		}
 		labels[key] = value
 	}
 	return labels, nil

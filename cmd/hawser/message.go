@@ -45,7 +45,7 @@ Examples:
 func messageFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: flagFile, Aliases: []string{"f"}, Usage: "read the message from `FILE`; - is stdin"},
-		&cli.StringSliceFlag{Name: flagLabel, Usage: "give it the label `KEY=VALUE`; may be given repeatedly"},
+		&cli.StringSliceFlag{Name: flagLabel, KeepSpace: true, Usage: "give it the label `KEY=VALUE`; may be given repeatedly"},
 	}
 }
 

@@ -89,12 +89,13 @@ func (p *program) runServer(c *cli.Context) error {
 // readServerFlags returns what the flags say, and all that is wrong with them. It also sets level.
 func (p *program) readServerFlags(c *cli.Context, level *logLevel) (cfg cluster.Config, origins []string, faults []error) {
 	cfg = serverConfig(c)
-	var badFormat, badHold, badOrigin error
+	var badFormat, badHold, badHost, badOrigin error
 	cfg.Logger, badFormat = newLogger(p.stderr, level, c.String(flagLogFormat))
 	cfg.HoldUpgrade, badHold = holdOf(c)
+	cfg.HTTPHosts, badHost = httpHostsOf(c)
 	origins, badOrigin = originsOf(c)
 	cfg.Backup, faults = backupConfig(c)
-	faults = append([]error{level.read(), badFormat, badHold, badOrigin, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))}, faults...)
+	faults = append([]error{level.read(), badFormat, badHold, badHost, badOrigin, checkProfilerPort(c.Int(flagPprof)), checkTraceTo(c.String(flagTraceTo))}, faults...)
 	return cfg, origins, slices.DeleteFunc(faults, func(err error) bool { return err == nil })
 }
 

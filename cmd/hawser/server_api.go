@@ -15,6 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/gateway"
+	"github.com/hawserdb/hawser/internal/setting"
 )
 
 // drainAPI is how long requests to the HTTP API may go on when the node stops. Then they get
@@ -58,17 +59,31 @@ func serveAPI(node *cluster.Node, cfg cluster.Config, hosts, origins []string) (
 }
 
 func originFlag() cli.Flag {
-	return &cli.StringSliceFlag{Name: flagHTTPOrigin, Usage: "`ORIGINS` of web pages that may call the HTTP API, such as https://app.example.com"}
+	return &cli.StringSliceFlag{Name: flagHTTPOrigin, Usage: "`ORIGINS` of web pages that may call the HTTP API, such as https://app.example.com, separated by commas or given repeatedly"}
 }
 
 // originsOf returns the origins of --http-origin.
 func originsOf(c *cli.Context) ([]string, error) {
-	list := strings.ReplaceAll(strings.Join(c.StringSlice(flagHTTPOrigin), " "), ",", " ")
-	origins, err := gateway.ParseOrigins(strings.Fields(list))
+	origins, err := gateway.ParseOrigins(setting.Split(c.StringSlice(flagHTTPOrigin)...))
 	if err != nil {
 		return nil, usageError("--" + flagHTTPOrigin + ": " + err.Error())
 	}
 	return origins, nil
+}
+
+// httpHostsOf returns the names of --http-host. It drops a port, because the node compares only the name.
+func httpHostsOf(c *cli.Context) ([]string, error) {
+	hosts := setting.Addresses(c.StringSlice(flagHTTPHost)...)
+	for i, host := range hosts {
+		if name, _, err := net.SplitHostPort(host); err == nil {
+			host = name
+		}
+		var err error
+		if hosts[i], err = gateway.ASCIIHost(host); err != nil {
+			return nil, usageErrorf("--%s: %v", flagHTTPHost, err)
+		}
+	}
+	return hosts, nil
 }
 
 // advice is what the console says about conditions: the same as the doctor.

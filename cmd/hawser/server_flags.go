@@ -63,7 +63,7 @@ func serverFlags() []cli.Flag {
 		&cli.StringFlag{Name: flagPeerAddr, Value: "127.0.0.1:7421", Usage: "`ADDRESS` for the other nodes"},
 		&cli.StringFlag{Name: flagGossipAddr, Value: "127.0.0.1:7422", Usage: "`ADDRESS` for gossip, TCP and UDP"},
 		&cli.StringFlag{Name: flagHTTPAddr, Value: "127.0.0.1:7480", Usage: "`ADDRESS` for the HTTP API, /healthz, /readyz and /metrics"},
-		&cli.StringSliceFlag{Name: flagHTTPHost, Usage: "`HOSTS` by which callers of the HTTP API name the node, besides IP addresses, localhost and --advertise-host"},
+		&cli.StringSliceFlag{Name: flagHTTPHost, Usage: "`HOSTS` by which callers of the HTTP API name the node, besides IP addresses, localhost and --advertise-host; separated by commas or given repeatedly"},
 		originFlag(),
 		&cli.StringFlag{Name: flagAdvertiseHost, Usage: "`HOST` at which others reach the node if it listens on all interfaces"},
 		&cli.StringFlag{Name: flagSecretFile, Usage: "`FILE` with the cluster secret, made by \"hawser secret generate\""},
@@ -122,7 +122,6 @@ func serverConfig(c *cli.Context) cluster.Config {
 		Insecure:       c.Bool(flagInsecure),
 		AdminTokenFile: setting.InHome(c.String(flagAdminTokenFile)),
 		OpenProbes:     c.Bool(flagOpenProbes),
-		HTTPHosts:      c.StringSlice(flagHTTPHost),
 		WebhookFile:    setting.InHome(c.String(flagWebhookFile)),
 		Version:        thisBuild().short(),
 	}

@@ -15,12 +15,12 @@ import (
 	"github.com/hawserdb/hawser/internal/setting"
 )
 
-// serverSettings returns the flags of the server that the environment and the file of --config can
-// set too: all except those that change what the command does.
+// serverSettings returns the flags of the server that the environment can set too: all except the
+// hidden one with which "hawser dev" controls its nodes.
 func serverSettings() map[string]bool {
 	settings := map[string]bool{}
 	for _, f := range serverFlags() {
-		if name := f.Names()[0]; name != flagCheck && name != flagStopWithStdin {
+		if name := f.Names()[0]; name != flagStopWithStdin {
 			settings[name] = true
 		}
 	}
@@ -98,7 +98,9 @@ func applySetting(c *cli.Context, s configfile.Setting) string {
 }
 
 // inConfigFile reports whether a file can have a setting with the name of a flag.
-func inConfigFile(flag string) bool { return inServerEnvironment[flag] && flag != flagConfig }
+func inConfigFile(flag string) bool {
+	return inServerEnvironment[flag] && flag != flagConfig && flag != flagCheck
+}
 
 func kindOf(f cli.Flag) string {
 	if isBoolean(f) {

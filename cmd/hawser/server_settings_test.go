@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -26,7 +27,7 @@ func settingsOf(t *testing.T, env map[string]string, args ...string) (cfg cluste
 	server := app.Commands[slices.IndexFunc(app.Commands, func(c *cli.Command) bool { return c.Name == "server" })]
 	server.Action = func(c *cli.Context) error {
 		faults = p.readSettings(c)
-		cfg = serverConfig(c)
+		cfg, _, _ = p.readServerFlags(c, &logLevel{given: "info"})
 		return nil
 	}
 	arranged, err := arrange(app, append([]string{"hawser", "server"}, args...), p.getenv)
@@ -159,5 +160,78 @@ func TestSettings_Example(t *testing.T) {
 		if inConfigFile(name) != strings.Contains("\n"+all, "\n"+name+":") {
 			t.Errorf("docs/hawser.yaml and the setting %s", name)
 		}
+	}
+}
+
+// Claim: a list of hosts is split at commas, wherever it is set.
+func TestSettings_HostsSplitAtCommas(t *testing.T) {
+	const list = "a.test,b.test:7480, https://bücher.test/"
+	for _, tc := range []struct {
+		env  map[string]string
+		args []string
+	}{
+		{nil, []string{"--http-host", list}},
+		{nil, []string{"--http-host", "a.test,", "--http-host", "b.test,bücher.test"}},
+		{map[string]string{"HAWSER_HTTP_HOST": list}, nil},
+		{nil, []string{"--config", configFile(t, "http-host: "+list+"\n")}},
+		{nil, []string{"--config", configFile(t, "http-host: ['a.test,b.test', bücher.test]\n")}},
+	} {
+		cfg, faults := settingsOf(t, tc.env, tc.args...)
+		if want := []string{"a.test", "b.test", "xn--bcher-kva.test"}; faults != nil || !slices.Equal(cfg.HTTPHosts, want) {
+			t.Errorf("%v: got %q, %v", tc, cfg.HTTPHosts, faults)
+		}
+	}
+}
+
+// Claim: HAWSER_CHECK works like --check, and the configuration file rejects the setting.
+func TestSettings_CheckFromEnvironment(t *testing.T) {
+	got := command(t, map[string]string{"HAWSER_CHECK": "1"}, "server")
+	if got.code != codeUsage || !strings.Contains(got.stderr, "mistakes in the configuration") {
+		t.Errorf("%+v", got)
+	}
+	if got := command(t, nil, "server", "--config", configFile(t, "check: true\n")); !strings.Contains(got.stderr, "check is not a setting") {
+		t.Errorf("%+v", got)
+	}
+}
+
+// Claim: every variable that a command's help names sets its flag.
+func TestEnvironment_DocumentedVariablesAreRead(t *testing.T) {
+	documented := regexp.MustCompile(`\[\$(HAWSER_\w+)\]`)
+	checked := 0
+	for i := range leaves((&program{}).app().Commands) {
+		p := &program{stdout: io.Discard, stderr: io.Discard}
+		app := p.app()
+		leaf := leaves(app.Commands)[i]
+		env := map[string]string{}
+		var flags []string
+		for _, f := range leaf.Flags {
+			found := documented.FindStringSubmatch(f.(cli.DocGenerationFlag).GetUsage())
+			// The context is applied before the flags are parsed.
+			if name := f.Names()[0]; found != nil && name != flagContext {
+				env[found[1]], flags = cmp.Or(map[string]string{flagTimeout: "1s", flagOutput: outputJSON}[name], "1"), append(flags, name)
+			}
+		}
+		p.getenv = func(name string) string { return env[name] }
+		leaf.Action = func(c *cli.Context) error {
+			if leaf.Name == "server" {
+				p.readSettings(c)
+			}
+			for _, name := range flags {
+				if checked++; !c.IsSet(name) {
+					t.Errorf("%s ignores the variable of --%s", leaf.HelpName, name)
+				}
+			}
+			return nil
+		}
+		arranged, err := arrange(app, strings.Fields(leaf.HelpName), p.getenv)
+		if err == nil {
+			err = app.RunContext(t.Context(), arranged)
+		}
+		if err != nil {
+			t.Errorf("%s: %v", leaf.HelpName, err)
+		}
+	}
+	if checked < 500 {
+		t.Errorf("only %d variables were checked", checked)
 	}
 }

@@ -48,7 +48,7 @@ Examples:
 			&cli.Uint64Flag{Name: flagExpect, Usage: "save only if the head is version `N`; 0: only if there is none", DefaultText: "the head found at the start"},
 			&cli.BoolFlag{Name: flagOverwrite, Usage: "save whatever the head is"},
 			&cli.StringFlag{Name: flagRequestID, Usage: "repeat the save that printed this `ID`, unchanged"},
-			&cli.StringSliceFlag{Name: flagLabel, Usage: "record the label `KEY=VALUE`; may be given repeatedly"},
+			&cli.StringSliceFlag{Name: flagLabel, KeepSpace: true, Usage: "record the label `KEY=VALUE`; may be given repeatedly"},
 			&cli.StringFlag{Name: "content-type", Usage: "record that the state is of this `TYPE`"},
 			&cli.Uint64Flag{Name: flagFence, Usage: "save under the claim with the fence `TOKEN`", DefaultText: "HAWSER_FENCE under hawser agent run"},
 			&cli.BoolFlag{Name: flagForce, Usage: "end the agent's current claim, and save"},

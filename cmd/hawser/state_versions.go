@@ -20,7 +20,7 @@ func (p *program) stateVersions() *cli.Command {
 		Description: "Examples:\n   hawser state versions researcher-7\n   hawser state versions researcher-7 --limit 5 -o json\n   hawser state versions researcher-7 --label step=2",
 		Flags: []cli.Flag{
 			limitFlag(),
-			&cli.StringSliceFlag{Name: flagLabel, Usage: "list only versions with the label `KEY=VALUE`; may be given repeatedly"},
+			&cli.StringSliceFlag{Name: flagLabel, KeepSpace: true, Usage: "list only versions with the label `KEY=VALUE`; may be given repeatedly"},
 		},
 		Action: listed(p, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Version, error] {
 			labels, err := labelsOf(c)

@@ -63,19 +63,21 @@ func tidy(value string) string {
 	return value
 }
 
-// Addresses splits lists of addresses at commas and spaces, and drops repeated ones. A list
-// may come from a file that begins with a byte order mark. Of a URL, as Kubernetes and many
-// configurations write addresses, it takes the host and port.
+// Split splits lists at commas and spaces. A list may come from a file that begins with a byte order mark.
+func Split(lists ...string) []string {
+	return strings.FieldsFunc(strings.Join(lists, ","), func(r rune) bool { return r == ',' || r == '\ufeff' || unicode.IsSpace(r) })
+}
+
+// Addresses splits lists of addresses as [Split] does, and drops repeated ones. Of a URL, as
+// Kubernetes and many configurations write addresses, it takes the host and port.
 func Addresses(lists ...string) []string {
 	var addresses []string
-	for _, list := range lists {
-		for a := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == '\ufeff' || unicode.IsSpace(r) }) {
-			if _, place, isURL := strings.Cut(a, "://"); isURL {
-				a = strings.TrimSuffix(place, "/")
-			}
-			if !slices.Contains(addresses, a) {
-				addresses = append(addresses, a)
-			}
+	for _, a := range Split(lists...) {
+		if _, place, isURL := strings.Cut(a, "://"); isURL {
+			a = strings.TrimSuffix(place, "/")
+		}
+		if !slices.Contains(addresses, a) {
+			addresses = append(addresses, a)
 		}
 	}
 	return addresses
