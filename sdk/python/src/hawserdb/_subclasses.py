@@ -23,12 +23,14 @@ import pathlib
 import re
 import types
 import uuid
-from collections.abc import Collection, Mapping
-from typing import Any, NoReturn
+from collections.abc import Callable, Collection, Mapping
+from typing import Any, NoReturn, TypeVar
 
 from .errors import Invalid
 
 log = logging.getLogger("hawserdb")
+
+T = TypeVar("T")
 
 # A subclass precedes its base.
 BASES: tuple[type, ...] = (
@@ -121,14 +123,18 @@ class _NoDefaults:
 TRAITS = {"case-insensitive": _CaseInsensitive, "defaults": _NoDefaults}
 
 
+def _per_class(function: Callable[[type], T]) -> Callable[[type], T]:
+    """Cache the results of a function of a class."""
+    return functools.lru_cache(maxsize=1024)(function)
+
+
 def _not_restored(name: str) -> str:
     return f"class {name} cannot be restored in this process; import it at the top of the workflow's module, or {ADVICE}"
 
 
+@_per_class
 def base_of(cls: type) -> type | None:
     """Return the supported type that a class extends. Enums, named tuples and numpy's types have formats of their own."""
-    if cls in (dict, list):
-        return cls
     if issubclass(cls, enum.Enum) or cls.__module__ == "numpy" or (issubclass(cls, tuple) and hasattr(cls, "_fields")):
         return None
     return next((base for base in BASES if issubclass(cls, base)), None)
@@ -281,11 +287,13 @@ def _added_classes(cls: type) -> list[type]:
     return [added for added in cls.__mro__ if added not in inherited]
 
 
+@_per_class
 def _is_native(cls: type) -> bool:
     """Report whether a class keeps state in C that its base does not have."""
     return any(isinstance(vars(added).get("__new__"), types.BuiltinFunctionType) for added in _added_classes(cls))
 
 
+@_per_class
 def _slots(cls: type) -> dict[str, Any]:
     members = (member for added in _added_classes(cls) if "__slots__" in vars(added) for member in vars(added).items())
     return {name: slot for name, slot in members if isinstance(slot, types.MemberDescriptorType)}
