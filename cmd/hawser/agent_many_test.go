@@ -233,7 +233,7 @@ func TestAgents_DeleteByPrefixWithoutTheRole(t *testing.T) {
 func TestMessage_DropSuggestsTheSameLabels(t *testing.T) {
 	t.Parallel()
 	o := operator{t, startAtMaxLevel(t)}
-	const label = "subject=Rück\u00adfrage '$(echo ran)'\n"
+	const label = "subject=Rück\u00adfrage '$(echo ran)' "
 	o.types(codeOK, "{}", "state save books")
 	o.run(strings.NewReader("hello"), "message", "send", "books", "--label", label)
 	got := o.types(codeOK, "", "message drop books 1 -f "+filepath.Join(t.TempDir(), "kept"))

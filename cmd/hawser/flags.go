@@ -5,6 +5,7 @@ package main
 
 import (
 	"strings"
+	"unicode"
 
 	"github.com/urfave/cli/v2"
 )
@@ -13,7 +14,8 @@ import (
 func labelsOf(c *cli.Context) (map[string]string, error) {
 	labels := map[string]string{}
 	for _, label := range c.StringSlice(flagLabel) {
-		key, value, found := strings.Cut(label, "=")
+		// A label may end with a space, but cannot contain the line end that a script leaves in it.
+		key, value, found := strings.Cut(strings.TrimFunc(label, isControlSpace), "=")
 		if !found || key == "" {
 			return nil, usageErrorf("--%s %q: is not KEY=VALUE", flagLabel, label)
 		}
@@ -24,6 +26,8 @@ func labelsOf(c *cli.Context) (map[string]string, error) {
 	}
 	return labels, nil
 }
+
+func isControlSpace(r rune) bool { return unicode.IsControl(r) && unicode.IsSpace(r) }
 
 // countTrue counts the choices that a command line has made.
 func countTrue(choices ...bool) (n int) {

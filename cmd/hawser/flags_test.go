@@ -20,7 +20,7 @@ func TestLabels_SecondValueIsRejected(t *testing.T) {
 	}
 }
 
-// Claim: a label is not split at commas, and may be repeated with the same value.
+// Claim: a label is not split at commas, and may be repeated with the same value. A line end is dropped.
 func TestLabels_KeepCommas(t *testing.T) {
 	p := &program{getenv: func(string) string { return "" }}
 	app := p.app()
@@ -29,7 +29,7 @@ func TestLabels_KeepCommas(t *testing.T) {
 		got, err = labelsOf(c)
 		return err
 	}
-	err := app.RunContext(t.Context(), []string{"hawser", "state", "save", "--label", "to=a,to=b", "--label", "to=a,to=b", "a"})
+	err := app.RunContext(t.Context(), []string{"hawser", "state", "save", "--label", "to=a,to=b", "--label", "to=a,to=b\r\n", "a"})
 	if err != nil || !maps.Equal(got, map[string]string{"to": "a,to=b"}) {
 		t.Errorf("got %q, %v", got, err)
 	}

@@ -63,8 +63,8 @@ func (p *program) runMessageDrop(c *cli.Context) error {
 		// The labels are printed before the drop, so that they outlast a lost answer and a kill.
 		say(p.stderr, "hawser: the message is in %s; after the drop, this command sends it again:\n   %s\n", escape(path), sendAgain(c, m, path))
 		for _, key := range slices.Sorted(maps.Keys(m.Labels)) {
-			if strings.Contains(key, "=") || strings.Contains(key+m.Labels[key], "\x00") {
-				say(p.stderr, "hawser: warning: that command changes the label %q, because --%s cannot pass a NUL byte, or = in a key\n", key, flagLabel)
+			if strings.Contains(key, "=") {
+				say(p.stderr, "hawser: warning: that command changes the label %q, because --%s cannot pass = in a key\n", key, flagLabel)
 			}
 		}
 		if err := agent.DropMessage(ctx, number, client.Drop{Reason: c.String(flagReason), Force: c.Bool(flagForce)}); err != nil {
