@@ -144,6 +144,8 @@ def test_undeletes_and_purges(hawser: testing.Server, agent: Agent) -> None:
         return False
 
     until(is_back)
+    hawser.agent(agent.name).delete()  # by a handle that has loaded nothing
+    hawser.agent(agent.name).rollback(agent.undelete().number)
     assert agent.load() == {"step": 1}
     for was_deleted in (False, True):
         agent.save({"step": 2})

@@ -304,7 +304,7 @@ export class Agent {
 
   /** Makes a new version with the state of an older one. */
   async rollback(version: number): Promise<Version> {
-    if (this.#head === 0) this.#head = (await this.show()).head;
+    if (this.#head === 0) this.#head = await this.#newestNumber();
     return this.#made(
       await this.#change("POST", "rollback", JSON.stringify({ version }), { "Content-Type": json }, this.#condition()),
     );
@@ -337,11 +337,17 @@ export class Agent {
    * brings it back for 7 days, unless you set `purge`. That also works for a deleted agent.
    */
   async delete({ purge = false }: { purge?: boolean } = {}): Promise<void> {
-    if (this.#head === 0) this.#head = purge ? ((await this.newest())?.version ?? 0) : (await this.show()).head;
+    if (this.#head === 0) this.#head = purge ? ((await this.newest())?.version ?? 0) : await this.#newestNumber();
     const condition = this.#head === 0 && purge ? {} : { ...this.#condition(), "Idempotency-Key": random(16) };
     const headers = { ...condition, ...this.fence() };
     await this.db.call("DELETE", `state/${this.name}`, { query: { purge: purge ? "true" : undefined }, headers, write: true });
     this.stand(0);
+  }
+
+  /** Returns the number of the newest version. After an undelete, `head` is higher: it is the number of the delete. */
+  async #newestNumber(): Promise<number> {
+    const { head, version } = await this.show();
+    return version?.version ?? head;
   }
 
   /** Brings back an agent that was deleted within 7 days, and returns its newest version. Load it before you save. */

@@ -21,6 +21,9 @@ test("a deleted agent comes back, unless it was purged", async () => {
   await agent.save("mine");
   await agent.delete();
   assert.equal((await agent.undelete()).version, 1);
+  await hawser.agent("gone").delete(); // by a handle that has loaded nothing
+  await agent.undelete();
+  await hawser.agent("gone").rollback(1);
   assert.equal(await agent.load(), "mine");
   await hawser.agent("gone").save("theirs", { overwrite: true });
   await assert.rejects(agent.delete({ purge: true }), { code: "conflict" });

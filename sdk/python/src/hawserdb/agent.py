@@ -317,7 +317,7 @@ class Agent:
         if self.head == 0:
             with contextlib.suppress(*[NotFound] if purge else []):
                 found = self.show()
-                self.head = found.head if found.version or not purge else 0
+                self.head = found.version.number if found.version else 0 if purge else found.head
         if self.head:
             self._write("DELETE", None, {}, query={"purge": "true"} if purge else None)
         else:
@@ -343,7 +343,8 @@ class Agent:
         {'step': 1}
         """
         if self.head == 0:
-            self.head = self.show().head
+            found = self.show()
+            self.head = found.version.number if found.version else found.head
         body = json.dumps({"version": version}).encode()
         return self._made(self._write("POST", body, {"Hawser-Instance": self._db.instance}, path="rollback/"))
 

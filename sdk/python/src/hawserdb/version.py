@@ -109,7 +109,7 @@ class AgentInfo:
 
     name: str
     head: int
-    """The number of its newest version."""
+    """The last number that was used. A delete uses a number too, so ``version.number`` can be lower."""
     versions: int
     stored_size: int
     created_at: datetime.datetime
