@@ -39,7 +39,8 @@ export class Filter {
 
   constructor(wanted: Metadata | undefined) {
     this.#wanted = Object.entries(wanted ?? {});
-    this.#digests = this.#wanted.map(digestOf);
+    // The labels of a copied checkpoint contain the digest of the original's thread_id.
+    this.#digests = this.#wanted.map((entry) => (entry[0] === "thread_id" ? "" : digestOf(entry)));
   }
 
   /** Reports whether metadata matches. */

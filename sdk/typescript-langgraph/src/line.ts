@@ -8,8 +8,9 @@ import { checkOwner, patiently, Remembered } from "hawserdb/adapter";
 import { asksLabel, labelled } from "./asking.js";
 import { mostConflicts } from "./kept.js";
 import { idLabel, newestFirst, recordsOf } from "./list.js";
-import { Place } from "./place.js";
-import { contentType, pack, type Record, unpack } from "./record.js";
+import type { Place } from "./place.js";
+import { contentType, pack, type Record, type Unpacked, unpack } from "./record.js";
+import { withMark } from "./running.js";
 
 const kept = 4; // records that a line remembers
 const mostRemoved = 512; // versions in one call
@@ -38,7 +39,7 @@ interface Change {
  * newest checkpoint again.
  */
 export class Line extends Remembered {
-  place = new Place("");
+  place: Place;
   /** The line of the thread, if this is that of a subgraph. The owner of the thread owns its subgraphs. */
   root: Line | undefined;
   /** The greatest id of a checkpoint, empty for none. */
@@ -53,8 +54,9 @@ export class Line extends Remembered {
   readonly #records = new Map<string, Record>();
   readonly #changes: Change[] = [];
 
-  constructor(agent: Agent) {
+  constructor(agent: Agent, place: Place) {
     super();
+    this.place = place;
     this.#free = this.#agent = agent;
   }
 
@@ -89,7 +91,8 @@ export class Line extends Remembered {
   /** Makes changes of one record on top of what is there, until no other process was faster. */
   async #saveTogether(group: Change[]): Promise<void> {
     for (let attempt = 1; ; attempt++) {
-      if (!this.#isKnown) await this.#refresh();
+      const isDeleted = this.deleted !== "" && this.#agent.head === 0; // the thread may have been undeleted since
+      if (!this.#isKnown || isDeleted) await this.#refresh();
       const before = await this.find(group[0]?.id as string);
       let record = before;
       for (const change of group) {
@@ -144,13 +147,14 @@ export class Line extends Remembered {
         this.#isKnown ? agent.loadNewer<Uint8Array>() : agent.load<Uint8Array>(),
       );
       if (!state) return;
-      const found = unpack(state);
-      this.place = found.place;
+      const found = this.#unpack(state);
       this.newest = found.newest;
       this.#last = found.last;
       this.size = state.length;
       this.#records.clear();
       this.#remember(found.record);
+      this.#isKnown = false; // in case the next call fails
+      await this.#checkNewest();
     } catch (error) {
       if (!hasCode(error, "not_found")) throw error;
       this.deleted = greater(this.deleted, this.#last);
@@ -161,13 +165,34 @@ export class Line extends Remembered {
     this.#isCovered = false;
   }
 
+  /** Unpacks a state. The mark of a run is dropped if the state was copied from another thread, where that run works. */
+  #unpack(state: Uint8Array): Unpacked {
+    const found = unpack(state);
+    this.place = this.place.resolve(found.place);
+    return found.place.path("") === this.place.path("") ? found : { ...found, record: withMark(found.record, false) };
+  }
+
+  /** Falls back to the newest checkpoint that exists. A fork, or retention, can omit the one that the state names. */
+  async #checkNewest(): Promise<void> {
+    if (!this.newest || (await this.find(this.newest))) return;
+    let newest = "";
+    for await (const { id } of newestFirst(this.#agent)) {
+      if (!(await this.find(id))?.checkpoint) continue;
+      newest = id;
+      break;
+    }
+    this.newest = newest;
+  }
+
   /** Returns a record, as of the version that is known. It is for those whose turn it is. */
   async find(id: string): Promise<Record | undefined> {
     if (!id || id > this.#last) return undefined;
     const known = this.#records.get(id);
     if (known) return known;
     try {
-      const { record } = unpack(await patiently(this.#agent, (agent) => agent.load<Uint8Array>({ labels: { [idLabel]: id } })));
+      const { record } = this.#unpack(
+        await patiently(this.#agent, (agent) => agent.load<Uint8Array>({ labels: { [idLabel]: id } })),
+      );
       this.#remember(record);
       return record;
     } catch (error) {
@@ -181,13 +206,8 @@ export class Line extends Remembered {
     return this.inTurn(async () => {
       await this.#refresh();
       if (id !== this.newest) this.#records.delete(id); // it may have been removed, which makes no version
-      let record = await this.find(id || this.newest);
-      if (!record && !id && this.newest) {
-        // Retention has removed it.
-        const { value } = await newestFirst(this.#agent).next();
-        this.newest = value?.id ?? "";
-        record = await this.find(this.newest);
-      }
+      if (!id) await this.#checkNewest();
+      const record = await this.find(id || this.newest);
       return record?.checkpoint && record;
     });
   }

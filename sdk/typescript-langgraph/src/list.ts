@@ -67,12 +67,12 @@ export async function* merge(lists: AsyncGenerator<Found, undefined>[]): AsyncGe
   }
 }
 
-/** Returns what versions hold. Those that were removed meanwhile are left out. */
-export async function unpacked(hawser: Hawser, wanted: Found[]): Promise<Unpacked[]> {
+/** Returns the contents of versions, with the names of their agents. Those that were removed meanwhile are left out. */
+export async function unpacked(hawser: Hawser, wanted: Found[]): Promise<(Unpacked & { agent: string })[]> {
   const oldestFirst = wanted.toSorted((a, b) => a.version - b.version); // each is made from the one before
   const states = await hawser.loadAll(oldestFirst.map(({ agent, version }) => ({ agent: agent.name, version })));
   return wanted.flatMap((one) => {
     const state = states[oldestFirst.indexOf(one)] as Uint8Array | undefined;
-    return state ? [unpack(state)] : [];
+    return state ? [{ ...unpack(state), agent: one.agent.name }] : [];
   });
 }

@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import type { RunnableConfig } from "@langchain/core/runnables";
 import type { Hawser } from "hawserdb";
-import { savable, segmentOf, textOfId } from "hawserdb/adapter";
+import { isSavedAs, savable, segmentOf, textOfId, textOfSegment } from "hawserdb/adapter";
 
 const longest = 200; // bytes of one segment: an agent's name may have 512
 const hashed = "sha256-";
@@ -36,6 +36,37 @@ export class Place {
   path(prefix: string): string {
     return [prefix, ...[this.thread, this.ns].filter(Boolean).map(short)].join("/");
   }
+
+  /** Whether the id of the thread may be the hash of the real id. */
+  get isHashed(): boolean {
+    return this.thread.startsWith(hashed);
+  }
+
+  /**
+   * Replaces each hash in this place with the id from `hint`, if that id has the hash. A state may have
+   * been copied from another agent, so the ids in it are only a hint.
+   */
+  resolve(hint: Place): Place {
+    const resolve = (text: string, other: string) => (text.startsWith(hashed) && short(other) === text ? other : text);
+    return new Place(resolve(this.thread, hint.thread), resolve(this.ns, hint.ns));
+  }
+
+  /** Returns checkpoint metadata whose `thread_id`, if it has one, names this thread. */
+  ownMetadata<T>(metadata: T): T {
+    const stored = (metadata as { thread_id?: unknown } | undefined)?.thread_id;
+    return stored === undefined || String(stored) === this.thread ? metadata : { ...metadata, thread_id: this.thread };
+  }
+}
+
+/**
+ * Returns the place that an agent stores, or `undefined` if no thread id maps to the agent's name.
+ * A hashed id is returned as its hash, which maps to the same agent.
+ */
+export function placeAt(prefix: string, name: string): Place | undefined {
+  const segments = name.slice(prefix.length + 1).split("/");
+  const [thread = "", ns = ""] = segments.map(textOfSegment);
+  const place = new Place(thread, ns);
+  return thread && isSavedAs(place.path(prefix), name) ? place : undefined;
 }
 
 /** Returns the place that a config is about. */
@@ -57,11 +88,6 @@ export function many(ids: unknown[], what: string): string[] {
 export function idOf(id: unknown, what: string): string {
   if (id === undefined || id === null || id === "") throw new TypeError(`${what} is ${JSON.stringify(id)}: name one`);
   return textOfId(id);
-}
-
-/** Returns the id of the thread that a segment stands for, empty if the segment may be a hash. */
-export function threadIn(segment: string): string {
-  return segment.startsWith(hashed) ? "" : decodeURIComponent(segment);
 }
 
 /** Returns a text as a segment, or its hash if it cannot be one. */

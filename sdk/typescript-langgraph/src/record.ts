@@ -52,6 +52,7 @@ export interface Record {
 
 /** What a state holds. */
 export interface Unpacked {
+  /** Where the state was first saved. After a fork or a restore it is another place than that of the agent. */
   place: Place;
   record: Record;
   /** The greatest id of a checkpoint of the place. */

@@ -27,7 +27,7 @@ import { answeredLabel, asksLabel, labelled, withQuestion } from "./asking.js";
 import { Filter, labelOf, labelsOf, type Metadata } from "./labels.js";
 import { Line } from "./line.js";
 import { batch, type Found, merge, newestFirst, unpacked } from "./list.js";
-import { idOf, many, Place, placeOf, short, threadIn } from "./place.js";
+import { idOf, many, Place, placeAt, placeOf, short } from "./place.js";
 import { type History, type Record, unpack, type Value, type Write, withWrites } from "./record.js";
 import { goesOnAfter, hasWork, isUnderWay, runEnded, unmarkOnAbort, withMark } from "./running.js";
 import { load, readerOf, seal } from "./values.js";
@@ -102,7 +102,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     this.#prefix = prefix;
     this.#hasOneWriter = writers === "one";
     this.#cipher = cipher;
-    this.#lines = new Recent((name) => new Line(hawser.agent(name)));
+    this.#lines = new Recent((name) => new Line(hawser.agent(name), placeAt(prefix, name) ?? new Place("")));
   }
 
   /** Whether nodes must not see what a thread says. */
@@ -145,7 +145,7 @@ export class HawserSaver extends BaseCheckpointSaver {
     return {
       config: place.config(record.id),
       checkpoint,
-      metadata: (await this.#load(record.metadata)) as CheckpointMetadata,
+      metadata: (await this.#metadata(place, record)) as CheckpointMetadata,
       pendingWrites: await this.#pending(record.writes),
       ...(record.parent && { parentConfig: place.config(record.parent) }),
     };
@@ -158,6 +158,10 @@ export class HawserSaver extends BaseCheckpointSaver {
     const versions = Object.values(checkpoint.channel_versions);
     checkpoint.channel_values[TASKS] = await Promise.all(writes.map(({ value }) => this.#load(value)));
     checkpoint.channel_versions[TASKS] = versions.length > 0 ? maxChannelVersion(...versions) : this.getNextVersion(undefined);
+  }
+
+  async #metadata(place: Place, record: Record): Promise<Metadata> {
+    return place.ownMetadata((await this.#load(record.metadata)) as Metadata);
   }
 
   #pending(writes: Write[]): Promise<CheckpointPendingWrite[]> {
@@ -286,7 +290,9 @@ export class HawserSaver extends BaseCheckpointSaver {
     const end = options.before && getCheckpointId(options.before);
     let rest = options.limit ?? Number.POSITIVE_INFINITY;
     const lists: AsyncGenerator<Found, undefined>[] = [];
-    for await (const name of this.#names(config)) lists.push(newestFirst(this.hawser.agent(name), getCheckpointId(config)));
+    const given = new Place(String(config.configurable?.thread_id ?? ""), config.configurable?.checkpoint_ns ?? "");
+    const places = await this.#places(this.#names(config));
+    for (const name of places.keys()) lists.push(newestFirst(this.hawser.agent(name), getCheckpointId(config)));
     const found = merge(lists);
     for (let isOver = false; !isOver && rest > 0; ) {
       const some: Found[] = [];
@@ -298,8 +304,9 @@ export class HawserSaver extends BaseCheckpointSaver {
       }
       for (const stored of await unpacked(this.hawser, some)) {
         if (!stored.record.checkpoint) continue;
-        if (!wanted.matches((await this.#load(stored.record.metadata)) as Metadata)) continue;
-        yield await this.#tuple(stored.place, stored.record, true);
+        const place = (places.get(stored.agent) as Place).resolve(given).resolve(stored.place);
+        if (!wanted.matches(await this.#metadata(place, stored.record))) continue;
+        yield await this.#tuple(place, stored.record, true);
         rest--;
         if (rest === 0) return;
       }
@@ -318,14 +325,14 @@ export class HawserSaver extends BaseCheckpointSaver {
   async *threads({ filter }: { filter?: { [key: string]: unknown } } = {}): AsyncGenerator<string> {
     const wanted = new Filter(filter);
     for await (const { agent, version } of this.hawser.agents({ prefix: this.#prefix })) {
-      const segment = agent.slice(this.#prefix.length + 1);
-      if (!version || !segment || segment.includes("/")) continue;
+      const place = placeAt(this.#prefix, agent);
+      if (!version || !place || place.ns) continue;
       const verdict = filter ? wanted.judge(version.labels) : true;
-      if (verdict && threadIn(segment)) yield threadIn(segment);
+      if (verdict && !place.isHashed) yield place.thread;
       else if (verdict !== false) {
-        const line = new Line(this.hawser.agent(agent));
+        const line = new Line(this.hawser.agent(agent), place);
         const record = await line.read("");
-        if (record && (verdict || wanted.matches((await this.#load(record.metadata)) as Metadata))) yield line.place.thread;
+        if (record && (verdict || wanted.matches(await this.#metadata(line.place, record)))) yield line.place.thread;
       }
     }
   }
@@ -346,6 +353,16 @@ export class HawserSaver extends BaseCheckpointSaver {
         if (version && (ns === undefined || found.replace(/%20$/, " ") === wanted)) yield agent;
       }
     }
+  }
+
+  /** Returns the places of agents by name, without the agents that no thread id maps to. */
+  async #places(names: AsyncIterable<string>): Promise<Map<string, Place>> {
+    const places = new Map<string, Place>();
+    for await (const name of names) {
+      const place = placeAt(this.#prefix, name);
+      if (place) places.set(name, place);
+    }
+    return places;
   }
 
   /** Yields the agents of a thread and of its subgraphs. */
@@ -374,8 +391,9 @@ export class HawserSaver extends BaseCheckpointSaver {
     try {
       const agent = this.hawser.agent(name);
       const { version } = await agent.show();
-      if (!version?.labels[answeredLabel]) return;
-      yield { configurable: { thread_id: unpack(await agent.load<Uint8Array>()).place.thread } };
+      const place = placeAt(this.#prefix, name);
+      if (!version?.labels[answeredLabel] || !place || place.ns) return;
+      yield { configurable: { thread_id: place.resolve(unpack(await agent.load<Uint8Array>()).place).thread } };
     } catch (error) {
       if (!hasCode(error, "not_found")) throw error; // it was deleted
     }
@@ -393,7 +411,7 @@ export class HawserSaver extends BaseCheckpointSaver {
   async deleteForRuns(runIds: string[]): Promise<void> {
     const runs = many(runIds, "runIds").map(labelOf);
     if (runs.length === 0) return;
-    for await (const name of this.#names({})) {
+    for (const [name] of await this.#places(this.#names({}))) {
       await this.#lines.get(name).remove(({ labels }) => labels.run !== undefined && runs.includes(labels.run));
     }
   }
@@ -405,19 +423,19 @@ export class HawserSaver extends BaseCheckpointSaver {
     }
     for (const threadId of many(threadIds, "threadIds")) {
       if (strategy === "delete") await this.deleteThread(threadId);
-      else for await (const name of this.#agentsOf(threadId)) await this.#lines.get(name).keepNewest();
+      else for (const [name] of await this.#places(this.#agentsOf(threadId))) await this.#lines.get(name).keepNewest();
     }
   }
 
   /** Copies all checkpoints of a thread, with those of its subgraphs, to another one. */
   async copyThread(sourceThreadId: string, targetThreadId: string): Promise<void> {
     const target = idOf(targetThreadId, "the id of the target");
-    for await (const name of this.#agentsOf(sourceThreadId)) {
+    for (const [name, source] of await this.#places(this.#agentsOf(sourceThreadId))) {
       const all: Found[] = [];
       for await (const found of newestFirst(this.hawser.agent(name))) all.unshift(found);
       for (let i = 0; i < all.length; i += batch) {
         for (const { place, record } of await unpacked(this.hawser, all.slice(i, i + batch))) {
-          const line = await this.#line(new Place(target, place.ns));
+          const line = await this.#line(new Place(target, source.resolve(place).ns));
           // A checkpoint that the target has already only gets the writes that it lacks.
           await line.change(record.id, async (there) =>
             withWrites(there?.checkpoint ? there : withMark(record, false), [...record.writes, ...(there?.writes ?? [])]),

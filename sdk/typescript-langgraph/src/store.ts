@@ -18,7 +18,7 @@ import {
   type SearchOperation,
 } from "@langchain/langgraph-checkpoint";
 import { type Agent, Hawser, hasCode } from "hawserdb";
-import { optionsOf, Recent, Remembered, savable, segmentOf } from "hawserdb/adapter";
+import { optionsOf, Recent, Remembered, savable, segmentOf, textOfSegment } from "hawserdb/adapter";
 import { mostConflicts } from "./kept.js";
 
 const batch = 100; // namespaces that are read together
@@ -173,10 +173,12 @@ export class HawserStore extends BaseStore {
     const stem = this.#stem(pathOf(prefix).endsWith(" ") ? prefix.slice(0, -1) : prefix);
     for await (const { agent, version } of this.hawser.agents({ prefix: stem })) {
       if (!version) continue;
-      const namespace = namespaceOf(
-        pathLabels.map((key) => version.labels[key]).join("") || agent.slice(this.#prefix.length + 1),
-      );
-      if (prefix.every((part, i) => part === namespace[i])) found.push({ agent, namespace });
+      const isHashed = agent.includes(`/${hashed}`, this.#prefix.length);
+      const path = isHashed ? pathLabels.map((key) => version.labels[key]).join("") : agent.slice(this.#prefix.length + 1);
+      const namespace = namespaceOf(path);
+      if (!prefix.every((part, i) => part === namespace[i])) continue;
+      // The labels of a copied agent name the namespace of the original.
+      if ((await this.#name(namespace)) === agent) found.push({ agent, namespace });
     }
     return found;
   }
@@ -232,7 +234,7 @@ function pathOf(namespace: string[]): string {
 }
 
 function namespaceOf(path: string): string[] {
-  return path ? path.split("/").map(decodeURIComponent) : [];
+  return path ? path.split("/").map(textOfSegment) : [];
 }
 
 let last = 0; // microseconds

@@ -5,7 +5,8 @@
 // that one agent keeps. A change loads a document, has such a store work on it, and saves it if no other process was first.
 
 import { InMemoryDB } from "@mastra/core/storage";
-import { Rows } from "hawserdb/records";
+import { Rows, type RowsOf } from "hawserdb/records";
+import { adopt, documentOf, storedId } from "./copies.js";
 
 const tables = ["threads", "messages", "resources", "workflows", "observationalMemory"] as const;
 
@@ -22,13 +23,27 @@ export function fill(rows: Row[], db = new InMemoryDB()): InMemoryDB {
 export class Documents extends Rows<Row> {
   /** Returns the newest document. */
   async load(id: string): Promise<InMemoryDB> {
-    return fill(await this.read(id));
+    return fill((await this.read(id)).map((row) => adopt(row, id)));
   }
 
-  /** Returns one database with the rows that `keep` accepts, of the agents with these names. */
-  async loadAll(names: string[], keep: (row: Row) => boolean = () => true): Promise<InMemoryDB> {
+  /** Returns one database with the rows that `keep` accepts, of the documents with these ids. */
+  loadAll(ids: string[], keep: (row: Row) => boolean = () => true): Promise<InMemoryDB> {
+    return this.#loadAgents(new Map(ids.map((id) => [this.nameOf(id), id])), keep);
+  }
+
+  /** Does what `loadAll` does for agents from `list`. It skips the agents to which no known id maps. */
+  loadListed(agents: RowsOf[], keep: (row: Row) => boolean): Promise<InMemoryDB> {
+    return this.#loadAgents(new Map(agents.map(({ name }) => [name, undefined])), keep);
+  }
+
+  async #loadAgents(ids: Map<string, string | undefined>, keep: (row: Row) => boolean): Promise<InMemoryDB> {
     const db = new InMemoryDB();
-    for await (const rows of this.readAll([...new Set(names)])) fill(rows.filter(keep), db);
+    for await (const [name, rows] of this.readNamed([...ids.keys()])) {
+      const id = ids.get(name) ?? this.idOf(name, rows[0] && storedId(rows[0]));
+      if (!id) continue;
+      const own = rows.filter(keep).map((row) => adopt(row, id));
+      fill(own, db);
+    }
     return db;
   }
 
@@ -36,7 +51,7 @@ export class Documents extends Rows<Row> {
   async update<T>(id: string, work: (db: InMemoryDB) => Promise<T>): Promise<T> {
     let result: T | undefined;
     await this.change(id, async (rows) => {
-      const db = fill(rows);
+      const db = fill(rows.map((row) => adopt(row, id)));
       result = await work(db);
       return tables.flatMap((table) => Array.from<[string, unknown], Row>(db[table], (entry) => [table, ...entry]));
     });
@@ -49,9 +64,15 @@ export class Documents extends Rows<Row> {
  * So a crash can leave an entry too many, which readers ignore.
  */
 export class Index extends Rows<string> {
-  /** Notes that a document has these keys. */
-  async add(keys: Iterable<string>, document: string): Promise<void> {
-    await inGroups(keys, (key) => this.change(key, (found) => [...new Set([...found, document])]));
+  /** Notes that a document has these keys. `beforeAdd` is called for each key that the index lacks for the document. */
+  async add(keys: Iterable<string>, document: string, beforeAdd?: (key: string) => Promise<void>): Promise<void> {
+    await inGroups(keys, (key) =>
+      this.change(key, async (found) => {
+        if (found.includes(document)) return found;
+        await beforeAdd?.(key);
+        return [...found, document];
+      }),
+    );
   }
 
   /** Notes that a document has lost these keys. */
@@ -61,8 +82,9 @@ export class Index extends Rows<string> {
 
   /** Returns the documents that have one of these keys. */
   async find(keys: Iterable<string>): Promise<string[]> {
-    const found: string[][] = [];
-    for await (const documents of this.readAll([...keys].filter(Boolean).map((key) => this.nameOf(key)))) found.push(documents);
+    const wanted = [...keys].filter(Boolean);
+    const found = [wanted.flatMap((key) => documentOf(key) ?? [])];
+    for await (const documents of this.readAll(wanted.map((key) => this.nameOf(key)))) found.push(documents);
     return [...new Set(found.flat())];
   }
 }

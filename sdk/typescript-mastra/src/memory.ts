@@ -3,7 +3,7 @@
 
 import { InMemoryDB, InMemoryMemory, type MemoryStorage, type StorageMessageType } from "@mastra/core/storage";
 import type { Hawser } from "hawserdb";
-import { Documents, Index } from "./documents.js";
+import { Documents, Index, type Row } from "./documents.js";
 import { Observations } from "./observations.js";
 
 type Args<Method extends keyof MemoryStorage> = MemoryStorage[Method] extends (args: infer A) => unknown ? A : never;
@@ -42,9 +42,13 @@ export class HawserMemory extends Observations {
       const before = keysOf(db);
       const result = await work(over(db), db);
       const after = keysOf(db);
+      // A copied or undeleted thread is missing from the indexes until its first change.
+      const reindex = async (resource: string) => {
+        if (before.resources.has(resource)) await this.#byMessage.add(after.messages, id);
+      };
       await Promise.all([
         this.#byMessage.add(without(after.messages, before.messages), id),
-        this.#byResource.add(after.resources, id),
+        this.#byResource.add(after.resources, id, reindex),
       ]);
       return { result, before, after };
     });
@@ -57,7 +61,7 @@ export class HawserMemory extends Observations {
   async #load(threads: string[], messages: string[] = []): Promise<InMemoryDB> {
     const ids = [...new Set([...threads, ...(await this.#byMessage.find(messages))])].filter(Boolean);
     if (ids.length === 1) return this.#threads.load(ids[0] as string); // which asks only whether the thread has changed
-    return this.#threads.loadAll(ids.map((id) => this.#threads.nameOf(id)));
+    return this.#threads.loadAll(ids);
   }
 
   override async getThreadById(args: Args<"getThreadById">) {
@@ -85,10 +89,11 @@ export class HawserMemory extends Observations {
   }
 
   override async listThreads(args: Args<"listThreads">) {
-    const names = args.filter?.resourceId
-      ? (await this.#byResource.read(args.filter.resourceId)).map((id) => this.#threads.nameOf(id))
-      : (await this.#threads.list()).map(({ name }) => name);
-    return over(await this.#threads.loadAll(names, ([table]) => table === "threads")).listThreads(args);
+    const isThread = ([table]: Row) => table === "threads";
+    const db = args.filter?.resourceId
+      ? await this.#threads.loadAll(await this.#byResource.read(args.filter.resourceId), isThread)
+      : await this.#threads.loadListed(await this.#threads.list(), isThread);
+    return over(db).listThreads(args);
   }
 
   override async copyThread(args: Args<"copyThread">) {

@@ -3,6 +3,7 @@
 
 import { InMemoryDB, InMemoryMemory, MemoryStorage } from "@mastra/core/storage";
 import type { Hawser } from "hawserdb";
+import { documentOf } from "./copies.js";
 import { Documents, Index } from "./documents.js";
 
 type Owner = { threadId: string | null; resourceId: string };
@@ -60,7 +61,7 @@ export abstract class Observations extends MemoryStorage {
       methods[method] = async (...args) => {
         const first = args[0] as string | { id?: string; currentRecord?: { id: string } };
         const id = typeof first === "string" ? first : (first.currentRecord?.id ?? first.id);
-        return this.#call((await this.#byId.read(id ?? "")).at(-1), method, args);
+        return this.#call((await this.#byId.read(id ?? "")).at(-1) ?? documentOf(id ?? ""), method, args);
       };
     }
   }

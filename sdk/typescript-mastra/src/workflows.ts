@@ -67,10 +67,7 @@ export class HawserWorkflows extends WorkflowsStorage {
   override async listWorkflowRuns(args: Args<"listWorkflowRuns"> = {}) {
     const found = (await this.#runs.list()).filter(({ labels }) => !args.status || `status.${args.status}` in labels);
     const isWanted = ([, , run]: Row) => !args.workflowName || (run as StorageWorkflowRun).workflow_name === args.workflowName;
-    const db = await this.#runs.loadAll(
-      found.map(({ name }) => name),
-      isWanted,
-    );
+    const db = await this.#runs.loadListed(found, isWanted);
     return new WorkflowsInMemory({ db }).listWorkflowRuns(args);
   }
 

@@ -15,7 +15,7 @@ import {
   type SessionSummaryEntry,
 } from "@anthropic-ai/claude-agent-sdk";
 import { Hawser, type Version } from "hawserdb";
-import { optionsOf, Recent } from "hawserdb/adapter";
+import { optionsOf, Recent, textOfSegment } from "hawserdb/adapter";
 import { Lines, nameOf } from "hawserdb/records";
 
 const summaryLabel = "claude.summary-"; // with a number: the labels with the summary of a session, in JSON
@@ -71,7 +71,7 @@ export class HawserSessionStore implements SessionStore {
   async *#below(name: string): AsyncGenerator<{ rest: string[]; version: Version }> {
     for await (const { agent, version } of this.#hawser.agents({ prefix: name })) {
       const rest = agent.slice(name.length + 1);
-      if (version) yield { rest: rest ? rest.split("/").map(textOf) : [], version };
+      if (version) yield { rest: rest ? rest.split("/").map(textOfSegment) : [], version };
     }
   }
 
@@ -87,7 +87,7 @@ export class HawserSessionStore implements SessionStore {
       const hint = "if it began in another folder, give HawserSessionStore the project key of that folder as project";
       process.emitWarning(`project ${key.projectKey} has no session ${key.sessionId}; ${hint}`);
     }
-    return lines ? lines.map((line) => JSON.parse(line)) : null;
+    return lines ? lines.map((line) => entryOf(line, key.sessionId)) : null;
   }
 
   /** Returns the sessions of a project, without those of its subagents. */
@@ -130,8 +130,11 @@ export class HawserSessionStore implements SessionStore {
   }
 }
 
-/** Returns the id that a segment stands for. A hash stays as it is. */
-const textOf = (segment: string): string => (/^%(-|$)/.test(segment) ? segment : decodeURIComponent(segment));
+/** Parses an entry of a session. In a copied transcript the stored `sessionId` names the original, so it is replaced. */
+function entryOf(line: string, sessionId: string): SessionStoreEntry {
+  const entry = JSON.parse(line);
+  return "sessionId" in entry ? { ...entry, sessionId } : entry;
+}
 
 /** The transcript of a session or a subagent, and what follows from it. */
 class Transcript extends Lines {

@@ -34,17 +34,17 @@ class Run extends Lines {
   #added: readonly string[] = [];
 
   /** Returns what lines add up to, until the next call. It decodes only the lines that the last call did not have. */
-  logOf(lines: readonly string[]): Log {
+  logOf(runId: string, lines: readonly string[]): Log {
     if (this.#added.at(-1) !== lines[this.#added.length - 1]) [this.#log, this.#added] = [new Log(), []];
-    for (const line of lines.slice(this.#added.length)) this.#log.add(decodeRow(line));
+    for (const line of lines.slice(this.#added.length)) this.#log.add(decodeEvent(runId, line));
     this.#added = lines;
     return this.#log;
   }
 
   /** Returns a copy of what `pick` finds in the newest log. */
-  async look<T>(pick: (log: Log) => T): Promise<T> {
+  async look<T>(runId: string, pick: (log: Log) => T): Promise<T> {
     const lines = await this.read();
-    return structuredClone(pick(this.logOf(lines ?? [])));
+    return structuredClone(pick(this.logOf(runId, lines ?? [])));
   }
 
   /** Appends the events of a request. With `rival`, that run holds the token of the hook to create. */
@@ -53,7 +53,7 @@ class Run extends Lines {
     let freed: Hook[] = [];
     let labels = {};
     const edit = (before: readonly string[]) => {
-      const log = this.logOf(before);
+      const log = this.logOf(runId, before);
       const resumeId = request.eventType === "hook_received" ? params.resumeId : undefined;
       const repeated = log.resumes.get(resumeId ?? "");
       const accepted: object[] = repeated ? [] : log.accept(runId, request);
@@ -67,7 +67,7 @@ class Run extends Lines {
       const stamp = { runId, resumeId, createdAt: new Date(), specVersion: request.specVersion ?? SPEC_VERSION_CURRENT };
       const added = accepted.map((event, i) => encodeRow({ ...event, ...stamp, eventId: slotToEventId(before.length + i + 1) }));
       const [open, lines, id] = [[...log.hooks.values()], [...before, ...added], request.correlationId ?? ""];
-      const { run, steps, hooks } = this.logOf(lines);
+      const { run, steps, hooks } = this.logOf(runId, lines);
       freed = open.filter(({ hookId }) => !hooks.has(hookId));
       labels = { status: run?.status, workflow: labelOf(run?.workflowName) };
       const line = repeated ? lines[requireEventSlot(repeated) - 1] : added.at(-1);
@@ -75,9 +75,9 @@ class Run extends Lines {
       result = {
         ...structuredClone(entities),
         ...(entities.run && { maxEvents: getMaxEventsPerRun() }),
-        ...(line && { event: eventOf(line, params) }),
+        ...(line && { event: eventOf(runId, line, params) }),
         ...(request.eventType === "step_started" && added.length > 1 && { stepCreated: true }),
-        ...(added.length > 0 && unseen(lines, params)),
+        ...(added.length > 0 && unseen(runId, lines, params)),
       } as EventResult;
       return added.length > 0 ? lines : undefined;
     };
@@ -92,7 +92,8 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
   const recent = new Recent((name) => new Run(hawser, name));
   const runOf = (id: string) => recent.get(all.nameOf(id));
   const tokens = new Rows<Holder>(hawser, `${prefix}/hooks`);
-  const hookOf = (holder?: Holder) => holder && runOf(holder.runId).look((log) => log.hooks.get(holder.hookId));
+  const look = <T>(id: string, pick: (log: Log) => T) => runOf(id).look(id, pick);
+  const hookOf = (holder?: Holder) => holder && look(holder.runId, (log) => log.hooks.get(holder.hookId));
 
   /**
    * Reserves a token before its hook is created, or returns the run that holds it. A holder loses the token when
@@ -100,10 +101,11 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
    */
   async function reserve(wanted: Holder): Promise<string | undefined> {
     let rival: string | undefined;
-    await tokens.change(wanted.token, async ([holder]) => {
+    await tokens.change(wanted.token, async (holders) => {
+      const holder = holderOf(wanted.token, holders);
       const holds = ({ isOver, hooks, created }: Log, id: string) => !isOver && (hooks.has(id) || !created.has(id));
       const isOther = holder && (holder.runId !== wanted.runId || holder.hookId !== wanted.hookId);
-      rival = isOther && (await runOf(holder.runId).look((log) => holds(log, holder.hookId))) ? holder.runId : undefined;
+      rival = isOther && (await look(holder.runId, (log) => holds(log, holder.hookId))) ? holder.runId : undefined;
       return [rival ? (holder as Holder) : wanted];
     });
     return rival;
@@ -113,7 +115,7 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
     const runId = id || newRunId();
     let rival: string | undefined;
     if (request.eventType === "hook_created") {
-      await runOf(runId).look((log) => log.accept(runId, request)); // a hook that is refused reserves nothing
+      await look(runId, (log) => log.accept(runId, request)); // a hook that is refused reserves nothing
       rival = await reserve({ runId, hookId: request.correlationId, token: request.eventData.token });
     }
     const { result, freed } = await runOf(runId).append(runId, request, params, rival);
@@ -129,13 +131,15 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
     let slots = lines.map((line, i) => [slotToEventId(i + 1), line] as const);
     if (id !== undefined) slots = slots.filter(([, line]) => decodeRow<Event>(line).correlationId === id);
     const found = page(slots, ([eventId]) => eventId, { ...pagination, sortOrder: pagination?.sortOrder ?? "asc" }, slots.length);
-    return { ...found, data: found.data.map(([, line]) => eventOf(line, params)) };
+    return { ...found, data: found.data.map(([, line]) => eventOf(params.runId, line, params)) };
   }
 
   async function listHooks(runId?: string): Promise<Hook[]> {
-    if (runId) return runOf(runId).look((log) => [...log.hooks.values()]);
+    if (runId) return look(runId, (log) => [...log.hooks.values()]);
     const hooks: (Hook | undefined)[] = [];
-    for await (const [holder] of tokens.readAll((await tokens.list()).map(({ name }) => name))) hooks.push(await hookOf(holder));
+    for await (const [name, [holder]] of tokens.readNamed((await tokens.list()).map(({ name }) => name))) {
+      if (holder && tokens.nameOf(holder.token) === name) hooks.push(await hookOf(holder));
+    }
     return hooks.filter((hook) => hook !== undefined);
   }
 
@@ -143,7 +147,7 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
   return {
     runs: {
       get: async (id: string, params?: Params) =>
-        shown((await runOf(id).look((log) => log.run)) ?? fail(new WorkflowRunNotFoundError(id)), params),
+        shown((await look(id, (log) => log.run)) ?? fail(new WorkflowRunNotFoundError(id)), params),
       async list(params: Params & { workflowName?: string; status?: string | string[] } = {}) {
         const { workflowName, status } = params;
         const matches = ({ labels }: { labels: Record<string, string> }) =>
@@ -151,9 +155,11 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
           (!status || [status].flat().includes(labels.status ?? ""));
         const found = page((await all.list()).filter(matches), ({ name }) => name, params.pagination);
         const data = [];
-        for await (const events of all.readAll(found.data.map(({ name }) => name))) {
+        for await (const [name, events] of all.readNamed(found.data.map(({ name }) => name))) {
+          const runId = all.idOf(name, events[0]?.runId);
+          if (!runId) continue;
           const log = new Log();
-          for (const event of events) log.add(event);
+          for (const event of events) log.add({ ...event, runId });
           if (log.run) data.push(shown(log.run, params));
         }
         return { ...found, data };
@@ -161,18 +167,20 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
     },
     steps: {
       get: async (runId: string, id: string, params?: Params) =>
-        shown((await runOf(runId).look((log) => log.steps.get(id))) ?? missing(`step "${id}" of run "${runId}"`), params),
+        shown((await look(runId, (log) => log.steps.get(id))) ?? missing(`step "${id}" of run "${runId}"`), params),
       async list(params: Params & { runId: string }) {
-        const found = await runOf(params.runId).look((log) =>
-          page([...log.steps.values()], (step) => step.stepId, params.pagination),
-        );
+        const found = await look(params.runId, (log) => page([...log.steps.values()], (step) => step.stepId, params.pagination));
         return { ...found, data: found.data.map((step) => shown(step, params)) };
       },
     },
     events: {
       create,
       get: async (runId, id, params = {}) =>
-        eventOf((await runOf(runId).read())?.[requireEventSlot(id) - 1] ?? missing(`event "${id}" of run "${runId}"`), params),
+        eventOf(
+          runId,
+          (await runOf(runId).read())?.[requireEventSlot(id) - 1] ?? missing(`event "${id}" of run "${runId}"`),
+          params,
+        ),
       list: listEvents,
       listByCorrelationId: listEvents,
     },
@@ -180,7 +188,7 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
       get: async (id, params) =>
         shown((await listHooks()).find((hook) => hook.hookId === id) ?? fail(new HookNotFoundError(id)), params),
       getByToken: async (token, params) =>
-        shown((await hookOf((await tokens.read(token))[0])) ?? fail(new HookNotFoundError(token)), params),
+        shown((await hookOf(holderOf(token, await tokens.read(token)))) ?? fail(new HookNotFoundError(token)), params),
       async list(params) {
         const found = page(await listHooks(params.runId), (hook) => `${hook.hookId} ${hook.runId}`, params.pagination);
         return { ...found, data: found.data.map((hook) => shown(hook, params)) };
@@ -190,11 +198,11 @@ export function createStorage(hawser: Hawser, prefix: string): Storage {
 }
 
 /** Returns the events that a writer has not seen: all after its cursor, or those between its count and its new event. */
-function unseen(lines: readonly string[], params: CreateEventParams) {
+function unseen(runId: string, lines: readonly string[], params: CreateEventParams) {
   const { sinceCursor, eventCount = lines.length } = params;
   const events = sinceCursor ? lines.slice(requireEventSlot(sinceCursor)) : lines.slice(eventCount, -1);
   const cursor = sinceCursor ? slotToEventId(lines.length) : null;
-  return events.length > 0 && { events: events.map((line) => eventOf(line, params)), cursor, hasMore: false };
+  return events.length > 0 && { events: events.map((line) => eventOf(runId, line, params)), cursor, hasMore: false };
 }
 
 /** Returns a page of items in the order of their keys, by default descending. A cursor is the last key of a page. */
@@ -206,7 +214,14 @@ function page<T>(items: T[], key: (item: T) => string, options: PaginationOption
   return { data, cursor: data.length > 0 ? key(data.at(-1) as T) : null, hasMore: rest.length > limit };
 }
 
-const eventOf = (line: string, params: Params) => stripEventDataRefs(decodeRow(line), params.resolveData ?? "all");
+/** Returns the holder of a token. A copied agent stores the holder of the original token, which is ignored. */
+const holderOf = (token: string, holders: Holder[]) => holders.find((holder) => holder.token === token);
+
+/** Parses an event of a run. In a copied run the stored `runId` names the original, so it is replaced. */
+const decodeEvent = (runId: string, line: string): Event => ({ ...decodeRow<Event>(line), runId });
+
+const eventOf = (runId: string, line: string, params: Params) =>
+  stripEventDataRefs(decodeEvent(runId, line), params.resolveData ?? "all");
 const labelOf = (workflowName = "") => workflowName.slice(-128).toWellFormed(); // a label has up to 512 bytes
 
 /** Returns a run, step or hook with or without its payloads. */

@@ -51,6 +51,20 @@ export async function savable(hawser: Hawser, name: string): Promise<string> {
   return `${name.slice(0, -1)}%20`;
 }
 
+/** Reports whether `savable` can map a name to the name of this agent. */
+export function isSavedAs(name: string, agent: string): boolean {
+  return agent === name || agent === name.replace(/ $/, "%20");
+}
+
+/** Reverses `segmentOf`. A segment that is not valid percent-encoding is returned unchanged. */
+export function textOfSegment(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment;
+  }
+}
+
 /** Throws the error that a write by a handle would get because the agent is claimed. It writes nothing. */
 export async function checkOwner(agent: Agent): Promise<void> {
   const mine = agent.fence()["Hawser-Fence"];

@@ -4,7 +4,7 @@
 // Lists of values by id: one agent for each id, one line of JSON for each value.
 
 import { isDate, isUint8Array } from "node:util/types";
-import { Recent } from "./adapter.js";
+import { Recent, textOfSegment } from "./adapter.js";
 import type { Hawser } from "./client.js";
 import { Lines, nameOf } from "./lines.js";
 
@@ -63,6 +63,14 @@ export class Rows<T> {
     return nameOf(this.#prefix, id).replace(/ $/, "%20");
   }
 
+  /**
+   * Returns the id whose agent has this name, or `undefined` if no such id is known. A hash cannot be reversed, so `hint`
+   * is tried too. A stored id is only a hint, because the rows may have been copied from another agent.
+   */
+  idOf(name: string, hint?: string): string | undefined {
+    return [textOfSegment(name.slice(this.#prefix.length + 1)), hint].find((id) => id && this.nameOf(id) === name);
+  }
+
   /** Returns the newest rows of an id. The caller may change them. */
   async read(id: string): Promise<T[]> {
     const lines = id ? await this.#lines.get(this.nameOf(id)).read() : undefined;
@@ -93,14 +101,17 @@ export class Rows<T> {
 
   /** Yields the rows of agents, by their names and in that order. It skips agents that do not exist. */
   async *readAll(names: string[]): AsyncGenerator<T[]> {
+    for await (const [, rows] of this.readNamed(names)) yield rows;
+  }
+
+  /** Yields what `readAll` yields, each with the name of its agent. */
+  async *readNamed(names: string[]): AsyncGenerator<[name: string, rows: T[]]> {
     for (let at = 0; at < names.length; at += together) {
-      for (const state of await this.#hawser.loadAll(names.slice(at, at + together).map((agent) => ({ agent, version: 0 })))) {
-        if (state instanceof Uint8Array)
-          yield new TextDecoder()
-            .decode(state)
-            .split("\n")
-            .slice(0, -1)
-            .map(decodeRow<T>);
+      const states = await this.#hawser.loadAll(names.slice(at, at + together).map((agent) => ({ agent, version: 0 })));
+      for (const [i, state] of states.entries()) {
+        if (!(state instanceof Uint8Array)) continue;
+        const lines = new TextDecoder().decode(state).split("\n").slice(0, -1);
+        yield [names[at + i] as string, lines.map(decodeRow<T>)];
       }
     }
   }

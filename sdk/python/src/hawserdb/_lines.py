@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from . import _state
-from ._segment import savable, segment_of
+from ._segment import is_saved_as, savable, segment_of, text_of
 from .agent import Agent, Unchanged
 from .errors import Conflict, Invalid, NotFound
 from .several import Saving, save_all
@@ -34,6 +34,17 @@ def name_of(prefix: str, *ids: str) -> str:
             segment = HASHED + hashlib.sha256(data).hexdigest()[:32]
         name += "/" + segment
     return name
+
+
+def id_in(parent: str, name: str, *hints: str | None) -> str | None:
+    """Return the id for which ``name_of(parent, id)`` is the agent ``name``, or None if no such id is known.
+
+    A hash cannot be reversed, so ``hints`` are tried too. A stored id is only a hint, because
+    the state may have been copied from another agent.
+    """
+    segment = name[len(parent) + 1 :]
+    ids = ("" if segment == EMPTY else text_of(segment), *hints)
+    return next((text for text in ids if text is not None and is_saved_as(name_of(parent, text), name)), None)
 
 
 def line_of(value: Any) -> bytes:

@@ -36,3 +36,8 @@ def savable(hawser: Hawser, name: str) -> str:
         if hawser.agent(name).show().version:
             return name
     return name[:-1] + "%20"
+
+
+def is_saved_as(name: str, agent: str) -> bool:
+    """Report whether ``savable`` can map a name to the name of this agent."""
+    return agent == name or (name.endswith(" ") and agent == name[:-1] + "%20")

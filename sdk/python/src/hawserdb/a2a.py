@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from . import _state
 from ._extra import extra
-from ._lines import Lines, line_of, name_of
+from ._lines import Lines, id_in, line_of, name_of
 from ._recent import Recent
 from ._segment import text_of
 from .agent import Agent
@@ -46,11 +46,11 @@ class _Task(Lines):
         super().__init__(agent, content_type=_state.JSON)
         self.seen = self.saved = 0  # the last versions that this store has returned or saved, and that it has saved
 
-    def get(self) -> StoredTask | None:
+    def get(self, task_id: str) -> StoredTask | None:
         """Return the task with its version, None if there is none."""
         with self.turn:
             lines, self.seen = self.read_version()
-            return StoredTask(Parse(b"".join(lines), Task()), TaskVersion(self.seen)) if self.seen else None
+            return StoredTask(_with_id(Parse(b"".join(lines), Task()), task_id), TaskVersion(self.seen)) if self.seen else None
 
     def save(self, task: Task, may_replace: Callable[[Task | None], bool]) -> TaskVersion:
         """Save a task if ``may_replace`` accepts the stored task, whose number is ``version`` during that call."""
@@ -96,17 +96,18 @@ class _Tasks:
         since = params.status_timestamp_after.ToNanoseconds() if params.HasField("status_timestamp_after") else -1
         found: list[tuple[Place, str, int]] = []
         for agent in self._db.agents(folder):
-            if agent.version and wanted.items() <= agent.version.labels.items():
+            if agent.version and agent.name.rpartition("/")[0] == folder and wanted.items() <= agent.version.labels.items():
                 updated = int(agent.version.labels.get(UPDATED, -1))
                 if updated >= since:
-                    found.append(((updated, text_of(agent.name.rpartition("/")[2])), agent.name, agent.head))
+                    found.append(((updated, text_of(agent.name.rpartition("/")[2])), agent.name, agent.version.number))
         found.sort(reverse=True)
         rest = found[_begin_of(params.page_token, [place for place, _, _ in found]) :]
         size = min(params.page_size or DEFAULT_LIST_TASKS_PAGE_SIZE, MOST_LOADED)
         page = rest[:size]
         states = {name: state for name, _, state in load_all(self._db, [(name, number) for _, name, number in page])}
+        tasks = {name: Parse(states[name], Task()) for _, name, _ in page if name in states}
         return ListTasksResponse(
-            tasks=[Parse(states[name], Task()) for _, name, _ in page if name in states],
+            tasks=[_with_id(task, own) for name, task in tasks.items() if (own := id_in(folder, name, task.id)) is not None],
             next_page_token=_token_after(page[-1][0]) if len(rest) > size else "",
             total_size=len(found),
             page_size=size,
@@ -147,7 +148,7 @@ class HawserVersionedTaskStore(_Tasks, VersionedTaskStore):
 
     async def get(self, task_id: str, context: ServerCallContext) -> StoredTask | None:
         """Return a task with its version, None if the caller has none with this id."""
-        return await _call(self._task(task_id, context).get)
+        return await _call(self._task(task_id, context).get, task_id)
 
 
 class HawserTaskStore(_Tasks, TaskStore):
@@ -172,7 +173,7 @@ class HawserTaskStore(_Tasks, TaskStore):
 
     async def get(self, task_id: str, context: ServerCallContext) -> Task | None:
         """Return a task, None if the caller has none with this id."""
-        stored = await _call(self._task(task_id, context).get)
+        stored = await _call(self._task(task_id, context).get, task_id)
         return stored.task if stored else None
 
 
@@ -199,14 +200,14 @@ class HawserPushNotificationConfigStore(PushNotificationConfigStore):
 
     async def get_info(self, task_id: str, context: ServerCallContext) -> list[TaskPushNotificationConfig]:
         """Return the caller's configurations for a task."""
-        return [_config(line) for line in await _call(self._lines(task_id, context).read) or []]
+        return [_config(line, task_id) for line in await _call(self._lines(task_id, context).read) or []]
 
     async def get_info_for_dispatch(self, task_id: str) -> list[TaskPushNotificationConfig]:
         """Return the configurations of all owners for a task."""
 
         def load() -> list[TaskPushNotificationConfig]:
             agents = [(agent.name, 0) for agent in self._db.agents(name_of(self._prefix, task_id))]
-            return [_config(line) for _, _, state in load_all(self._db, agents) for line in state.splitlines()]
+            return [_config(line, task_id) for _, _, state in load_all(self._db, agents) for line in state.splitlines()]
 
         return await _call(load)
 
@@ -219,13 +220,24 @@ class HawserPushNotificationConfigStore(PushNotificationConfigStore):
             await _call(kept.change, lambda lines: None if (rest := _without(lines, config_id)) == lines else rest)
 
 
-def _config(line: bytes) -> TaskPushNotificationConfig:
+def _with_id(task: Task, task_id: str) -> Task:
+    """Set the id of a stored task and of its messages. A copied agent stores the id of the original task."""
+    for message in (*task.history, task.status.message):
+        if message.task_id and message.task_id == task.id:
+            message.task_id = task_id
+    task.id = task_id
+    return task
+
+
+def _config(line: bytes, task_id: str) -> TaskPushNotificationConfig:
+    """Parse a configuration of a task. A copied agent stores the id of the original task."""
     config: TaskPushNotificationConfig = Parse(line, TaskPushNotificationConfig())
+    config.task_id = task_id
     return config
 
 
 def _without(lines: list[bytes], config_id: str) -> list[bytes]:
-    return [line for line in lines if _config(line).id != config_id]
+    return [line for line in lines if Parse(line, TaskPushNotificationConfig()).id != config_id]
 
 
 def _short(text: str) -> str:

@@ -12,9 +12,9 @@ from typing import Any
 from . import _state
 from ._extra import extra
 from ._label import labels_of, text_in
-from ._lines import EMPTY, HASHED, Lines, line_of, name_of
+from ._lines import HASHED, Lines, id_in, line_of, name_of
 from ._recent import Recent
-from ._segment import savable, text_of
+from ._segment import savable
 from .agent import Agent
 from .aio import _call
 from .client import Hawser, client_of
@@ -110,18 +110,19 @@ class HawserSessionService(BaseSessionService):
         versions: dict[str, int] = {}
         for agent in self._db.agents(app if user_id is None else self._name(app_name, user_id)):
             if agent.version and agent.name.count("/") == app.count("/") + 2:
-                heads[agent.name], versions[agent.name] = text_in(agent.version.labels, HEAD), agent.head
+                heads[agent.name], versions[agent.name] = text_in(agent.version.labels, HEAD), agent.version.number
         users = {name.rpartition("/")[0] for name in heads}
         states = self._load([app, *users, *(name for name, head in heads.items() if not head)])
         sessions = []
         for name, head in heads.items():
-            user, _, session = name.rpartition("/")
+            user = name.rpartition("/")[0]
             text = head or states.get(name, b"").partition(b"\n")[0]
-            if text:  # else it was deleted meanwhile
-                id_of_user = user.rpartition("/")[2]
-                who = "" if id_of_user == EMPTY else text_of(id_of_user)
-                about = json.loads(text)
-                who, session = about.get("ids", (who, text_of(session)))
+            if not text:  # it was deleted meanwhile
+                continue
+            about = json.loads(text)
+            stored_user, stored_session = about.get("ids", (None, None))
+            who, session = id_in(app, user, user_id, stored_user), id_in(user, name, stored_session)
+            if who is not None and session is not None:
                 found = _session(app_name, who, session, about, states, [app, user])
                 found._storage_update_marker = str(versions[name])
                 sessions.append(found)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import logging
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, cast
 
 from ._extra import extra
 from ._label import labels_of, text_in
@@ -77,7 +77,7 @@ class HawserSessionStore(SessionStore):
         if lines is None and not self._project and not key.get("subpath"):
             hint = "if it began in another folder, give HawserSessionStore the project key of that folder as project="
             log.warning("project %r has no session %r; %s", key["project_key"], key["session_id"], hint)
-        return None if lines is None else [json.loads(line) for line in lines]
+        return None if lines is None else [_entry(line, key["session_id"]) for line in lines]
 
     async def list_sessions(self, project_key: str) -> list[SessionStoreListEntry]:
         """Return the sessions of a project, without those of its subagents."""
@@ -151,6 +151,14 @@ class _Transcript(Lines):
     def _labels(self) -> dict[str, str]:
         """Return the summary as labels of the version."""
         return labels_of(SUMMARY, json.dumps(self._summary["data"])) if self._summary else {}
+
+
+def _entry(line: bytes, session_id: str) -> SessionStoreEntry:
+    """Parse an entry of a session. In a copied transcript the stored ``sessionId`` names the original, so it is replaced."""
+    entry = json.loads(line)
+    if "sessionId" in entry:
+        entry["sessionId"] = session_id
+    return cast("SessionStoreEntry", entry)
 
 
 def _milliseconds(version: Version) -> int:

@@ -43,7 +43,8 @@ class Filter:
 
     def __init__(self, wanted: Mapping[str, Any] | None) -> None:
         self._wanted = wanted or {}
-        self._digests = [_digest(key, value) for key, value in self._wanted.items()]
+        # The labels of a copied checkpoint contain the digest of the original's thread_id.
+        self._digests = ["" if key == "thread_id" else _digest(key, value) for key, value in self._wanted.items()]
 
     def matches(self, metadata: Mapping[str, Any]) -> bool:
         """Report whether metadata matches."""

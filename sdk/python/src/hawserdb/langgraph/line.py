@@ -58,10 +58,10 @@ class Line:
     the newest checkpoint again.
     """
 
-    def __init__(self, agent: Agent) -> None:
+    def __init__(self, agent: Agent, place: Place) -> None:
         self._turn = threading.Condition()
         self.write_as(agent)
-        self.place = Place("")
+        self.place = place
         self.root: Line | None = None
         """The line of the thread, if this is that of a subgraph. The owner of the thread owns its subgraphs."""
         self.newest = ""
@@ -126,7 +126,7 @@ class Line:
     def _repeat(self, group: Sequence[Change]) -> None:
         """Make changes on top of what is there, until no other process was faster."""
         for attempt in range(MOST_CONFLICTS):
-            if not self._is_known:
+            if not self._is_known or (self.deleted and not self.agent.head):  # a deleted thread may have been undeleted
                 self.refresh()
             before = record = self.find(group[0].id)
             for change in group:
@@ -192,9 +192,17 @@ class Line:
                 self._records.clear()
             else:
                 self.newest, self.last, self.size = found.newest, found.last, found.size
-                self.place = found.place
+                self.place = self.place.resolve(found.place)
                 self._records = {found.record.id: found.record}
+                self._is_known = False  # in case the next call fails
+                self._check_newest()
             self._is_known, self._is_covered = True, False
+
+    def _check_newest(self) -> None:
+        """Fall back to the newest checkpoint that exists. A fork, or retention, can omit the one that the state names."""
+        if self.newest and not self.find(self.newest):
+            records = (self.find(found.id) for found in newest_first(self.agent._db, self.agent.name))
+            self.newest = next((record.id for record in records if record and record.checkpoint), "")
 
     def _load(self, **which: Any) -> Unpacked:
         """Load a state. After a timeout it asks for the size, and tries again if a state so large needs more time."""
@@ -233,10 +241,9 @@ class Line:
             self.refresh()
             if id and id != self.newest:  # it may have been removed, which makes no version
                 self._records.pop(id, None)
+            if not id:
+                self._check_newest()
             record = self.find(id or self.newest)
-            if not record and not id and self.newest:  # retention has removed it
-                self.newest = next((found.id for found in newest_first(self.agent._db, self.agent.name)), "")
-                record = self.find(self.newest)
         return record if record and record.checkpoint else None
 
     def has_lost_its_start(self) -> bool:

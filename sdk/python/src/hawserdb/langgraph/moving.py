@@ -194,7 +194,7 @@ class _Copier:
             found = self.source.read(place, oldest) if oldest in left else None
             left.discard(oldest)
             if found:
-                mine, other = self._parts(self.target, copied), self._parts(self.source.saver, found)
+                mine, other = self._parts(self.target, place, copied), self._parts(self.source.saver, place, found)
                 names = sorted(name for name in {*mine, *other} if mine.get(name) != other.get(name))
                 problems = [f"{_name(place)}, checkpoint {oldest}: another {', '.join(names)}"] if names else []
                 self._note(checkpoints=1, problems=problems)
@@ -203,7 +203,7 @@ class _Copier:
             self._note(problems=[f"{_name(place)}: {len(missing)} checkpoints are missing, the first is {missing[0]}"])
         self._note(removed=len(left) - len(missing))
 
-    def _parts(self, saver: BaseCheckpointSaver[Any], found: CheckpointTuple) -> dict[str, tuple[str, bytes]]:
+    def _parts(self, saver: BaseCheckpointSaver[Any], place: Place, found: CheckpointTuple) -> dict[str, tuple[str, bytes]]:
         """Return all that a saver tells of a checkpoint, as bytes by names for people."""
         serde = self.target.serde
         plain = serde.serde if isinstance(serde, EncryptedSerializer) else serde
@@ -212,7 +212,7 @@ class _Copier:
         parts: dict[str, Any] = {
             "parent": found.parent_config and found.parent_config["configurable"]["checkpoint_id"],
             "checkpoint": rest,
-            "metadata": found.metadata,
+            "metadata": place.own_metadata(found.metadata),
             "writes": found.pending_writes or [],
             **{f"value of {name!r}": value for name, value in values.items()},
         }

@@ -8,10 +8,11 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass
+from typing import Any
 
 from langchain_core.runnables import RunnableConfig
 
-from .._segment import savable, segment_of, text_of
+from .._segment import is_saved_as, savable, segment_of, text_of
 from ..client import Hawser
 from ..errors import Invalid
 
@@ -38,15 +39,35 @@ class Place:
         """Return the name that spells the place. The names of a thread's subgraphs are below it."""
         return "/".join([prefix, *map(_short, filter(None, (self.thread, self.ns)))])
 
+    def resolve(self, hint: Place) -> Place:
+        """Replace each hash in this place with the id from ``hint``, if that id has the hash.
+
+        A state may have been copied from another agent, so the ids in it are only a hint.
+        """
+        return Place(_resolve(self.thread, hint.thread), _resolve(self.ns, hint.ns))
+
+    def own_metadata(self, metadata: Any) -> Any:
+        """Return checkpoint metadata whose ``thread_id``, if it has one, names this thread."""
+        is_foreign = "thread_id" in metadata and thread_of(metadata["thread_id"]) != self.thread
+        return {**metadata, "thread_id": self.thread} if is_foreign else metadata
+
+
+def place_at(prefix: str, name: str) -> Place | None:
+    """Return the place that an agent stores, or None if no thread id maps to the agent's name.
+
+    A hashed id is returned as its hash, which maps to the same agent.
+    """
+    place = Place(*map(text_of, name[len(prefix) + 1 :].split("/", 1)))
+    return place if place.thread and is_saved_as(place.path(prefix), name) else None
+
+
+def _resolve(text: str, hint: str) -> str:
+    return hint if text.startswith(HASHED) and _short(hint) == text else text
+
 
 def thread_of(id: object) -> str:  # noqa: A002
     """Return the id of a thread as text, empty for none. The number 0 names a thread."""
     return "" if id is None else str(id)
-
-
-def thread_in(segment: str) -> str:
-    """Return the id of the thread that a segment stands for, empty if the segment may be a hash."""
-    return "" if segment.startswith(HASHED) else text_of(segment)
 
 
 def many(ids: Iterable[object], what: str) -> list[str]:

@@ -118,6 +118,7 @@ class Unpacked:
     """What a state holds."""
 
     place: Place
+    """Where the state was first saved. After a fork or a restore it is another place than that of the agent."""
     record: Record
     newest: str
     last: str

@@ -11,7 +11,7 @@ import heapq
 import itertools
 import re
 import secrets
-from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Literal, cast
 
@@ -46,7 +46,7 @@ from .labels import Filter, label_of, labels_of
 from .line import Change, Found, Line, newest_first
 from .listed import Listed
 from .own import Ownership
-from .place import Place, many, place_of, thread_in, thread_of
+from .place import HASHED, Place, many, place_at, place_of, thread_of
 from .record import ChannelVersion, History, Record, Value, Write, unpack
 from .transcript import KIND as TRANSCRIPT
 from .transcript import dump_transcript, is_transcript, load_transcript, ref_to
@@ -104,7 +104,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         self.hawser = client_of(hawser)
         self._prefix = prefix
         self._writers = writers
-        self._lines = Recent(lambda name: Line(self.hawser.agent(name)))
+        self._lines = Recent(lambda name: Line(self.hawser.agent(name), place_at(prefix, name) or Place("")))
 
     @property
     def _is_secret(self) -> bool:
@@ -165,7 +165,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """Return what LangGraph wants to know of a checkpoint beside itself."""
         return {
             "config": place.config(record.id),
-            "metadata": self._load(record.metadata),
+            "metadata": place.own_metadata(self._load(record.metadata)),
             "parent_config": place.config(record.parent) if record.parent else None,
             "pending_writes": self._pending(record.writes),
         }
@@ -295,15 +295,18 @@ class HawserSaver(BaseCheckpointSaver[str]):
         id = get_checkpoint_id(config) if config else None  # noqa: A001
         end = get_checkpoint_id(before) if before else None
         wanted = Filter(filter)
-        records = heapq.merge(*(newest_first(self.hawser, name, id) for name in self._names(config)), reverse=True)
+        where = (config or {}).get("configurable", {})
+        given = Place(thread_of(where.get("thread_id")), where.get("checkpoint_ns") or "")
+        places = self._places(self._names(config))
+        records = heapq.merge(*(newest_first(self.hawser, name, id) for name in places), reverse=True)
         found = (one for one in records if (not end or one.id < end) and wanted.judge(one.labels) is not False)
         left = limit
         while (left is None or left > 0) and (batch := list(itertools.islice(found, min(left or BATCH, BATCH)))):
-            for state in self._states(batch):
+            for name, state in self._states(batch):
                 stored = unpack(state, with_values=False)
                 if not stored.record.checkpoint:
                     continue
-                about = self._about(stored.place, stored.record)
+                about = self._about(places[name].resolve(given).resolve(stored.place), stored.record)
                 if not wanted.matches(about["metadata"]):
                     continue
                 yield Listed.of(functools.partial(self._unpack, state), **about)
@@ -326,28 +329,32 @@ class HawserSaver(BaseCheckpointSaver[str]):
         """
         wanted = Filter(filter)
         for agent in self.hawser.agents(self._prefix):
-            segment = agent.name[len(self._prefix) + 1 :]
-            if not agent.version or not segment or "/" in segment:
+            place = place_at(self._prefix, agent.name)
+            if not agent.version or not place or place.ns:
                 continue
-            verdict, thread = wanted.judge(agent.version.labels) if filter else True, thread_in(segment)
-            if verdict and thread:
-                yield thread
+            verdict = wanted.judge(agent.version.labels) if filter else True
+            if verdict and not place.thread.startswith(HASHED):
+                yield place.thread
             elif verdict is not False:
-                line = Line(self.hawser.agent(agent.name))
+                line = Line(self.hawser.agent(agent.name), place)
                 record = line.read(None)
-                if record and wanted.matches(self._load(record.metadata)):
+                if record and wanted.matches(line.place.own_metadata(self._load(record.metadata))):
                     yield line.place.thread
 
     def _unpack(self, state: bytes) -> Checkpoint:
         return self._checkpoint(unpack(state).record)
 
-    def _states(self, wanted: Sequence[Found]) -> Sequence[bytes]:
-        """Return the states of those versions of agents that are there."""
+    def _states(self, wanted: Sequence[Found]) -> Sequence[tuple[str, bytes]]:
+        """Return the agent's name and the state for each version that exists."""
         versions = [(one.agent, one.version) for one in wanted]
         wait = time_for(max((one.size for one in wanted), default=0))
         # A node makes a version from an earlier one that it has just sent.
         found = {(name, version): state for name, version, state in load_all(self.hawser, sorted(versions), wait)}
-        return [found[one] for one in versions if one in found]
+        return [(name, found[name, version]) for name, version in versions if (name, version) in found]
+
+    def _places(self, names: Iterable[str]) -> dict[str, Place]:
+        """Return the places of agents by name, without the agents that no thread id maps to."""
+        return {name: place for name in names if (place := place_at(self._prefix, name))}
 
     def _names(self, config: RunnableConfig | None) -> Iterator[str]:
         """Yield the agents that hold what a config is about. Only a config without a thread_id is about all threads."""
@@ -397,8 +404,8 @@ class HawserSaver(BaseCheckpointSaver[str]):
                 with contextlib.suppress(NotFound):
                     agent = self.hawser.agent(name)
                     version = agent.show().version
-                    if version and ANSWERED in version.labels:
-                        yield {"configurable": {"thread_id": agent._load(unpack).place.thread}}
+                    if version and ANSWERED in version.labels and (place := place_at(self._prefix, name)) and not place.ns:
+                        yield {"configurable": {"thread_id": place.resolve(agent._load(unpack).place).thread}}
 
     def delete_thread(self, thread_id: str) -> None:
         """Delete all checkpoints of a thread, with those of its subgraphs. An empty id deletes nothing."""
@@ -408,7 +415,7 @@ class HawserSaver(BaseCheckpointSaver[str]):
     def delete_for_runs(self, run_ids: Sequence[str]) -> None:
         """Delete the checkpoints that some runs have made. It looks for them in all threads."""
         runs = set(map(label_of, many(run_ids, "run_ids")))
-        for name in self._names(None) if runs else ():
+        for name in self._places(self._names(None)) if runs else ():
             self._lines[name].remove(lambda version: version["labels"].get("run") in runs)
 
     def prune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
@@ -419,17 +426,18 @@ class HawserSaver(BaseCheckpointSaver[str]):
             if strategy != "keep_latest":
                 self.delete_thread(thread_id)
                 continue
-            for name in self._agents_of(thread_id):
+            for name in self._places(self._agents_of(thread_id)):
                 self._lines[name].keep_newest()
 
     def copy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
         """Copy all checkpoints of a thread, with those of its subgraphs, to another one."""
         target = place_of({"configurable": {"thread_id": target_thread_id}}).thread
-        for name in self._agents_of(source_thread_id):
+        for name, place in self._places(self._agents_of(source_thread_id)).items():
             found = list(newest_first(self.hawser, name))[::-1]
             for i in range(0, len(found), BATCH):
-                for stored in map(unpack, self._states(found[i : i + BATCH])):
-                    self._line(Place(target, stored.place.ns)).copy(stored.record)
+                for _, state in self._states(found[i : i + BATCH]):
+                    stored = unpack(state)
+                    self._line(Place(target, place.resolve(stored.place).ns)).copy(stored.record)
 
     def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]) -> Mapping[str, DeltaChannelHistory]:
         """Return how delta channels came about: their last full value, and the writes since."""

@@ -198,9 +198,12 @@ class HawserStore(BaseStore):
         wanted = tuple(tame(prefix))
         for agent in self.hawser.agents(self._stem(prefix[:-1] if _path(prefix).endswith(" ") else prefix)):
             if agent.version:
-                path = text_in(agent.version.labels, PATH) or agent.name[len(self._prefix) + 1 :]
+                path = agent.name[len(self._prefix) + 1 :]
+                if f"/{HASHED}" in f"/{path}":
+                    path = text_in(agent.version.labels, PATH)
                 namespace = tuple(map(text_of, path.split("/"))) if path else ()
-                if namespace[: len(prefix)] == wanted:
+                # The labels of a copied agent name the namespace of the original.
+                if namespace[: len(prefix)] == wanted and self._name(namespace) == agent.name:
                     yield namespace, agent.version
 
     def _items(self, namespaces: Iterable[tuple[tuple[str, ...], Version]]) -> Iterator[Found]:

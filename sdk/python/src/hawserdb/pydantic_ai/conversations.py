@@ -26,7 +26,7 @@ from pydantic_ai.conversation_store import (
 from pydantic_ai.messages import ModelMessagesTypeAdapter
 
 from .._label import labels_of, text_in
-from .._lines import Lines, line_of, name_of
+from .._lines import Lines, id_in, line_of, name_of
 from .._recent import Recent
 from ..aio import _call
 from ..client import Hawser, client_of
@@ -58,7 +58,7 @@ class HawserConversationStore(ConversationStore):
     async def read_record(self, conversation_id: str) -> ConversationRecord | None:
         """Return the record of a conversation, None if there is none."""
         _last_read.set(conversation_id)
-        return await _call(lambda: _record_in(self._lines(conversation_id).read()))
+        return await _call(lambda: _record_in(self._lines(conversation_id).read(), conversation_id))
 
     async def read_records(self, *, scope: str | None = None, limit: int | None = None) -> Sequence[ConversationRecord]:
         """Return the records of a scope, or all, the last saved first."""
@@ -70,8 +70,9 @@ class HawserConversationStore(ConversationStore):
             if not agent.version or not agent.version.size or agent.name.count("/") != self._prefix.count("/") + 1:
                 continue
             text = text_in(agent.version.labels, LABEL)  # empty if the record is too long for labels
-            if record := _record_in([text.encode()] if text else self._open[agent.name].read()):
-                yield record
+            record = _record_in([text.encode()] if text else self._open[agent.name].read())
+            if record and (own := id_in(self._prefix, agent.name, record.conversation_id)) is not None:
+                yield dataclasses.replace(record, conversation_id=own)
 
     async def read_entry(self, entry_id: str) -> ConversationEntry:
         """Return an entry. Unless this task has just read its conversation, all conversations are searched for it."""
@@ -139,7 +140,7 @@ class HawserConversationStore(ConversationStore):
         def change(lines: list[bytes]) -> list[bytes] | None:
             nonlocal text
             entries = lines[:-1]
-            record = edit(_record_in(lines), entries)
+            record = edit(_record_in(lines, conversation_id), entries)
             text = json.dumps(RECORD.dump_python(record, mode="json"), separators=(",", ":")) if record else ""
             return [*entries, text.encode()] if record else None
 
@@ -158,8 +159,10 @@ class HawserConversationStore(ConversationStore):
             raise ConversationConflict(conversation_id)
 
 
-def _record_in(lines: list[bytes] | None) -> ConversationRecord | None:
-    return RECORD.validate_python(json.loads(lines[-1])) if lines else None
+def _record_in(lines: list[bytes] | None, conversation_id: str | None = None) -> ConversationRecord | None:
+    """Parse the record in the last line. ``conversation_id`` replaces the stored id, which in a copy names the original."""
+    record = RECORD.validate_python(json.loads(lines[-1])) if lines else None
+    return dataclasses.replace(record, conversation_id=conversation_id) if record and conversation_id is not None else record
 
 
 def _entry_line(entry: ConversationEntry) -> bytes:

@@ -1,0 +1,62 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Copies agents behind an adapter's back, as an operator does. The tests of the adapters' packages import this file.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { setTimeout } from "node:timers/promises";
+import { promisify } from "node:util";
+import type { Server } from "../src/testing.js";
+
+async function restore(hawser: Server, flag: string, name: string, to: string): Promise<void> {
+  const { hostname, port } = new URL(hawser.url);
+  const flags = ["--endpoints", `${hostname}:${Number(port) - 60}`, "--timeout", "60s"];
+  const snapshot = (...args: string[]) =>
+    promisify(execFile)(process.env.HAWSER_BINARY || "hawser", ["snapshot", ...args, ...flags]);
+  const folder = await mkdtemp(`${tmpdir()}/hawser-`);
+  try {
+    await snapshot("save", `${folder}/archive`, "--prefix", name);
+    await snapshot("restore", `${folder}/archive`, flag, name, "--as", to, "--yes");
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}
+
+/** Waits until deletes can be undone. A new cluster starts at feature level 1. */
+export async function awaitUndelete(hawser: Server): Promise<void> {
+  for (const end = Date.now() + 120_000; ; await setTimeout(10)) {
+    const status = await hawser.call("GET", "cluster", { query: { namespace: undefined } });
+    if ((status.json() as { feature_level: number }).feature_level >= 3) return;
+    assert.ok(Date.now() < end, "the feature level does not rise");
+  }
+}
+
+/** The ways to copy the agent `name` to the agent `to`. */
+export const copies = {
+  async fork(hawser: Server, name: string, to: string): Promise<void> {
+    await hawser.agent(name).fork(to);
+  },
+  restore: (hawser: Server, name: string, to: string) => restore(hawser, "--agent", name, to),
+  restorePrefix: (hawser: Server, name: string, to: string) => restore(hawser, "--prefix", name, to),
+  async forkAndUndelete(hawser: Server, name: string, to: string): Promise<void> {
+    await awaitUndelete(hawser);
+    await (await hawser.agent(name).fork(to)).delete();
+    await hawser.agent(to).undelete();
+  },
+};
+
+/** Fails if `work` saves, creates or deletes an agent below a prefix, or removes a version. */
+export async function unchanged(hawser: Server, prefix: string, work: () => Promise<void>): Promise<void> {
+  async function versions(): Promise<unknown[]> {
+    const found = [];
+    for await (const { agent, head, versions } of hawser.agents({ prefix })) found.push([agent, head, versions]);
+    return found;
+  }
+  const before = await versions();
+  assert.notEqual(before.length, 0);
+  await work();
+  assert.deepEqual(await versions(), before);
+}
