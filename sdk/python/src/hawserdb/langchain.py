@@ -12,10 +12,11 @@ import json
 import secrets
 import threading
 import weakref
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import Annotated, Any
 
 from . import _state
+from ._context import TrackedStep, ignores_instructions
 from ._extra import extra
 from .durable import AsyncRun, Run
 from .durable.execution import inside
@@ -24,7 +25,7 @@ with extra("langchain"):
     from langchain.agents.middleware import AgentMiddleware, ModelRequest, ModelResponse
     from langchain.agents.middleware.types import PrivateStateAttr, ToolCallRequest
     from langchain_core.language_models import BaseChatModel
-    from langchain_core.messages import BaseMessage, ToolMessage, messages_from_dict, messages_to_dict
+    from langchain_core.messages import BaseMessage, SystemMessage, ToolMessage, messages_from_dict, messages_to_dict
     from langchain_core.outputs import ChatGeneration, LLMResult
     from langchain_core.runnables.config import var_child_runnable_config
     from langgraph._internal._constants import CONFIG_KEY_READ
@@ -35,6 +36,7 @@ with extra("langchain"):
 
 COMMANDS = JsonPlusSerializer()
 FIELD = "hawser_middleware"  # of an agent's state; it has the token of the middleware, and is in no input, output or checkpoint
+MODEL = "the middleware after HawserMiddleware"  # in errors; the only code in a model's step that gets the context
 
 Result = ToolMessage | Command[Any]
 
@@ -47,12 +49,14 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
 
     Put it last in the list of an agent that is invoked within the run. ``ask`` names tools that
     a person has to allow, and ``key`` tells two agents of a run apart. The calls that other
-    middleware makes to chat models, such as summaries, are steps too.
+    middleware makes to chat models, such as summaries, are steps too. Changes that tools make
+    in place to ``runtime.context`` or to the values of the state are recorded with their results.
     """
 
     def __init__(self, run: Run | AsyncRun, *, ask: Collection[str] = (), key: str = "agent") -> None:
         self._run, self._ask, self._key = run, ask, key
         self._counts: collections.Counter[str] = collections.Counter()
+        self._state: dict[str, Any] = {}  # the values of the agent's state; LangGraph passes each node a new dict of them
         self._attempt = inside.get()  # of the step around the agent, if there is one
         token = secrets.token_hex(8)
         _by_token[token] = self
@@ -62,7 +66,8 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
 
     def wrap_model_call(self, request: ModelRequest[Any], handler: Callable[..., ModelResponse[Any]]) -> ModelResponse[Any]:
         """Return the recorded answer, or ask the model."""
-        return _answer(request, self._sync.step(self._next("answer"), lambda _: _dump(handler(request)), _asked(request)))
+        step = self._tracked(self._sync, MODEL, request)
+        return _answer(request, step.call(self._next("answer"), lambda _: _dump(handler(request)), [self._asked(request)]))
 
     async def awrap_model_call(
         self, request: ModelRequest[Any], handler: Callable[..., Awaitable[ModelResponse[Any]]]
@@ -72,13 +77,15 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
         async def ask(_: Any) -> Any:
             return _dump(await handler(request))
 
-        return _answer(request, await self._async.step(self._next("answer"), ask, _asked(request)))
+        step = self._tracked(self._async, MODEL, request)
+        return _answer(request, await step.acall(self._next("answer"), ask, [self._asked(request)]))
 
     def wrap_tool_call(self, request: ToolCallRequest, handler: Callable[..., Result]) -> Result:
         """Return the recorded result, or call the tool."""
         if request.tool_call["name"] in self._ask and not self._sync._allows(_question(request)):
             return _refusal(request)
-        return _result(self._sync.step(_key(request), lambda _: _plain(handler(request)), request.tool_call["args"]))
+        step = self._tracked(self._sync, f"tool {request.tool_call['name']!r}", request)
+        return _result(step.call(_key(request), lambda _: _plain(handler(request)), [request.tool_call["args"]]))
 
     async def awrap_tool_call(self, request: ToolCallRequest, handler: Callable[..., Awaitable[Result]]) -> Result:
         """Return the recorded result, or call the tool."""
@@ -88,7 +95,21 @@ class HawserMiddleware(AgentMiddleware[Any, Any, Any]):
 
         if request.tool_call["name"] in self._ask and not self._async.sync._allows(_question(request)):
             return _refusal(request)
-        return _result(await self._async.step(_key(request), call, request.tool_call["args"]))
+        step = self._tracked(self._async, f"tool {request.tool_call['name']!r}", request)
+        return _result(await step.acall(_key(request), call, [request.tool_call["args"]]))
+
+    def _tracked(self, run: Run | AsyncRun, label: str, request: ModelRequest[Any] | ToolCallRequest) -> TrackedStep:
+        self._state.update(request.state if isinstance(request.state, Mapping) else {})
+        return TrackedStep(run, label, context=getattr(request.runtime, "context", None), state=self._state)
+
+    def _asked(self, request: ModelRequest[Any]) -> list[Any]:
+        return self._compared([*([request.system_message] if request.system_message else []), *request.messages])
+
+    def _compared(self, messages: list[BaseMessage]) -> list[Any]:
+        """Return the parts of messages that must be the same on replay. Ids change, and system prompts may, as a date does."""
+        if ignores_instructions(self._blocking):
+            messages = [message for message in messages if not _is_instruction(message)]
+        return [{**found, "data": {**found["data"], "id": None}} for found in messages_to_dict(messages)]
 
     @property
     def _blocking(self) -> Run:
@@ -156,7 +177,7 @@ def _record_other_calls() -> None:
         if not (found := _other_call()):
             return call()
         middleware, key = found
-        return load(middleware._blocking.step(key, lambda _: dump(call()), [_steady(some) for some in messages]))
+        return load(middleware._blocking.step(key, lambda _: dump(call()), [middleware._compared(some) for some in messages]))
 
     @functools.wraps(agenerate)
     async def arecorded(self: BaseChatModel, messages: list[list[BaseMessage]], *args: Any, **more: Any) -> LLMResult:
@@ -168,7 +189,7 @@ def _record_other_calls() -> None:
         async def ask(_: Any) -> Any:
             return dump(await call())
 
-        return load(await middleware._async.step(key, ask, [_steady(some) for some in messages]))
+        return load(await middleware._async.step(key, ask, [middleware._compared(some) for some in messages]))
 
     BaseChatModel.generate, BaseChatModel.agenerate = recorded, arecorded  # type: ignore[method-assign]
 
@@ -185,13 +206,8 @@ def _dump(response: ModelResponse[Any]) -> dict[str, Any]:
     return {"messages": messages_to_dict(response.result), "structured": response.structured_response}
 
 
-def _asked(request: ModelRequest[Any]) -> list[Any]:
-    return _steady([*([request.system_message] if request.system_message else []), *request.messages])
-
-
-def _steady(messages: list[BaseMessage]) -> list[Any]:
-    """Return messages without their ids, which are new in each process."""
-    return [{**found, "data": {**found["data"], "id": None}} for found in messages_to_dict(messages)]
+def _is_instruction(message: BaseMessage) -> bool:
+    return isinstance(message, SystemMessage) or getattr(message, "role", None) in ("system", "developer")
 
 
 def _key(request: ToolCallRequest) -> str:

@@ -33,7 +33,7 @@ class Recorder:
 
     def options(self, given: dict[str, Any]) -> dict[str, Any]:
         """Return the keywords for the SDK's runner."""
-        session = given.get("session")
+        session, self._steps.context = given.get("session"), given.get("context")
         return {**given, "run_config": self._config, "session": None if session is None else RecordedSession(self._steps, session)}
 
     def agent(self, agent: Agent[Any]) -> Agent[Any]:

@@ -29,8 +29,9 @@ async def run_agent(
     """Run an agent within a durable workflow, as ``Runner.run`` does.
 
     Each answer of a model, each result of a tool and each use of the ``session`` is a step of the
-    run, and does not happen again. Tools that need an approval ask a person. ``key`` tells two
-    calls for the same agent apart; the default is the agent's name.
+    run, and does not happen again. Changes that tools make to ``context`` are recorded with their
+    results. Tools that need an approval ask a person. ``key`` tells two calls for the same agent
+    apart; the default is the agent's name.
     """
     async with _recorder(run, key or agent.name, run_config) as recorder:
         begin: str | list[TResponseInputItem] | RunState[Any] = input

@@ -9,18 +9,21 @@ import asyncio
 import collections
 import copy
 import inspect
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any
 
-from agents import Model, ModelResponse, TResponseInputItem
+from agents import Model, ModelResponse, RunContextWrapper, TResponseInputItem
 from agents.items import TResponseOutputItem, TResponseStreamEvent
 from agents.memory.session import _call_session_method, _get_session_wrapper
 from openai._models import construct_type
 from pydantic import TypeAdapter
 
+from .._context import TrackedStep, ignores_instructions
 from ..durable import AsyncRun
+from ..durable.step import Policy
 
 ANSWER = TypeAdapter(ModelResponse)
+SESSION = "the session"  # in errors
 ALL = 2**31 - 1  # as a limit of items, because None means the limit of the session's settings
 PARTS = ("delta", "logprobs", "sequence_number", "obfuscation")  # in which two deltas of one text differ
 
@@ -31,19 +34,33 @@ class Steps:
     def __init__(self, run: AsyncRun, key: str, outer: str = "") -> None:
         self.run, self.outer, self._key = run, outer, outer + key
         self._counts: collections.Counter[str] = collections.Counter()
+        self.context: Any = None  # the ``context`` argument of the runner
 
     def next(self, kind: str) -> str:
         """Return the key of the next step of a kind."""
         self._counts[kind] += 1
         return f"{self._key}: {kind} {self._counts[kind]}"
 
-    async def added(self, key: str, call: Callable[[], Any], *args: Any, **policy: Any) -> Any:
+    async def tracked(self, label: str, key: str, call: Callable[..., Awaitable[Any]], *args: Any, **policy: Any) -> Any:
+        """Return the result of a step that can change the context."""
+        context = self.context.context if isinstance(self.context, RunContextWrapper) else self.context
+        return await TrackedStep(self.run, label, context=context).acall(key, call, args, Policy(**policy))
+
+    async def added(self, label: str, key: str, call: Callable[[], Any], *args: Any, **policy: Any) -> Any:
         """Return the result of a step that commit bc06c10a did not record. A plain function runs on the loop, as in the SDK."""
 
         async def work(*_: Any) -> Any:
             return await awaited(call())
 
-        return await work() if self.run.sync._is_in_old_part() else await self.run.step(key, work, *args, **policy)
+        return await work() if self.run.sync._is_in_old_part() else await self.tracked(label, key, work, *args, **policy)
+
+    def compared(self, instructions: str | None, items: Any) -> tuple[str | None, Any]:
+        """Return the parts of a model's input that must be the same on replay. Instructions may change, as a date does."""
+        if not ignores_instructions(self.run.sync):
+            return instructions, items
+        if not isinstance(items, list):
+            return None, items
+        return None, [item for item in items if not (isinstance(item, dict) and item.get("role") in ("system", "developer"))]
 
 
 async def awaited(result: Any) -> Any:
@@ -60,7 +77,7 @@ def recorded_model(steps: Steps, model: Model) -> Model:
             rest = ANSWER.dump_python(answer, mode="json", exclude={"output"})
             return {"output": [_plain(item) for item in answer.output], **rest}
 
-        found = await steps.run.step(steps.next("answer"), ask, system_instructions, input)
+        found = await steps.run.step(steps.next("answer"), ask, *steps.compared(system_instructions, input))
         answer = ANSWER.validate_python({**found, "output": []})
         answer.output = [_restored(TResponseOutputItem, item) for item in found["output"]]
         return answer
@@ -79,7 +96,9 @@ def recorded_model(steps: Steps, model: Model) -> Model:
                     live.put_nowait(event)
             return events
 
-        step = asyncio.ensure_future(steps.run.step(steps.next("streamed answer"), ask, system_instructions, input))
+        step = asyncio.ensure_future(
+            steps.run.step(steps.next("streamed answer"), ask, *steps.compared(system_instructions, input))
+        )
         step.add_done_callback(lambda _: live.put_nowait(None))
         step.add_done_callback(lambda _: step.cancelled() or step.exception())  # the reader may have left
         try:
@@ -138,7 +157,7 @@ class RecordedSession:
 
     async def _step(self, method: str, *args: Any, wrapper: Any, once: bool = False) -> Any:
         key = self._steps.next(f"session {method}")
-        return await self._steps.added(key, lambda: self._call(method, *args, wrapper=wrapper), once=once)
+        return await self._steps.added(SESSION, key, lambda: self._call(method, *args, wrapper=wrapper), once=once)
 
     async def get_items(self, limit: int | None = None, *, wrapper: Any = None) -> Any:
         """Return the history as the first execution saw it."""
@@ -155,13 +174,13 @@ class RecordedSession:
                 is_first = True
                 return len(await self._call("get_items", ALL, wrapper=wrapper))
 
-            length = await self._steps.added("length", count)
+            length = await self._steps.added(SESSION, "length", count)
             since = [] if is_first else (await self._call("get_items", ALL, wrapper=wrapper))[length:]
             if not any(since[i : i + len(items)] == items for i in range(len(since))):
                 await self._call("add_items", items, wrapper=wrapper)
 
         if items:
-            await self._steps.added(self._steps.next("session add_items"), add, items)
+            await self._steps.added(SESSION, self._steps.next("session add_items"), add, self._steps.compared(None, items)[1])
 
     async def pop_item(self, *, wrapper: Any = None) -> Any:
         """Remove the newest item. A second attempt would remove another item, so a person decides about that."""

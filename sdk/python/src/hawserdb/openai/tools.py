@@ -68,7 +68,7 @@ def function_tool(steps: Steps, tool: FunctionTool, *, is_mcp: bool = False) -> 
 
         key = f"{steps.outer}{tool.name} {context.tool_call_id}"
         retries = None if tool.timeout_seconds is None else 0
-        found = await (steps.added if is_mcp else steps.run.step)(key, call, arguments, retries=retries)
+        found = await (steps.added if is_mcp else steps.tracked)(f"tool {tool.name!r}", key, call, arguments, retries=retries)
         if isinstance(found, dict) and FAILED in found:
             setattr(context, _DEFAULT_FAILURE_HANDLED_ATTR, True)
             return found[FAILED]
@@ -95,7 +95,7 @@ def native_tool(steps: Steps, tool: Tool) -> Tool:
     """
 
     def step(call: Callable[..., Any], *args: Any, call_id: str, asked: Any) -> Awaitable[Any]:
-        return steps.added(f"{steps.outer}{tool.name} {call_id}", lambda: call(*args), asked, retries=0)
+        return steps.added(f"tool {tool.name!r}", f"{steps.outer}{tool.name} {call_id}", lambda: call(*args), asked, retries=0)
 
     if isinstance(tool, ComputerTool):
         return dataclasses.replace(tool, computer=_provider(steps, tool.computer))
@@ -123,7 +123,9 @@ class _Editor:
 
         def edit(operation: Any) -> Awaitable[Any]:
             key = self._steps.next(f"{name} {operation.path}")
-            return self._steps.added(key, lambda: found(operation), operation.diff, operation.move_to, retries=0)
+            return self._steps.added(
+                "tool 'apply_patch'", key, lambda: found(operation), operation.diff, operation.move_to, retries=0
+            )
 
         return edit if name in ("create_file", "update_file", "delete_file") else found
 
@@ -145,7 +147,7 @@ class _Computer:
                 result = await awaited(found(*args, **more))
                 return result if name == "screenshot" else None
 
-            return self._steps.added(self._steps.next(f"computer {name}"), call, args, more, retries=0)
+            return self._steps.added("the computer tool", self._steps.next(f"computer {name}"), call, args, more, retries=0)
 
         return act
 

@@ -20,6 +20,7 @@ from pydantic_ai.capabilities.abstract import leaf_capabilities
 
 MESSAGES = TypeAdapter(list[ModelMessage])
 LOADS = TypeAdapter(list[CapabilityLoadRecord])
+INSTRUCTIONS = ("system-prompt", "instruction")  # prefixes of the kinds of parts
 IDS = ("run_id", "conversation_id")  # each process makes new ones, so a record has "" for those of its run
 
 _open: contextvars.ContextVar[tuple[Changes, ...]] = contextvars.ContextVar("hawserdb changes", default=())
@@ -29,6 +30,12 @@ def steady(messages: list[ModelMessage]) -> list[Any]:
     """Return what the model sees of messages, without times, which are new in each process."""
     found = MESSAGES.dump_python(messages, mode="json")
     return [[message.get("instructions"), *({**part, "timestamp": None} for part in message["parts"])] for message in found]
+
+
+def without_instructions(messages: list[ModelMessage]) -> list[Any]:
+    """Return what ``steady`` returns, except instructions and system prompts. Those may change on replay, as a date does."""
+    kept = ([part for part in parts if not part["part_kind"].startswith(INSTRUCTIONS)] for _, *parts in steady(messages))
+    return [parts for parts in kept if parts]
 
 
 class History:

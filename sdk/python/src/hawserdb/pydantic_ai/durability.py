@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import collections
 import contextvars
+import dataclasses
 import threading
 import weakref
 from collections.abc import Awaitable, Callable
@@ -59,6 +60,7 @@ class HawserDurability(BaseDurabilityCapability[Any]):
 
     Pass it to ``agent.run`` with the ``run``, or give it to the agent without one: then it finds the
     run by itself, and does nothing outside of a coroutine workflow. Tools that require an approval ask a person.
+    Changes that steps make to ``deps`` are recorded with their results.
     ``key`` tells two calls for the same agent apart; the default is the agent's name.
     """
 
@@ -125,8 +127,8 @@ class HawserDurability(BaseDurabilityCapability[Any]):
                 capability = capability.wrapped
             record_history(type(capability))
         model: Any = ctx.model
-        model._refresh_http_client()  # Pydantic AI leaves that to an engine, and each workflow has an event loop of its own
-        token = _steps.set(self._begin(ctx.agent))
+        model._refresh_http_client()  # Pydantic AI leaves that to an engine, and an earlier run may have used another event loop
+        token = _steps.set(dataclasses.replace(self._begin(ctx.agent), deps=ctx.deps))
         try:
             async with model._run_scope():
                 return await super().wrap_run(ctx, handler=handler)
@@ -168,7 +170,8 @@ class HawserDurability(BaseDurabilityCapability[Any]):
             changes = Changes(ctx, with_history=False)
             return await outcome_of(run(), raised) | changes.end()
 
-        found, is_replayed = await self._current().step(ctx, f"{call.tool_name} {call.tool_call_id}", noted, call.args_as_dict())
+        steps, key = self._current(), f"{call.tool_name} {call.tool_call_id}"
+        found, is_replayed = await steps.step(ctx, steps.tracked(f"tool {call.tool_name!r}", ctx), key, noted, call.args_as_dict())
         if is_replayed:
             await replay(ctx, found)
         raise_recorded(found, raised)
@@ -234,4 +237,6 @@ class _Backend(JournalCallableOperationBackend[None]):
         call = getattr(cache_key[-1], "tool_call_id", None) if cache_key else None  # parallel tools each count for themselves
         kind = name.strip("_") if hasattr(operation_id, "capability_id") else type(operation_id).__name__.removesuffix("Id")
         key = steps.next(f"{kind} {call}" if call else kind)
-        return await body() if steps.run.sync._is_in_old_part() else await steps.run.step(key, work)
+        if steps.run.sync._is_in_old_part():
+            return await body()
+        return await steps.tracked(f"operation {kind!r}", None).acall(key, work, ())

@@ -16,7 +16,7 @@ PRIVATE = {  # beside those that the adapter imports
     "RunContext": "_appended_messages _cancellation _compaction_requests _publish_event _queue_pending _tool_call_order",
     "capabilities.CombinedCapability": "_before_model_request_step",
     "models.Model": "_refresh_http_client _run_scope",
-    "models.ModelRequestContext": "_usage_responses",
+    "models.ModelRequestContext": "_usage_responses streaming",
     "external_events": "_current_waiter _IN_PROCESS_WAITER",
     "_usage_attribution": "record_request record_tool_call record_usage",
 }

@@ -22,8 +22,9 @@ from pydantic_ai._enqueue import deliver_asap_messages, resumes_suspended_respon
 from pydantic_ai.capabilities import AbstractCapability, CombinedCapability
 from pydantic_ai.durable_exec._capability_operation import get_durable_operation_marker
 
+from .._context import ignores_instructions
 from ..durable.step import Policy
-from .changes import Changes, History, replay, steady
+from .changes import Changes, History, replay, steady, without_instructions
 from .steps import Steps, outcome_of, raise_recorded
 
 ANSWER = TypeAdapter(ModelResponse)
@@ -38,7 +39,8 @@ class Request:
 
     def __init__(self, steps: Steps, ctx: RunContext[Any], request_context: Any) -> None:
         self.steps, self.ctx, self._context = steps, ctx, request_context
-        self.asked = steady(request_context.messages)
+        self.asked = (without_instructions if ignores_instructions(steps.run.sync) else steady)(request_context.messages)
+        self.tracked = steps.tracked("a hook of a model request", ctx)
         self._phases: list[dict[str, Any]] = []
         self._begun = 0
         self._changes: Changes | None = None
@@ -54,6 +56,8 @@ class Request:
                 answers.append(await handler(self._context))
             except SkipModelRequest as skip:
                 answers.append(skip.response)
+            finally:
+                self.tracked.resume()
             return dict(ANSWER.dump_python(answers[0], mode="json"))
 
         async def call() -> dict[str, Any]:
@@ -65,7 +69,7 @@ class Request:
 
         token = _request.set(self)
         try:
-            found, is_replayed = await self.steps.step(self.ctx, self.steps.next("answer"), call, self.asked)
+            found, is_replayed = await self.steps.step(self.ctx, self.tracked, self.steps.next("answer"), call, self.asked)
             if is_replayed:
                 return await self._replay(found)
         finally:
@@ -140,10 +144,27 @@ def surround_hooks() -> None:
 
     async def second(self: Any, ctx: RunContext[Any], request_context: Any) -> Any:
         if self is ctx.root_capability and (request := _request_of(ctx)):
+            request.tracked.resume()
             await request.begin(1, ctx)
+            prepared = await prepare(self, ctx, request_context)
+            if request_context.streaming:  # the code that reads the stream runs during the step, and again on replay
+                request.tracked.suspend()
+            return prepared
         return await prepare(self, ctx, request_context)
 
+    def resuming(hook: Any) -> Any:
+        async def resumed(self: Any, ctx: RunContext[Any], *args: Any, **more: Any) -> Any:
+            if request := _request_of(ctx):
+                request.tracked.resume()
+            return await hook(self, ctx, *args, **more)
+
+        return resumed
+
     kind.wrap_model_request, kind._before_model_request_step, kind.prepare_model_request = wrapped, first, second
+    kind.after_model_request, kind.on_model_request_error = (
+        resuming(kind.after_model_request),
+        resuming(kind.on_model_request_error),
+    )
 
 
 def record_history(kind: type[AbstractCapability[Any]]) -> None:
@@ -164,7 +185,8 @@ def record_history(kind: type[AbstractCapability[Any]]) -> None:
             processed[:] = await process(self, ctx, list(messages))
             return {"messages": history.difference(processed), **changes.end()}
 
-        found, is_replayed = await request.steps.step(ctx, request.steps.next("history"), call, request.asked, Policy())
+        steps, tracked = request.steps, request.steps.tracked("a history processor", ctx)
+        found, is_replayed = await steps.step(ctx, tracked, steps.next("history"), call, request.asked, Policy())
         if is_replayed:
             await replay(ctx, found)
         return History.restore(ctx, messages, found["messages"]) if is_replayed else processed

@@ -15,6 +15,7 @@ import anyio
 from pydantic_ai import ApprovalRequired, CallDeferred, ModelRetry, RunContext
 from pydantic_ai._agent_graph import _OutputSubmitted
 
+from .._context import TrackedStep
 from ..durable import AsyncRun
 from ..durable.failure import pack_error, unpack_error
 from ..durable.step import Policy
@@ -50,6 +51,7 @@ class Steps:
     run: AsyncRun
     name: str
     counts: collections.Counter[tuple[str, str]]
+    deps: Any = None  # for steps that get no RunContext
 
     def next(self, kind: str) -> str:
         """Return the key of the next step of a kind. The steps within another one count for themselves: a replay skips them."""
@@ -57,8 +59,18 @@ class Steps:
         self.counts[key] += 1
         return f"{self.name}: {kind} {self.counts[key]}"
 
+    def tracked(self, label: str, ctx: RunContext[Any] | None) -> TrackedStep:
+        """Return a step that records its changes to ``deps``."""
+        return TrackedStep(self.run, label, deps=ctx.deps if ctx else self.deps)
+
     async def step(
-        self, ctx: RunContext[Any], key: str, call: Callable[[], Awaitable[dict[str, Any]]], args: Any, policy: Policy = HANDLER
+        self,
+        ctx: RunContext[Any],
+        tracked: TrackedStep,
+        key: str,
+        call: Callable[[], Awaitable[dict[str, Any]]],
+        args: Any,
+        policy: Policy = HANDLER,
     ) -> tuple[dict[str, Any], bool]:
         """Return the result of a step, and whether it comes from the record without a call.
 
@@ -82,7 +94,7 @@ class Steps:
                 raise
             return {"cancelled": True} if _has_cancelled_itself(ctx) else result
 
-        step = asyncio.ensure_future(self.run._step(key, work, [args], policy))
+        step = asyncio.ensure_future(tracked.acall(key, work, [args], policy))
         step.add_done_callback(lambda _: step.cancelled() or step.exception())  # nobody may look any more
         try:
             found = await asyncio.shield(step)
