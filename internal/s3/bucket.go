@@ -49,7 +49,7 @@ func New(text string, getenv func(string) string) (*Bucket, error) {
 
 func (a address) open(by http.RoundTripper) *Bucket {
 	options := s3.Options{
-		Region: a.region, HTTPClient: &http.Client{Transport: by}, UsePathStyle: a.pathStyle,
+		Region: a.region, HTTPClient: &http.Client{Transport: by}, UsePathStyle: a.pathStyle, Retryer: newRetryer(),
 		HTTPSignerV4: signer{v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })},
 		Credentials: aws.NewCredentialsCache(aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
 			k, err := a.keys.read()
