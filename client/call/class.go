@@ -9,6 +9,9 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
@@ -85,9 +88,10 @@ func (c *classed) Transient() bool {
 	return c.class == ClassTransient || c.class == ClassUnknown && transient.Outage(c.error)
 }
 
-// Class returns the class of an error of a call: as it is marked, unknown if time has run
-// out, else what Config.Classify says. A refused connection is unknown, too: the call may
-// have sent another request before that one.
+// Class returns the class of an error of a call. A marked error has the class of its mark, and a
+// timeout is unknown. Config.Classify decides about other errors. Without it, the HTTP status or
+// gRPC code in the error decides, as in [Policy.Transport] and [Policy.UnaryInterceptor]. A
+// refused connection is unknown, because the call may have sent another request before.
 func (p *Policy) Class(err error) Class {
 	if c, ok := errors.AsType[*classed](err); ok {
 		return c.class
@@ -98,13 +102,25 @@ func (p *Policy) Class(err error) Class {
 	if p.cfg.Classify != nil {
 		return p.cfg.Classify(err)
 	}
-	return ClassUnknown
+	class := classOfStatus(err)
+	if marked, ok := errors.AsType[transient.Marked](err); ok && marked.Transient() != (class == ClassTransient) {
+		return ClassUnknown // the error overrides its status
+	}
+	return class
 }
 
-// askedDelay is what the target has asked for.
-func askedDelay(err error) time.Duration {
-	if c, ok := errors.AsType[*classed](err); ok {
-		return c.after
+// classOfStatus returns the class of the HTTP status or gRPC code in another library's error.
+func classOfStatus(err error) Class {
+	if err == nil || transient.OfStore(err) {
+		return ClassUnknown
 	}
-	return 0
+	switch {
+	case status.Code(err) != codes.Unknown:
+		return classOf(err, true)
+	case transient.NotExecuted(err):
+		return ClassTransient
+	case transient.Rejected(err):
+		return ClassPermanent
+	}
+	return ClassUnknown
 }

@@ -6,12 +6,17 @@ package call
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+
+	"github.com/hawserdb/hawser/internal/retryafter"
 )
 
 // UnaryInterceptor makes the unary calls of a gRPC client calls of this policy; their
@@ -20,7 +25,7 @@ import (
 // come when a connection breaks or an answer is too large after the call was carried out,
 // and DEADLINE_EXCEEDED, UNKNOWN, INTERNAL and DATA_LOSS; all others are permanent. Those of
 // methods that idempotent says may happen twice are tried again when it is unknown; nil
-// says so of none. Nothing is hedged.
+// says so of none. Nothing is hedged. RetryInfo and the trailer grpc-retry-pushback-ms set the pause.
 //
 // An error is an *[Error], and keeps its status: status.Code tells that of the last
 // attempt. When there was none, or the caller's context has ended, it is CANCELED or
@@ -33,9 +38,11 @@ func (p *Policy) UnaryInterceptor(idempotent func(method string) bool) grpc.Unar
 		}
 		_, err := Do(ctx, p, target, func(ctx context.Context) (struct{}, error) {
 			var at peer.Peer
-			err := invoker(ctx, method, req, reply, conn, append(slices.Clip(opts), grpc.Peer(&at))...)
+			var trailer metadata.MD
+			err := invoker(ctx, method, req, reply, conn, append(slices.Clip(opts), grpc.Peer(&at), grpc.Trailer(&trailer))...)
 			if err != nil {
-				err = &classed{error: err, class: classOf(err, at.Addr != nil)}
+				after, _ := retryafter.Parse(http.Header(trailer), time.Now())
+				err = &classed{error: err, class: classOf(err, at.Addr != nil), after: after}
 			}
 			return struct{}{}, err
 		}, func(o *options) { o.twice, o.alone = idempotent != nil && idempotent(method), true })

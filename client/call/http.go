@@ -8,13 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/internal/retryafter"
 )
 
 // Of an answer that is dropped so much is read, and for so long, so that its connection
@@ -27,9 +26,9 @@ const (
 // Transport makes the requests of an HTTP client calls of this policy; their target
 // is the host. Nil is http.DefaultTransport.
 //
-// Transient are answers 408, 425 and 429, and errors before there was a connection;
-// unknown are answers of 500 and above, also 503, which a gateway sends when it has lost
-// the connection after the request, and all other errors. A Retry-After in the answer is
+// The statuses 408, 425 and 429 are transient, and so are errors before there was a connection.
+// Statuses from 500, except 501 and 505, are unknown: a gateway also sends 503 when it has lost
+// the connection after the request. [Policy.Class] decides about other errors. Retry-After is
 // obeyed. Requests with a method that is idempotent (RFC 9110, section 9.2.2) or with an
 // Idempotency-Key may happen twice. One with a body is tried again only if it has GetBody.
 // Nothing is hedged.
@@ -200,34 +199,17 @@ func bodyOf(resp *http.Response, cancel context.CancelFunc) io.ReadCloser {
 	return b
 }
 
-// errorOf returns the error that an answer is, nil for none.
+// errorOf returns the error for a response whose status is transient, and otherwise nil.
 func errorOf(resp *http.Response) error {
-	err := &answerError{resp.Status}
-	switch s := resp.StatusCode; s {
-	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests:
-		return TransientAfter(err, retryAfter(resp))
-	case http.StatusServiceUnavailable:
-		return &classed{error: err, class: ClassUnknown, after: retryAfter(resp)}
-	default:
-		if s >= http.StatusInternalServerError {
-			return Unknown(err)
-		}
+	if !transient.BusyStatus(resp.StatusCode) {
+		return nil
 	}
-	return nil
-}
-
-// retryAfter is what the answer asks for, in seconds or as a date (RFC 9110, section
-// 10.2.3); 0 when it asks for nothing that makes sense.
-func retryAfter(resp *http.Response) time.Duration {
-	text := resp.Header.Get("Retry-After")
-	seconds, err := strconv.ParseUint(text, 10, 64)
-	if err == nil || errors.Is(err, strconv.ErrRange) {
-		return time.Duration(min(seconds, math.MaxInt64/uint64(time.Second))) * time.Second //nolint:gosec // it is bounded
+	class := ClassUnknown
+	if transient.NotExecutedStatus(resp.StatusCode) {
+		class = ClassTransient
 	}
-	if at, err := http.ParseTime(text); err == nil {
-		return max(0, time.Until(at))
-	}
-	return 0
+	after, _ := retryafter.Parse(resp.Header, time.Now())
+	return &classed{error: &answerError{resp.Status}, class: class, after: after}
 }
 
 func mayHappenTwice(req *http.Request) bool {

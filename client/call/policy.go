@@ -61,7 +61,7 @@ type Config struct {
 	MaxTargets int
 
 	// Classify gives an error a class that was not marked by [Permanent], [Transient] or
-	// [Unknown], and is no timeout. Nil: it is unknown.
+	// [Unknown], and is no timeout. If Classify is nil, the status in the error decides: see [Policy.Class].
 	Classify func(error) Class
 	// OnChange is told of breakers that open and close, one change of a target at a time
 	// and in their order. It must not block.

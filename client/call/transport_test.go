@@ -293,7 +293,7 @@ func TestTransport_NobodyListens(t *testing.T) {
 func TestTransport_RetryAfter(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"": 0, "30": 30 * time.Second, "date": 40 * time.Second, "3600": time.Minute, "99999999999": time.Minute, "99999999999999999999999": time.Minute,
-		"-30": 0, "soon": 0, "past": 0, "1.5": 0,
+		"-30": 0, "soon": 0, "past": 0, "2.5": 2500 * time.Millisecond,
 	} {
 		t.Run(text, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -18,6 +18,8 @@ import (
 	"github.com/failsafe-go/failsafe-go/hedgepolicy"
 	"github.com/failsafe-go/failsafe-go/ratelimiter"
 	"github.com/failsafe-go/failsafe-go/retrypolicy"
+
+	"github.com/hawserdb/hawser/client/internal/transient"
 )
 
 // again is what a round tells the library's retry policy: the pause before the next
@@ -254,7 +256,7 @@ func (w *work) worthIt(err error) bool {
 func (c *Config) pause(rounds int, err error) time.Duration {
 	d := min(float64(c.Delay)*math.Pow(c.Factor, float64(rounds-1)), float64(c.MaxDelay))
 	d *= 0.5 + rand.Float64() //nolint:gosec // a jitter, not a secret
-	return max(time.Duration(min(d, float64(c.MaxDelay))), min(askedDelay(err), c.maxAsked))
+	return max(time.Duration(min(d, float64(c.MaxDelay))), min(transient.RetryAfter(err), c.maxAsked))
 }
 
 // outcome is what the call has come to. An answer counts, also one that came when the

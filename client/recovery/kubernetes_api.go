@@ -13,11 +13,11 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/hawserdb/hawser/internal/retryafter"
 	"github.com/hawserdb/hawser/internal/sleep"
 )
 
@@ -80,19 +80,8 @@ func checkStatus(resp *http.Response) error {
 		return nil
 	}
 	said, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbed)) // the status says enough
-	return &statusError{resp.StatusCode, fmt.Sprintf("%s: %.300s", resp.Status, bytes.TrimSpace(said)), retryAfter(resp)}
-}
-
-// retryAfter returns what an answer asks for, in seconds or as a date.
-func retryAfter(resp *http.Response) time.Duration {
-	text := resp.Header.Get("Retry-After")
-	if seconds, err := strconv.ParseUint(text, 10, 31); err == nil {
-		return time.Duration(seconds) * time.Second //nolint:gosec // 31 bits
-	}
-	if at, err := http.ParseTime(text); err == nil {
-		return max(0, time.Until(at))
-	}
-	return 0
+	after, _ := retryafter.Parse(resp.Header, time.Now())
+	return &statusError{resp.StatusCode, fmt.Sprintf("%s: %.300s", resp.Status, bytes.TrimSpace(said)), after}
 }
 
 // apiClient speaks with the API server of Kubernetes. It may be used by several goroutines.

@@ -7,9 +7,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"net"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -65,22 +67,31 @@ func network(err error) bool {
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
 		return true
 	}
-	_, http := errors.AsType[*url.Error](err)
-	return http && Broken(err)
+	if errors.Is(err, io.EOF) { // outside a request, EOF is the normal end of any input
+		if _, ok := errors.AsType[*url.Error](err); ok {
+			return true
+		}
+	}
+	_, isFile := errors.AsType[*fs.PathError](err)
+	return !isFile && !OfStore(err) && interrupted(err)
 }
 
-// broken is what net/http says of connections that broke, and has no error of its own for.
-var broken = []string{
-	"http: server closed idle connection", "http2: client connection lost", "http2: server sent GOAWAY",
-	"http2: Transport received Server's graceful shutdown GOAWAY", "; REFUSED_STREAM", "; INTERNAL_ERROR",
+// broken matches the errors of broken connections that have no exported type. The last line is
+// for Google's SDK, which parses the incomplete last event of a stream before it reports the cause.
+var broken = regexp.MustCompile(`http: server closed idle connection|stream error: stream ID \d+; |` +
+	`http2: (client connection lost|server sent GOAWAY|Transport received Server's graceful shutdown GOAWAY)|` +
+	`iterateResponseStream: error unmarshalling data .*unexpected end of JSON input`)
+
+// interrupted reports whether err can come from a response body that broke off. net/http and the
+// model SDKs return a bare io.ErrUnexpectedEOF then, so a decoder's error for truncated input
+// counts too.
+func interrupted(err error) bool {
+	return errors.Is(err, io.ErrUnexpectedEOF) || broken.MatchString(err.Error())
 }
 
-// Broken reports whether an error of net/http says that the connection broke before the
-// answer was there. From a file io.ErrUnexpectedEOF says that the file is cut short.
-func Broken(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-		slices.ContainsFunc(broken, func(text string) bool { return strings.Contains(err.Error(), text) })
-}
+// Broken reports whether an error of net/http means that the connection broke before the
+// response was complete.
+func Broken(err error) bool { return errors.Is(err, io.EOF) || interrupted(err) }
 
 // grpcOutage is for answers of gRPC. One that is too large will be so again.
 func grpcOutage(err error) bool {

@@ -47,7 +47,9 @@ export async function offer(baseUrl: string | undefined, job: string, { queueNam
   await new Promise<void>((resolve, reject) => {
     const options = { method: "POST", headers: { "Content-Type": "application/json" }, signal };
     const request = (url.startsWith("https:") ? https : http)(url, options, (answer) => {
-      const refused = (body: string) => reject(new Error(`POST ${url}: ${answer.statusCode} ${body.slice(0, 200)}`));
+      const refused = (body: string) =>
+        // The headers may contain Retry-After, which the queue honours.
+        reject(Object.assign(new Error(`POST ${url}: ${answer.statusCode} ${body.slice(0, 200)}`), { headers: answer.headers }));
       text(answer).then((body) => (answer.statusCode === 204 ? resolve() : refused(body)), reject);
     });
     request.on("error", reject).end(JSON.stringify({ job, queueName, runId: message.runId }));

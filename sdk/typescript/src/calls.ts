@@ -7,7 +7,7 @@ import { NotDone } from "./effect.js";
 import { HawserError, invalid } from "./errors.js";
 import { waiting } from "./health.js";
 import { sleep } from "./http.js";
-import { busy, causes, notExecuted, statusOf, verdict } from "./transient.js";
+import { causes, isBusy, notExecuted, retryAfterMs, statusOf, verdict } from "./transient.js";
 
 /** How to call a target. */
 export interface CallPolicyOptions {
@@ -84,7 +84,8 @@ export class CallPolicy {
         this.#leave(isTrial, isWell);
       }
       if (made >= this.options.attempts || !this.mayRepeat(last)) throw this.#failure(made, last);
-      await sleep(Math.max(this.options.pause * Math.min(made, mostPauses) * (0.5 + Math.random()), asked(last)), signal);
+      const backoff = this.options.pause * Math.min(made, mostPauses) * (0.5 + Math.random());
+      await sleep(Math.max(backoff, Math.min(retryAfterMs(last), mostAsked)), signal);
     }
   }
 
@@ -145,7 +146,7 @@ export class CallPolicy {
 /** Returns what `work` returns, except a response whose status says "later". */
 export async function checked<T>(work: () => Promise<T> | T): Promise<T> {
   const result = await work();
-  if (!(result instanceof Response && busy.includes(result.status))) return result;
+  if (!(result instanceof Response && isBusy(result.status))) return result;
   result.body?.cancel().catch(() => {});
   throw Object.assign(new Error(`HTTP ${result.status}`), { response: result });
 }
@@ -164,14 +165,4 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Prom
 export function isPermanent(error: unknown): boolean {
   const isBug = error instanceof TypeError || error instanceof ReferenceError || error instanceof RangeError;
   return error instanceof NotDone || !(verdict(error) ?? !isBug);
-}
-
-/** Returns the ms of a Retry-After, 0 for none. */
-function asked(error: unknown): number {
-  for (const cause of causes(error)) {
-    const headers = (cause.headers ?? cause.responseHeaders ?? cause.response?.headers) as Headers & Record<string, string>;
-    const seconds = Number(typeof headers?.get === "function" ? headers.get("retry-after") : headers?.["retry-after"]);
-    if (seconds > 0) return Math.min(1000 * seconds, mostAsked);
-  }
-  return 0;
 }

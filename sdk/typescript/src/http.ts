@@ -6,6 +6,7 @@
 import { type Bytes, random } from "./bytes.js";
 import { HawserError, invalid, type Problem } from "./errors.js";
 import { Proof, type ProofSettings } from "./proof.js";
+import { delayIn } from "./retry-after.js";
 import { piece, send } from "./send.js";
 import { parse } from "./state.js";
 
@@ -117,8 +118,9 @@ export class Transport {
     const carries = restores || (call.body?.length ?? 0) > piece;
     let sent = 0;
     let pause = firstPause;
+    const notBefore = new Map<number, number>(); // for each node that sent Retry-After
     for (let attempt = 1; ; attempt++) {
-      const place = this.#best;
+      const { place } = this.#nextNode(notBefore);
       const url = this.#urls[place] as string;
       const first = call.attempt ?? firstAttempt;
       let limit = Math.max(end - performance.now(), call.wait ? call.wait + first : least); // a wait is repeated whole
@@ -134,24 +136,41 @@ export class Transport {
         headers["Progress-Id"] = id;
         patience.ask = (signal) => stillAt(url, id, this.#proof, signal);
       }
-      const { answer, error, reached } = await exchange(url, method, target, headers, call, patience, this.#proof);
+      const { answer, error, reached, delay } = await exchange(url, method, target, headers, call, patience, this.#proof);
       end += patience.blocked;
       // An attempt that breaks costs something, or a call could go on for ever.
       if (call.timeout === undefined) end += Math.max(patience.lasted - timeout / 4, 0);
       if (answer) return answer;
       if (error.retry === "never") throw error;
       if (reached && error.retry === "same-id") sent++;
+      if (delay) notBefore.set(place, performance.now() + delay);
       if (this.#best === place) this.#best = (place + 1) % this.#urls.length;
       let rest = 0;
       if (attempt % this.#urls.length === 0 || (error.retry === "backoff" && reached)) {
         rest = pause * (0.5 + Math.random() / 2);
         pause = Math.min(2 * pause, lastPause);
       }
+      const requested = this.#nextNode(notBefore).delay;
+      rest = Math.max(rest, requested);
       const next = performance.now() + rest;
-      if (next >= end) throw this.#giveUp(error, Boolean(call.write) && sent > 0, reached);
+      if (next >= end) {
+        const final = this.#giveUp(error, Boolean(call.write) && sent > 0, reached);
+        if (!requested) throw final;
+        // Use up the timeout, so that a caller's own loop does not retry at once.
+        await sleep(Math.max(end - performance.now(), 0), call.signal);
+        throw Object.assign(final, { retryAfterMs: Math.max(next - performance.now(), 0) });
+      }
       await sleep(rest, call.signal);
       end += Math.max(performance.now() - next, 0);
     }
+  }
+
+  /** Returns the node that can be called first, and the ms until its Retry-After has passed. */
+  #nextNode(notBefore: Map<number, number>): { place: number; delay: number } {
+    const now = performance.now();
+    const places = this.#urls.map((_, i) => (this.#best + i) % this.#urls.length);
+    const nodes = places.map((place) => ({ place, delay: Math.max((notBefore.get(place) ?? now) - now, 0) }));
+    return nodes.reduce((first, node) => (node.delay < first.delay ? node : first));
   }
 
   #giveUp(error: HawserError, unknown: boolean, reached: boolean): HawserError {
@@ -187,7 +206,9 @@ function search(query: NonNullable<Call["query"]>): string {
   return all.size > 0 ? `?${all}` : "";
 }
 
-type Exchange = { answer: Answer; error?: never; reached: true } | { answer?: never; error: HawserError; reached: boolean };
+type Exchange =
+  | { answer: Answer; error?: never; reached: true; delay?: never }
+  | { answer?: never; error: HawserError; reached: boolean; delay?: number };
 
 /** Sends one request. `reached` says whether a node may have got it. */
 async function exchange(
@@ -214,7 +235,7 @@ async function exchange(
     }
     const answer = answerOf(reply, await reply.bytes(came));
     patience.end();
-    return isResult(answer) ? { answer, reached: true } : { error: errorOf(answer), reached: true };
+    return isResult(answer) ? { answer, reached: true } : { error: errorOf(answer), reached: true, delay: delayOf(answer) };
   } catch (cause) {
     patience.end();
     call.signal?.throwIfAborted();
@@ -351,6 +372,13 @@ function isResult({ status, headers }: Pick<Answer, "status" | "headers">): bool
     status < 300 &&
     (headers.get("Hawser-Seen") !== null || /^(application\/(json|vnd\.hawser\.parts)|text\/event-stream)/.test(type))
   );
+}
+
+/** Returns the ms that an error response asks the caller to wait. */
+function delayOf({ status, headers }: Answer): number {
+  const delay = delayIn(headers) ?? 0;
+  // A node sends "Retry-After: 1" with every 503, although most elections end sooner.
+  return status === 503 && headers.get("Hawser-Error") !== null && delay <= lastPause ? 0 : delay;
 }
 
 /** Returns the error in an answer. One without a code was written by something before the node. */

@@ -11,6 +11,7 @@ import { hasCode } from "./errors.js";
 import { sleep } from "./http.js";
 import { nameOf } from "./lines.js";
 import { decodeRow, encodeRow } from "./rows.js";
+import { retryAfterMs } from "./transient.js";
 
 const pause = 1000; // ms after an error of the cluster
 const longestBackoff = 300_000;
@@ -171,7 +172,7 @@ export class Jobs<T> {
 
   async #pause(error: unknown, signal: AbortSignal): Promise<void> {
     if (!signal.aborted) this.#options.onError(error);
-    await sleep(pause, signal).catch(() => {});
+    await sleep(Math.max(pause, retryAfterMs(error)), signal).catch(() => {});
   }
 }
 

@@ -5,20 +5,29 @@
 
 import { HawserError, hasCode } from "./errors.js";
 import { isNetworkError } from "./http.js";
-import { delayIn, toMs } from "./retry-after.js";
+import { delayIn, header, maxRetryAfter, toMs } from "./retry-after.js";
 
 export const notExecuted = [408, 425, 429];
-export const busy = [...notExecuted, 500, 502, 503, 504, 520, 521, 522, 523, 524, 529];
 // An AbortError is the timeout of Google's SDK and of many calls of fetch. The last two are of OpenAI and Anthropic.
 const names = ["TimeoutError", "AbortError", "APIConnectionError", "APIConnectionTimeoutError"];
 const codes = ["ECONNABORTED", "ERR_NETWORK", "ConnectionRefused", "ConnectionClosed", "FailedToOpenSocket"]; // axios, Bun
+const http2 = /^ERR_HTTP2_(STREAM_ERROR|STREAM_CANCEL|SESSION_ERROR|GOAWAY_SESSION)$/;
 const grpc = [4, 8, 10, 14]; // DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED, UNAVAILABLE
-// Errors within a stream have no status, and AWS throttles with 400.
-const kinds = new Map(
-  Object.entries({ overloaded_error: 529, rate_limit_error: 429, api_error: 500, server_error: 500, ThrottlingException: 429 }),
-);
+// The codes and types that model APIs put into an error body. An error inside a stream has no other status.
+const kinds = Object.entries({
+  400: "invalid_request_error context_length_exceeded authentication_error permission_error not_found_error request_too_large",
+  429: "rate_limit_error rate_limit_exceeded too_many_requests insufficient_quota billing_error ThrottlingException",
+  500: "api_error server_error internal_error internal_server_error timeout_error",
+  503: "overloaded overloaded_error server_is_overloaded service_unavailable service_unavailable_error slow_down",
+});
+const statusOfKind = new Map(kinds.flatMap(([status, names]) => names.split(" ").map((name) => [name, Number(status)])));
+// Some errors have a misleading status. A request above the token limit per minute gets 429, but can never
+// succeed. AWS throttles with 400, and Anthropic reports missing credit with 400 or 402.
+const tooLarge = /request too large/i;
+const throttled = /ThrottlingException|credit balance is too low|billing_error/;
 const inText = /\b(?:HTTP(?: error)?|status(?: code)?)\W{1,3}([45]\d\d)\b/i; // fetch leaves the error to the program
-const phrases = /service unavailable|too many requests|bad gateway|gateway time-?out|rate limit exceeded/i;
+const phrases =
+  /service unavailable|too many requests|bad gateway|gateway time-?out|rate limit (exceeded|reached)|(is|are|currently|server|model|service) overloaded/i;
 const cutShort = /^(error sending request|error reading a body|stream has been aborted)/; // Deno, axios
 const retryDelay = /retryDelay\W{1,12}?(-?[\d.]+)s/; // Google's RetryInfo
 const mostCauses = 20;
@@ -31,7 +40,7 @@ export interface Failure {
   cause?: unknown;
   code?: unknown;
   details?: unknown;
-  error?: { type?: string; error?: { type?: string } };
+  error?: { code?: unknown; type?: unknown; error?: { code?: unknown; type?: unknown } };
   errors?: unknown;
   headers?: unknown;
   lastError?: unknown;
@@ -41,6 +50,7 @@ export interface Failure {
   response?: { status?: number; statusCode?: number; headers?: unknown; data?: unknown };
   responseBody?: unknown;
   responseHeaders?: unknown;
+  retryAfterMs?: unknown;
   status?: unknown;
   statusCode?: number;
   transient?: unknown;
@@ -57,21 +67,26 @@ export function verdict(error: unknown): boolean | undefined {
   for (const cause of causes(error)) {
     if (cause.transient !== undefined) return Boolean(cause.transient);
     if (cause instanceof HawserError) return cause.retry !== "never" || isAbsent(cause);
-    if (busy.includes(statusOf(cause)) || isBroken(cause)) return true;
+    const status = statusOf(cause);
+    if (status === 413) return false; // the cause may be the same response with the status 429
+    // The value "false" is ignored: it does not mean that an outage is permanent.
+    if (isBusy(status) || header(headersOf(cause), "x-should-retry") === "true" || isBroken(cause)) return true;
     if (cause instanceof AggregateError && cause.errors.length > 0) return cause.errors.some(isTransient); // of Promise.any
-    if (statusOf(cause) >= 400 || isGrpc(cause)) found = false;
+    if (status >= 400 || isGrpc(cause)) found = false;
   }
   return found;
 }
 
 /**
  * Returns the delay in ms that a service requested before the next attempt: at most one hour, and 0 for none.
- * It reads the response headers and Google's `RetryInfo` in the error and in the errors that it wraps. It never throws.
+ * It reads the response headers, Google's `RetryInfo` and a property `retryAfterMs` in the error and in the errors
+ * that it wraps. It never throws.
  */
 export function retryAfterMs(error: unknown): number {
   const errors = causes(error);
   for (const cause of errors) {
     try {
+      if (typeof cause.retryAfterMs === "number" && cause.retryAfterMs > 0) return Math.min(cause.retryAfterMs, maxRetryAfter);
       const delay = delayIn(headersOf(cause)) ?? toMs(retryDelay.exec(textOf(cause))?.[1] ?? "", 1000);
       if (delay) return delay;
       if (cause instanceof AggregateError && errors.length < mostCauses)
@@ -107,19 +122,40 @@ export function causes(error: unknown): Failure[] {
   return chain;
 }
 
-/** Returns the status of HTTP in an error, 0 for none. */
+/** Reports whether a request that got this HTTP status may succeed later. */
+export function isBusy(status: number): boolean {
+  return notExecuted.includes(status) || (status >= 500 && status !== 501 && status !== 505);
+}
+
+/** Returns the HTTP status that describes one error, or 0 for none. */
 export function statusOf(error: Failure): number {
-  const { status, statusCode, response, $metadata, code } = error;
-  const kind = kinds.get(error.error?.error?.type ?? error.error?.type ?? error.name ?? "");
-  const numbers = [kind, status, statusCode, response?.status, response?.statusCode, $metadata?.httpStatusCode, code];
-  const found = numbers.find((n) => typeof n === "number" && n >= 100 && n < 600);
+  const status = statusInFields(error) ?? statusOfBody(error) ?? statusInMessage(error);
+  if (status === 429 && tooLarge.test(textOf(error))) return 413;
+  return (status === 400 || status === 402) && throttled.test(`${error.name} ${textOf(error)}`) ? 429 : status;
+}
+
+function statusInFields({ status, statusCode, response, $metadata, code }: Failure): number | undefined {
+  const numbers = [status, statusCode, response?.status, response?.statusCode, $metadata?.httpStatusCode, code];
+  return numbers.find((n): n is number => typeof n === "number" && n >= 400 && n < 600);
+}
+
+function statusOfBody({ error: body, name }: Failure): number | undefined {
+  for (const kind of [body?.error?.code, body?.code, body?.error?.type, body?.type, name].map(String)) {
+    const status = /^[45]\d\d$/.test(kind) ? Number(kind) : statusOfKind.get(kind); // gateways such as OpenRouter send a number
+    if (status) return status;
+  }
+  return undefined;
+}
+
+function statusInMessage(error: Failure): number {
   const text = String(error.message).slice(0, 1000);
-  return Number(found ?? inText.exec(text)?.[1] ?? (phrases.test(text) ? 503 : 0));
+  return Number(inText.exec(text)?.[1] ?? (phrases.test(text) ? 503 : 0));
 }
 
 function isBroken(error: Failure): boolean {
   if (isGrpc(error)) return grpc.includes(error.code as number) && !String(error.details).includes("larger than max");
   if (names.includes(error.name ?? "") || names.includes(error.constructor?.name)) return true;
+  if (http2.test(String(error.code))) return true;
   return isNetworkError(error) || codes.includes(error.code as string) || cutShort.test(String(error.message));
 }
 

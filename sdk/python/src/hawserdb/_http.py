@@ -21,6 +21,7 @@ from urllib.parse import quote, urlencode, urlsplit
 
 from ._motion import PIECE, Motion
 from ._proof import Proof
+from ._retry_after import delay_in
 from .errors import HawserError, Invalid, OutcomeUnknown, Unavailable, from_problem
 
 DEFAULT_URL = "http://127.0.0.1:7480"
@@ -142,8 +143,9 @@ class Transport:
         carries = not stream and (restores or len(body or b"") > PIECE)
         attempts, sent, pause = 0, 0, FIRST_PAUSE
         expected, may_extend = time.monotonic(), timeout is None
+        not_before: dict[int, float] = {}  # for each endpoint that sent Retry-After
         while True:
-            place = self._best
+            place, _ = self._next_endpoint(not_before)
             limit = max(end - time.monotonic(), wait + attempt if wait else 0.001)  # a wait is repeated whole
             if len(self._endpoints) > 1:
                 limit = min(limit, attempt * 2 ** (attempts // len(self._endpoints)) + wait + 2 * size)
@@ -163,6 +165,8 @@ class Transport:
                 raise error
             sent += exchange.sent and error.retry == "same-id"
             attempts += 1
+            if exchange.delay:
+                not_before[place] = time.monotonic() + exchange.delay
             if self._best == place:
                 self._best = (place + 1) % len(self._endpoints)
             if attempts % len(self._endpoints) == 0 or (error.retry == "backoff" and exchange.sent):
@@ -172,10 +176,22 @@ class Transport:
                 rest = 0
             if time.monotonic() >= expected + OVERRUN and may_extend:  # the nodes have not had their time
                 end, may_extend = max(end, time.monotonic() + min(self._timeout, attempt) + 2 * size), False
+            _, delay = self._next_endpoint(not_before)
+            rest = max(rest, delay)
             expected = time.monotonic() + rest
             if expected >= end:
-                raise self._give_up(error, bool(write and sent))
+                final = self._give_up(error, bool(write and sent))
+                if delay:  # use up the timeout, so that a caller's own loop does not retry at once
+                    time.sleep(max(end - time.monotonic(), 0))
+                    vars(final)["retry_after"] = max(expected - time.monotonic(), 0)  # for transient.retry_after
+                raise final
             time.sleep(rest)
+
+    def _next_endpoint(self, not_before: Mapping[int, float]) -> tuple[int, float]:
+        """Return the endpoint that can be called first, and the seconds until its Retry-After has passed."""
+        now, best, count = time.monotonic(), self._best, len(self._endpoints)
+        delays = {place % count: max(not_before.get(place % count, now) - now, 0) for place in range(best, best + count)}
+        return min(delays.items(), key=lambda item: item[1])
 
     def _give_up(self, error: HawserError, unknown: bool) -> HawserError:
         if unknown:
@@ -204,6 +220,7 @@ class _Exchange:
         self._endpoint, self._limit, self._stream, self._end = endpoint, limit, stream, end
         self._motion: Motion | None = None
         self.sent = False
+        self.delay = 0.0  # seconds that an error response asks the caller to wait
 
     @property
     def lasted(self) -> float:
@@ -219,7 +236,10 @@ class _Exchange:
             error = kind(f"{method} {self._endpoint.url}{target}: {str(cause) or type(cause).__name__}")
             error.__cause__ = cause
             return error
-        return answer if _is_result(answer) else _error_of(answer)
+        if _is_result(answer):
+            return answer
+        self.delay = _delay_of(answer)
+        return _error_of(answer)
 
     def _exchange(self, method: str, target: str, body: bytes | None, headers: Mapping[str, str]) -> Answer:
         connection = self._endpoint.take()
@@ -275,6 +295,13 @@ def _is_result(answer: Answer) -> bool:
         return True
     kind = answer.headers.get("Content-Type", "")
     return answer.status < 300 and ("Hawser-Seen" in answer.headers or kind in _KINDS)
+
+
+def _delay_of(answer: Answer) -> float:
+    """Return the seconds that an error response asks the caller to wait."""
+    delay = delay_in({name.lower(): str(value) for name, value in answer.headers.items()}) or 0
+    # A node sends "Retry-After: 1" with every 503, although most elections end sooner.
+    return 0 if answer.status == 503 and "Hawser-Error" in answer.headers and delay <= LAST_PAUSE else delay
 
 
 def _error_of(answer: Answer) -> HawserError:

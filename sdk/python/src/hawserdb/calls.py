@@ -23,7 +23,7 @@ from typing import Any, TypeVar, cast
 
 from . import _pulse
 from .errors import CallFailed, Done, Invalid, NotDone
-from .transient import BUSY, NOT_EXECUTED, causes, field, status_of, verdict
+from .transient import BUSY, NOT_EXECUTED, causes, field, retry_after, status_of, verdict
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
@@ -124,7 +124,8 @@ class CallPolicy:
                 self._leave(is_trial, is_well)
             if made >= self._attempts or not self._may_repeat(last):
                 raise self._failure(made, last) from last
-            yield from _sleep(max(self._pause * min(made, MOST_PAUSES) * random.uniform(0.5, 1.5), _asked(last)))  # noqa: S311
+            backoff = self._pause * min(made, MOST_PAUSES) * random.uniform(0.5, 1.5)  # noqa: S311
+            yield from _sleep(max(backoff, min(retry_after(last), MOST_ASKED)))
 
     def _may_repeat(self, error: BaseException) -> bool:
         return self._idempotent or any(status_of(e) in NOT_EXECUTED or field(e, "transient") is True for e in causes(error))
@@ -209,15 +210,6 @@ def is_permanent(error: Exception) -> bool:
     """Report whether an error says that the target is well, and that another attempt would fail too."""
     found = verdict(error)
     return isinstance(error, (NotDone, Done)) or found is False or (found is None and isinstance(error, BUGS))
-
-
-def _asked(error: Exception) -> float:
-    """Return the seconds of a Retry-After, 0 for none."""
-    for cause in causes(error):
-        with contextlib.suppress(AttributeError, TypeError, ValueError):
-            headers = field(cause, "headers") or field(cause, "response", "headers")
-            return min(MOST_ASKED, float(headers.get("Retry-After")))
-    return 0
 
 
 def _sleep(seconds: float) -> Work[None]:

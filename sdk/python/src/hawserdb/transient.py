@@ -8,20 +8,19 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
-import email.utils
 import errno
 import http.client
 import re
 import socket
 import ssl
-import time
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from ._retry_after import MAX_RETRY_AFTER, delay_in, to_seconds
 from .errors import HawserError, NotFound
 
 NOT_EXECUTED = (408, 425, 429)
-BUSY = (*NOT_EXECUTED, 500, 502, 503, 504, 520, 521, 522, 523, 524, 529)
+BUSY = frozenset((*NOT_EXECUTED, *range(500, 600))) - {501, 505}
 BROKEN = (
     ConnectionError, TimeoutError, asyncio.TimeoutError, concurrent.futures.TimeoutError, socket.gaierror, ssl.SSLEOFError,
     http.client.IncompleteRead,
@@ -35,14 +34,27 @@ CLASSES = {
     *("APIConnectionError", "ReadTimeoutError", "ConnectionClosedError"),  # the SDKs of OpenAI, Anthropic and AWS
 }
 GRPC = ("UNAVAILABLE", "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED", "ABORTED")
-# Errors within a stream have the status 200, and AWS throttles with 400.
-KINDS = {"overloaded_error": 529, "rate_limit_error": 429, "api_error": 500, "server_error": 500, "ThrottlingException": 429}
+# The codes and types that model APIs put into an error body. An error inside a stream has no other status.
+KINDS = {
+    **dict.fromkeys(("invalid_request_error", "context_length_exceeded", "authentication_error", "permission_error"), 400),
+    **dict.fromkeys(("not_found_error", "request_too_large"), 400),
+    **dict.fromkeys(("rate_limit_error", "rate_limit_exceeded", "too_many_requests", "insufficient_quota", "billing_error"), 429),
+    **dict.fromkeys(("api_error", "server_error", "internal_error", "internal_server_error", "timeout_error"), 500),
+    **dict.fromkeys(("overloaded", "overloaded_error", "server_is_overloaded", "slow_down"), 503),
+    **dict.fromkeys(("service_unavailable", "service_unavailable_error"), 503),
+    "ThrottlingException": 429,
+}
+# Some errors have a misleading status. A request above the token limit per minute gets 429, but can never
+# succeed. AWS throttles with 400, and Anthropic reports missing credit with 400 or 402.
+TOO_LARGE = re.compile(r"(?i)request too large")
+THROTTLED = re.compile(r"ThrottlingException|credit balance is too low|billing_error")
 IN_TEXT = re.compile(r"(?i)\b(?:HTTP(?: error)?|status(?: code)?|too many)\W{1,3}([45]\d\d)\b")
-PHRASES = re.compile(r"(?i)service unavailable|too many requests|bad gateway|gateway time-?out|rate limit exceeded")
+PHRASES = re.compile(
+    r"(?i)service unavailable|too many requests|bad gateway|gateway time-?out|rate limit (exceeded|reached)"
+    r"|(is|are|currently|server|model|service) overloaded"
+)
 MOST_CAUSES = 20
 MAX_TEXT = 20_000  # characters of an error message that are searched
-MAX_RETRY_AFTER = 3600.0  # seconds; Go and TypeScript have the same limit
-NUMBER = re.compile(r"([0-9]+(?:\.[0-9]*)?|\.[0-9]+)\s*(?:,|$)")  # repeated headers are joined with commas
 RETRY_DELAY = re.compile(r"retryDelay\W{1,12}?(-?[\d.]+)s|retry_delay \{\s*seconds: (\d+)")  # Google's RetryInfo
 
 
@@ -69,7 +81,11 @@ def verdict(error: BaseException) -> bool | None:
         if isinstance(members := field(cause, "exceptions"), tuple) and members:  # of a task group
             return all(isinstance(member, BaseException) and is_transient(member) for member in members)
         status = status_of(cause)
-        if status in BUSY or (_is_broken(cause) and not is_distrusted):
+        if status == 413:  # the cause may be the same response with the status 429
+            return False
+        # The value "false" is ignored: it does not mean that an outage is permanent.
+        should_retry = _headers(cause).get("x-should-retry") == "true"
+        if status in BUSY or should_retry or (_is_broken(cause) and not is_distrusted):
             return True
         if status >= 400 or _grpc_code(cause) or is_distrusted:
             found = False
@@ -79,8 +95,9 @@ def verdict(error: BaseException) -> bool | None:
 def retry_after(error: BaseException) -> float:
     """Return the delay that a service requested before the next attempt.
 
-    The delay is read from the response headers in the error or in an error that it wraps (see
-    :func:`delay_in`), or from Google's ``RetryInfo``. This function never raises.
+    The delay is read from the error and from the errors that it wraps: from the headers ``retry-after-ms`` and
+    ``Retry-After``, from gRPC pushback, from Google's ``RetryInfo``, or from an attribute ``retry_after`` in
+    seconds. This function never raises.
 
     Args:
         error: The error of any library.
@@ -90,38 +107,16 @@ def retry_after(error: BaseException) -> float:
     """
     errors = list(causes(error))
     for cause in errors:
+        if isinstance(own := field(cause, "retry_after"), (int, float)) and own > 0:
+            return float(min(own, MAX_RETRY_AFTER))
         delay = delay_in(_headers(cause))
         if delay is None and (info := RETRY_DELAY.search(_text(cause))):
-            delay = _seconds(info[1] or info[2])
+            delay = to_seconds(info[1] or info[2])
         if delay:
             return delay
         if isinstance(members := field(cause, "exceptions"), tuple) and len(errors) < MOST_CAUSES:  # a task group
             errors.extend(e for member in members[:MOST_CAUSES] if isinstance(member, BaseException) for e in causes(member))
     return 0.0
-
-
-def delay_in(headers: Mapping[str, str]) -> float | None:
-    """Return the delay that response headers request.
-
-    Args:
-        headers: Headers with names in lower case. ``retry-after-ms`` and ``grpc-retry-pushback-ms`` take
-            precedence over ``retry-after``, which is a number of seconds or an HTTP date.
-
-    Returns:
-        Seconds, at most one hour, or None if the headers request no valid delay.
-    """
-    for name, per_second in (("retry-after-ms", 1000), ("grpc-retry-pushback-ms", 1000), ("retry-after", 1)):
-        if (delay := _seconds(headers.get(name, ""), per_second)) is not None:
-            return delay
-    with contextlib.suppress(ValueError, OverflowError, IndexError):
-        if date := email.utils.parsedate_tz(headers.get("retry-after", "")):  # a date without a zone is in UTC
-            return min(max(email.utils.mktime_tz(date) - time.time(), 0.0), MAX_RETRY_AFTER)
-    return None
-
-
-def _seconds(text: str, per_second: int = 1) -> float | None:
-    number = NUMBER.match(text.strip())
-    return min(float(number[1]) / per_second, MAX_RETRY_AFTER) if number else None
 
 
 def _headers(error: BaseException) -> dict[str, str]:
@@ -169,14 +164,31 @@ def _grpc_code(error: BaseException) -> str:
 
 
 def status_of(error: BaseException) -> int:
-    """Return the status of HTTP in an error, 0 for none."""
-    for path in (("body", "error", "type"), ("body", "type"), ("response", "Error", "Code")):
-        if isinstance(kind := field(error, *path), str) and kind in KINDS:
-            return KINDS[kind]
-    places = ("status_code", "response.status_code", "code", "status", "response.ResponseMetadata.HTTPStatusCode")
-    for place in places:
-        if isinstance(status := field(error, *place.split(".")), int) and 100 <= status < 600:
+    """Return the HTTP status that describes one error, or 0 for none."""
+    status = _status_in_fields(error) or _status_of_body(error) or _status_in_message(error)
+    if status == 429 and TOO_LARGE.search(_text(error)):
+        return 413
+    return 429 if status in (400, 402) and THROTTLED.search(_text(error)) else status
+
+
+def _status_in_fields(error: BaseException) -> int:
+    for place in ("status_code", "response.status_code", "code", "status", "response.ResponseMetadata.HTTPStatusCode"):
+        if isinstance(status := field(error, *place.split(".")), int) and 400 <= status < 600:
             return status
+    return 0
+
+
+def _status_of_body(error: BaseException) -> int:
+    for place in ("body.error.code", "body.code", "body.error.type", "body.type", "response.Error.Code"):
+        if isinstance(kind := field(error, *place.split(".")), (str, int)):
+            if kind in KINDS:
+                return KINDS[str(kind)]
+            if re.fullmatch(r"[45][0-9][0-9]", str(kind)):  # gateways such as OpenRouter
+                return int(kind)
+    return 0
+
+
+def _status_in_message(error: BaseException) -> int:
     text = error.args[0][:1000] if error.args and isinstance(error.args[0], str) else ""
     if said := IN_TEXT.search(text):
         return int(said[1])
