@@ -32,7 +32,12 @@ PYTHON_DIR ?= $(CACHE)hawser-python
 LINT := $(TOOLS_DIR)/golangci-lint
 
 # Folders with a go.mod of their own: what they require reaches no user of the root module.
-MODULES := tools examples/postgres sdk/eino internal/s3/servertest bench
+MODULES := tools examples/postgres sdk/eino internal/s3/servertest client/internal/transient/sdktest bench
+
+# The model SDKs in sdktest have 250,000 lines of generated code. These targets compile them without
+# optimisation, and with the same flags, so that a cold CI compiles them once.
+SDK_FLAGS := $(foreach owner,openai anthropics,'-gcflags=github.com/$(owner)/...=-N -l -dwarf=false')
+lint vet frameworks frameworks-short: GOFLAGS += $(SDK_FLAGS)
 
 export TEST_TIMEOUT ?= 30m
 FUZZ_TIME ?= 30s
