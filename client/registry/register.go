@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -90,12 +91,26 @@ func Register(ctx context.Context, c *client.Client, r Registration) error {
 			return nil //nolint:nilerr // the end was asked for
 		}
 		if !transient.Lost(err) && !transient.Is(err) {
-			return err
+			return withServiceGrant(err, c.Instance())
 		}
 		r.Logger.Warn("registry: this instance is not registered; it tries again", "service", r.Service, "instance", c.Instance(), "error", err)
 		sleep.For(ctx, retryPause)
 	}
 	return nil
+}
+
+// withServiceGrant removes the instance from the grant that a node suggests at the end of a refusal.
+// The next process has another instance name, so it needs the role for the whole service.
+func withServiceGrant(err error, instance string) error {
+	denied, ok := errors.AsType[*hawser.Error](err)
+	if !ok || denied.Code != hawser.CodePermissionDenied {
+		return err
+	}
+	changed, segment := *denied, "/"+url.PathEscape(instance)
+	if i := strings.LastIndex(changed.Msg, segment); i >= 0 {
+		changed.Msg = changed.Msg[:i] + changed.Msg[i+len(segment):]
+	}
+	return &changed
 }
 
 // encode returns the record, or what is wrong with the registration.

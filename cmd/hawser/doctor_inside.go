@@ -151,7 +151,7 @@ func (s *survey) lookAtTokens(ctx context.Context, conn *client.Client) error {
 		if d.Do = d.Do[1:]; !t.IsDue(s.now) { // the first command lists the tokens
 			d.Severity = isHint
 		}
-		s.tell(d.fill("IDENTITY", t.Identity).fill("ID", t.ID))
+		s.tell(d.fill("ID", t.ID).fill("IDENTITY", t.Identity)) // in this order, because an identity may be named ID
 	}
 	return err
 }

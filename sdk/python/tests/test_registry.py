@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
+import subprocess
 import threading
 from collections.abc import Iterator
 from typing import Any
@@ -15,7 +17,7 @@ import pytest
 from relay import Relay
 from wait import until
 
-from hawserdb import Agent, AsyncHawser, CallFailed, Hawser, Instance, Invalid, registry, testing
+from hawserdb import Agent, AsyncHawser, CallFailed, Hawser, HawserError, Instance, Invalid, registry, testing
 
 KEYS = "bcccbbccbbac"  # the instances of the keys 0 to 11
 
@@ -121,3 +123,22 @@ def test_asyncio(hawser: testing.Server, agent: Agent) -> None:
 
     asyncio.run(main())
     assert list(hawser.agents(agent.name)) == []
+
+
+@pytest.mark.parametrize("name", ["plain/name", "-it's $(echo ran) `echo ran`"])
+def test_suggested_command_passes_the_name(hawser: testing.Server, name: str) -> None:
+    with pytest.raises(CallFailed) as failed:
+        hawser.service(name, attempts=1).call(print)
+    command = str(failed.value).partition("see: ")[2]
+    out = subprocess.run(
+        ["sh", "-c", 'hawser() { printf "<%s>" "$@"; }; ' + command], capture_output=True, text=True, check=True
+    ).stdout
+    assert out == f"<agent><claims>{'<-->' if name.startswith('-') else ''}<{name}>"
+
+
+def test_refusal_suggests_a_grant_for_the_service(hawser: testing.Server) -> None:
+    grant = "an administrator can grant it: hawser access grant ci write search"
+    with Relay(hawser.url) as relay, type("Named", (Hawser,), {"instance": "host-7"})(relay.url) as db:
+        relay.faults.append(json.dumps({"code": "permission_denied", "retry": "never", "detail": grant + "/host-7"}).encode())
+        with pytest.raises(HawserError, match=grant + "$"), db.register("search", "a:1"):
+            pass

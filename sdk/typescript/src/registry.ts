@@ -108,6 +108,13 @@ export async function register(db: Hawser, service: string, address: string, opt
     }
   })();
   const error = await first;
+  if (hasCode(error, "permission_denied")) {
+    // The suggested grant must also cover the next process, which has another instance name.
+    const segment = name.slice(prefix.length - 1);
+    const at = error.detail.lastIndexOf(segment);
+    const detail = error.detail.slice(0, at) + error.detail.slice(at + segment.length);
+    if (at >= 0) throw new HawserError({ code: error.code, retry: error.retry, detail });
+  }
   if (error) throw error;
   return {
     close() {
@@ -218,7 +225,8 @@ export class Service {
       Instance,
       { instance: Instance; began: number; stop: AbortController; outcome: Promise<Outcome<T>> }
     >();
-    const detail = `service ${this.name} has no registered instance; see \`hawser agent claims ${this.name}\``;
+    const word = /^[\w/][\w./:,@+-]*$/.test(this.name) ? this.name : `'${this.name.replaceAll("'", "'\\''")}'`;
+    const detail = `service ${this.name} has no registered instance; see: hawser agent claims ${this.name.startsWith("-") ? "-- " : ""}${word}`;
     let failure: unknown = Object.assign(new Error(detail), { transient: true });
     let slowBefore = Number.NEGATIVE_INFINITY; // who was asked before this moment and has not answered has failed
     try {

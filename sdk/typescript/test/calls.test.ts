@@ -4,12 +4,13 @@
 // Calls that survive failures of their targets, and services with several instances.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { after, before, test } from "node:test";
 import { sleep } from "../src/http.js";
 import { CallPolicy, done, Hawser, type Instance, NotDone, type RegisterOptions, type Turn } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { isTransient, retryAfterMs } from "../src/transient.js";
-import { until } from "./relay.js";
+import { relayTo, until } from "./relay.js";
 
 let hawser: Server;
 before(async () => {
@@ -202,4 +203,22 @@ test("retryAfterMs searches causes and never throws", () => {
   const cycle = new AggregateError([]);
   cycle.errors.push(cycle);
   for (const error of [broken, cycle, null, undefined, "text", 7]) assert.equal(retryAfterMs(error), 0);
+});
+
+test("a suggested command passes the name of a service through a shell", async () => {
+  for (const name of ["plain/name", "-it's $(echo ran) `echo ran`"]) {
+    const message = await hawser.service(name, { attempts: 1 }).call(never).catch(String);
+    const out = execFileSync("sh", ["-c", `hawser() { printf "<%s>" "$@"; }; ${message.split("see: ")[1]}`], {
+      encoding: "utf8",
+    });
+    assert.equal(out, `<agent><claims>${name.startsWith("-") ? "<-->" : ""}<${name}>`);
+  }
+});
+
+test("a refused registration suggests a grant for the service", async () => {
+  await using relay = await relayTo(hawser.url);
+  const db = Object.defineProperty(new Hawser(relay.url), "instance", { value: "host-7" });
+  const grant = "an administrator can grant it: hawser access grant ci write search";
+  relay.faults.push({ code: "permission_denied", retry: "never", detail: `${grant}/host-7` });
+  await assert.rejects(db.register("search", "a:1"), { code: "permission_denied", message: grant });
 });

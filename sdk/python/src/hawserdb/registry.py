@@ -16,6 +16,7 @@ import logging
 import math
 import os
 import random
+import shlex
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping
@@ -111,6 +112,9 @@ class Registration:
                 if self._stopped.is_set():
                     return
                 if error.retry == "never" and not isinstance(error, (OwnershipLost, Fenced, Busy)) and not self._tried.is_set():
+                    if error.code == "permission_denied":  # the suggested grant must also cover the next process
+                        before, _, after = error.detail.rpartition(self._name.removeprefix(self._service))
+                        error.detail = before + after
                     self._error = error
                     return
                 log.warning("%r is not registered, and tries again: %s", self._name, error)
@@ -189,7 +193,8 @@ class Service:
         instances = yield from self._list(end)
         policy, running = self._policy, dict[Future, tuple[Instance, float]]()
         tries, due = 0, -math.inf
-        failure: Exception = _NoInstance(f"service {self.name!r} has no registered instance; see `hawser agent claims {self.name}`")
+        command = shlex.join(["hawser", "agent", "claims", *(["--"] if self.name.startswith("-") else []), self.name])
+        failure: Exception = _NoInstance(f"service {self.name!r} has no registered instance; see: {command}")
         try:
             while True:
                 for future in [future for future in running if future.done()]:
