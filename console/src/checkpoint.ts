@@ -72,6 +72,21 @@ export interface Thread {
   interrupts: Interrupt[] | undefined;
 }
 
+/**
+ * Returns the id of the thread that an agent stores. In a fork the stored id names the original, so it is used only if
+ * the agent's name is its hash. The hash itself also works as the id.
+ */
+async function threadId(agent: string, stored: string): Promise<string> {
+  const segment = agent.slice(agent.lastIndexOf("/") + 1);
+  try {
+    if (!segment.startsWith("sha256-")) return decodeURIComponent(segment);
+    const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(stored)));
+    return segment === `sha256-${Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("")}` ? stored : segment;
+  } catch {
+    return segment; // it is not valid percent-encoding, or the page has no crypto.subtle because it is served without TLS
+  }
+}
+
 /** Loads what a thread asks, undefined if the agent is no thread of LangGraph. */
 export async function loadThread(namespace: string | undefined, agent: string, signal: AbortSignal): Promise<Thread | undefined> {
   const open = async (label?: string) => {
@@ -108,7 +123,7 @@ export async function loadThread(namespace: string | undefined, agent: string, s
     ),
   );
   return {
-    id: String(found.head.thread),
+    id: await threadId(agent, String(found.head.thread)),
     isPython: !asking.some(({ kind }) => kind.startsWith("json")),
     interrupts: values.every(Array.isArray) ? (values.flat() as Interrupt[]) : undefined,
   };

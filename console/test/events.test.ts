@@ -95,6 +95,18 @@ test("a LangGraph thread is answered", async () => {
   assert.deepEqual(faults, []);
 });
 
+// Claim: the call that resumes a forked thread names the fork, although the state contains the id of the original.
+test("a forked LangGraph thread is resumed under its own id", async () => {
+  await saveThread(hawser, "original", "Go on?", [
+    { id: "i1", value: "Ship it?" },
+    { id: "i2", value: "When?" },
+  ]);
+  await hawser.agent("langgraph/original").fork("forks/what%2Fif");
+  const { page, faults } = await openConsole(browser, nodes[0] as string, "#/waiting/forks");
+  await page.getByText('thread_id: "what/if"').waitFor();
+  assert.deepEqual(faults, []);
+});
+
 // Claim: a decision is acknowledged in the place of an agent that is gone, after a reason was given.
 test("a transaction is acknowledged", async () => {
   const lease = crypto.randomUUID().replaceAll("-", "");
