@@ -228,7 +228,7 @@ def test_refuses_what_it_cannot_do(hawser: testing.Server) -> None:
     async def stop_the_loop() -> None:
         crew.run("crew", hawser=hawser)
 
-    with pytest.raises(TypeError, match=r"await asyncio.to_thread\(crew.run"):
+    with pytest.raises(TypeError, match=r"await crew.run_async"):
         asyncio.run(stop_the_loop())
 
 

@@ -19,7 +19,7 @@ from wait import until
 
 from hawserdb import Hawser, Invalid, durable, testing
 from hawserdb.calls import in_thread
-from hawserdb.durable import steer
+from hawserdb.durable import inspection
 from hawserdb.durable.presence import Presence, lock_of
 from hawserdb.durable.run import Stopped
 from hawserdb.durable.series import DAY, SECOND, TAKEOVER, UTC, Series
@@ -319,7 +319,7 @@ def test_a_worker_holds_a_lock_for_each_workflow(db: Hawser) -> None:
 def test_a_wait_for_a_result_says_that_no_worker_has_the_run(
     db: Any, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(steer, "SILENT", 0.01)
+    monkeypatch.setattr(inspection, "SILENT", 0.01)
     job = durable.workflow(lambda run: 7)
     job.start("a")
     with caplog.at_level(logging.WARNING):

@@ -23,7 +23,8 @@ from outside import command, output, python, working
 from wait import until
 
 from hawserdb import Invalid, durable, testing
-from hawserdb.durable import execution, journal, replay, resume, step
+from hawserdb.durable import journal, monitor, replay, resume, steps
+from hawserdb.durable.policy import Policy
 from hawserdb.durable.run import Stopped
 
 
@@ -185,12 +186,12 @@ def test_attempts_are_counted_across_executions(bench: Bench) -> None:
 
 
 def test_pauses_grow() -> None:
-    policy = step.Policy()
+    policy = Policy()
     assert all(0.75 * most <= policy.pause_after(n) <= most for n, most in [(1, 1), (2, 2), (5, 16), (5000, 60)])
 
 
 def test_errors_outside_of_steps_end(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(resume, "BODY", step.Policy(pause=0))
+    monkeypatch.setattr(resume, "BODY", Policy(pause=0))
 
     async def order(run: Any) -> Any:
         await run.step("pay", bench.call("pay", 1))
@@ -227,8 +228,8 @@ def test_a_timeout_cancels_a_coroutine(parallel: Bench) -> None:
 
 @pytest.mark.parametrize("policy", [{"once": True, "timeout": 0.05}, {}], ids=["once", "no timeout"])
 def test_a_late_receipt_answers_the_question(bench: Bench, policy: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(step, "LIMIT", 0.05)
-    monkeypatch.setattr(execution, "OVERDUE", 1 if not policy else 1000)
+    monkeypatch.setattr(steps, "LIMIT", 0.05)
+    monkeypatch.setattr(monitor, "OVERDUE", 1 if not policy else 1000)
     late = threading.Event()
 
     async def order(run: Any) -> Any:
@@ -397,7 +398,7 @@ def test_parallel_steps_are_replayed_in_their_order(parallel: Bench) -> None:
 def test_a_renamed_step_waits_for_an_answer(parallel: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
     """The keys come from data, so no file changes. A step that is added behind the recorded ones asks nothing."""
     monkeypatch.setattr(replay, "GRACE", 0)
-    monkeypatch.setattr(step, "MOST_LEAD", 1)
+    monkeypatch.setattr(replay, "MAX_LEAD", 1)
     keys = ["pay", "mail"]
 
     async def order(run: Any) -> Any:
@@ -419,7 +420,7 @@ def test_a_renamed_step_waits_for_an_answer(parallel: Bench, monkeypatch: pytest
 @pytest.mark.parametrize("is_handler", [True, False], ids=["in its handler", "after it"])
 def test_a_step_behind_a_failure_is_not_renamed_unnoticed(bench: Bench, is_handler: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(replay, "GRACE", 0)
-    monkeypatch.setattr(step, "MOST_LEAD", 0)
+    monkeypatch.setattr(replay, "MAX_LEAD", 0)
     key = "refund"
 
     async def order(run: Any) -> Any:
@@ -481,12 +482,12 @@ def test_an_error_that_refuses_inspection_is_recorded(bench: Bench) -> None:
 @pytest.mark.parametrize("wrong", [{"timeout": datetime.timedelta(1)}, {"timeout": 0}, {"retries": "3"}, {"pause": None}], ids=str)
 def test_a_wrong_policy_is_named(wrong: dict[str, Any]) -> None:
     with pytest.raises(Invalid, match=f"{next(iter(wrong))} must be a number"):
-        step.Policy(**wrong)
+        Policy(**wrong)
 
 
 def test_a_suspect_run_can_wait_for_another(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
     """A run and the run in its step die together, so they become suspects together."""
-    monkeypatch.setattr(resume, "PATIENCE", 0.1)
+    monkeypatch.setattr(resume, "SUSPECT_WAIT", 0.1)
     parent, child = Bench(hawser, False), Bench(hawser, False)
 
     def inner(run: durable.Run) -> Any:
@@ -569,7 +570,7 @@ def test_a_run_that_kills_its_worker_is_set_aside_alone(own_place: Any, tmp_path
     def have_ended() -> bool:
         return all(agent.show().version.labels["run"] != "open" for agent in (innocent, killer))
 
-    while deaths <= resume.MOST_DEATHS and not have_ended():
+    while deaths <= journal.MAX_DEATHS and not have_ended():
         until(lambda: not innocent.show().owner and not killer.show().owner)
         with command("work", "jobs", "--ttl", "1", folder=tmp_path) as worker:
             try:
@@ -577,7 +578,7 @@ def test_a_run_that_kills_its_worker_is_set_aside_alone(own_place: Any, tmp_path
                 deaths += worker.poll() is not None
             finally:
                 worker.kill()
-    assert (deaths, list(killer.load()["questions"])) == (resume.MOST_DEATHS, [resume.DIED])
+    assert (deaths, list(killer.load()["questions"])) == (journal.MAX_DEATHS, [journal.DIED])
     assert "result" in innocent.load()
 
 

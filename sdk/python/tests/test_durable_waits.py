@@ -23,7 +23,7 @@ from wait import until
 
 from hawserdb import Hawser, Invalid, NotFound, durable, testing
 from hawserdb.calls import in_thread
-from hawserdb.durable import execution, steer
+from hawserdb.durable import execution, inspection
 from hawserdb.durable.__main__ import work
 from hawserdb.durable.backlog import Backlog
 from hawserdb.durable.journal import labels_of
@@ -180,7 +180,7 @@ def test_the_backlog_keeps_priorities_and_limits() -> None:
 
 
 def test_the_backlog_is_bounded_and_asks_for_what_it_has_dropped(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("hawserdb.durable.backlog.MOST", 2)
+    monkeypatch.setattr("hawserdb.durable.backlog.MAX_RUNS", 2)
     bulk, other = (durable.workflow(str) for _ in range(2))
     looks: list[None] = []
     backlog = Backlog([bulk, other], 8, lambda: looks.append(None))
@@ -209,7 +209,7 @@ def test_new_runs_do_not_keep_a_dropped_run_asleep() -> None:
 
 @pytest.mark.parametrize("asleep", [False, True])
 def test_a_worker_does_more_runs_than_its_backlog_holds(db: Any, monkeypatch: pytest.MonkeyPatch, asleep: bool) -> None:
-    monkeypatch.setattr("hawserdb.durable.backlog.MOST", 1)
+    monkeypatch.setattr("hawserdb.durable.backlog.MAX_RUNS", 1)
     name = durable.workflow(lambda run: run.id)
     runs = list("abcde")
     for run in runs:
@@ -255,13 +255,13 @@ def test_the_released_result_outlasts_a_failure(db: Any, caplog: pytest.LogCaptu
 
 def test_a_cancel_during_a_look_is_no_failure(db: Hawser, monkeypatch: pytest.MonkeyPatch) -> None:
     advance(db, durable.workflow(lambda run: run.ask("Ship?")), "a", 0)
-    status = steer._status
+    status = inspection._status
 
     def cancel_first(*args: Any) -> durable.RunStatus:
         durable.cancel("a", reason="a mistake")
         return status(*args)
 
-    monkeypatch.setattr(steer, "_status", cancel_first)
+    monkeypatch.setattr(inspection, "_status", cancel_first)
     with pytest.raises(durable.RunCancelled):
         durable.result("a")
 

@@ -33,7 +33,7 @@ from ._snapshot import SCALARS, Reader, Snapshot, application_packages
 from ._values import Values, printable
 from .durable import AsyncRun, Run
 from .durable.journal import TAG
-from .durable.step import Policy
+from .durable.policy import Policy
 from .errors import Invalid
 
 FORMAT = 3  # the first format of runs that ignores instructions, and stops at a change that cannot be recorded

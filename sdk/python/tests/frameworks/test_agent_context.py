@@ -29,8 +29,8 @@ from pydantic_ai.models.test import TestModel
 from scripted_agents import FRAMEWORKS, langchain_agent, openai_agent, pydantic_agent, workflow_of
 
 from hawserdb import Invalid, durable
+from hawserdb.durable.policy import Policy
 from hawserdb.durable.run import Stopped
-from hawserdb.durable.step import Policy
 from hawserdb.openai import run_agent, run_agent_streamed
 from hawserdb.pydantic_ai import HawserDurability
 

@@ -21,7 +21,7 @@ import pytest
 from outside import Outside, output, python
 
 from hawserdb import durable, testing
-from hawserdb.durable.resume import DIED
+from hawserdb.durable.journal import DIED
 
 EXAMPLES = pathlib.Path(__file__).parents[2] / "examples"
 FRAMEWORKS = ["researcher", "researcher_pydantic_ai", "researcher_langchain"]

@@ -32,7 +32,7 @@ from pydantic_ai.capabilities import AbstractCapability, CompactionResult, Hooks
 from pydantic_ai.models.function import AgentInfo, FunctionModel
 
 from hawserdb import durable, testing
-from hawserdb.durable import step
+from hawserdb.durable.policy import Policy
 from hawserdb.pydantic_ai import HawserDurability
 
 EARLIER = [ModelRequest([UserPromptPart("Hello")]), ModelResponse([TextPart("Hi")])]
@@ -228,7 +228,7 @@ def test_a_stream_is_live_and_is_recorded(hawser: testing.Server) -> None:
 
 
 def test_a_request_that_is_repeated_keeps_its_summary(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(step.Policy, "pause_after", lambda *_: 0)
+    monkeypatch.setattr(Policy, "pause_after", lambda *_: 0)
 
     def away_once(messages: list[ModelMessage], info: AgentInfo) -> ModelResponse:
         found = answer(messages, info)

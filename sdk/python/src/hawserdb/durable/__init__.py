@@ -17,22 +17,39 @@ searching ropes
 'FACTS ABOUT ROPES'
 """
 
-from .journal import answer
+from .aio import answer_async, cancel_all_async, cancel_async, list_async, result_async, retry_all_async, retry_async, status_async
+from .control import answer, cancel, cancel_all, retry, retry_all
+from .decorator import step
+from .handle import AsyncRunHandle, RunHandle
+from .inspection import RunCancelled, RunFailed, RunStatus, list, result, status  # noqa: A004
 from .run import AsyncRun, Run
-from .steer import RunCancelled, RunFailed, RunStatus, cancel, list, result, status  # noqa: A004
 from .workflow import WorkflowFunction, workflow
 
 __all__ = [
     "AsyncRun",
+    "AsyncRunHandle",
     "Run",
     "RunCancelled",
     "RunFailed",
+    "RunHandle",
     "RunStatus",
     "WorkflowFunction",
     "answer",
+    "answer_async",
     "cancel",
+    "cancel_all",
+    "cancel_all_async",
+    "cancel_async",
     "list",
+    "list_async",
     "result",
+    "result_async",
+    "retry",
+    "retry_all",
+    "retry_all_async",
+    "retry_async",
     "status",
+    "status_async",
+    "step",
     "workflow",
 ]

@@ -9,69 +9,109 @@ import argparse
 import importlib
 import json
 import logging
+import os
 import signal
 import sys
-import threading
 import unicodedata
+from collections.abc import Iterator
 from typing import TextIO
 
 from ..client import Hawser
 from ..errors import HawserError
 from ..hold import TTL
-from . import steer
-from .journal import PREFIX, WAITING, answer
-from .worker import Worker
+from . import control, inspection
+from .journal import PREFIX
+from .shutdown import SIGNAL_DELAY, run_until_signal
+from .worker import GRACE, Worker
 from .workflow import AnyWorkflow, WorkflowFunction
+
+STATES = ("open", "sleeping", "waiting", "failed", "cancelling", "cancelled", "done")
 
 
 def main() -> None:
     """Run a command."""
-    parser = argparse.ArgumentParser(prog="python -m hawserdb.durable", description="Durable runs, at the nodes in $HAWSER_URL.")
-    commands = parser.add_subparsers(dest="command", required=True)
-    worker = commands.add_parser("work", help="do the runs of a module's workflows, also those whose process died")
-    worker.add_argument("module", help="as for python -m; it is imported")
-    worker.add_argument("--threads", type=int, default=8, help="runs at a time (default: %(default)s)")
-    worker.add_argument("--ttl", type=float, default=TTL, help="seconds after which a dead process loses its runs (default: 3)")
-    every = commands.add_parser("list", help="list the runs that have not ended, and what they ask")
-    every.add_argument("prefix", nargs="?", default="", help="the first segments of their ids")
-    every.add_argument("--all", action="store_true", help="also those that are done or cancelled")
-    status = commands.add_parser("status", help="show how a run stands, and what it waits for")
-    result = commands.add_parser("result", help="wait until a run is done, and print its result as JSON")
-    result.add_argument("--timeout", type=float, help="seconds to wait at most")
-    cancel = commands.add_parser("cancel", help="end a run for good")
-    cancel.add_argument("--reason", default="", help="why, for those who look at the run later")
-    reply = commands.add_parser("answer", help="answer what a run asks")
-    for command in (status, result, cancel, reply):
-        command.add_argument("run", help="its id")
-    reply.add_argument("answer", help="a text, or JSON with --json")
-    reply.add_argument("--question", default="", help="the first words of the question, if there are several")
-    reply.add_argument("--json", action="store_true", help="the answer is JSON")
-    arguments = parser.parse_args()
+    arguments = parser().parse_args()
     logging.basicConfig(format="%(asctime)s %(message)s", level=logging.INFO, handlers=[Terminal()])
     try:
-        if arguments.command == "work":
-            work(arguments.module, arguments.threads, arguments.ttl)
-        elif arguments.command == "list":
-            show(arguments.prefix, arguments.all)
-        elif arguments.command == "status":
-            write(f"{steer.status(arguments.run)}\n")
-        elif arguments.command == "result":
-            steer.result(arguments.run, timeout=arguments.timeout)
-            write(json.dumps(Hawser().agent(PREFIX + arguments.run).load()["result"]) + "\n")  # as it is kept, without its types
-        elif arguments.command == "cancel":
-            steer.cancel(arguments.run, reason=arguments.reason)
-        else:
-            answer(arguments.run, json.loads(arguments.answer) if arguments.json else arguments.answer, question=arguments.question)
+        run(arguments)
     except (HawserError, TimeoutError) as error:
         sys.exit(for_stream(sys.stderr, str(error)))
-    except json.JSONDecodeError as error:
-        sys.exit(f"the answer is not JSON ({error}); without --json it is a text")
     except KeyboardInterrupt:
         sys.exit(128 + signal.SIGINT)
 
 
-def work(module: str, threads: int, ttl: float) -> None:
-    """Do runs until SIGINT or SIGTERM. The second one ends the process at once."""
+def parser() -> argparse.ArgumentParser:
+    """Return the parser of the command line."""
+    root = argparse.ArgumentParser(prog="python -m hawserdb.durable", description="Durable runs, at the nodes in $HAWSER_URL.")
+    commands = root.add_subparsers(dest="command", required=True)
+    worker = commands.add_parser("work", help="execute the runs of a module's workflows, also those whose process died")
+    worker.add_argument("module", help="as for python -m; it is imported")
+    worker.add_argument("--threads", type=int, default=8, help="runs at a time (default: %(default)s)")
+    worker.add_argument("--ttl", type=float, default=TTL, help="seconds after which a dead process loses its runs (default: 3)")
+    worker.add_argument("--grace", type=float, default=GRACE, help="seconds that running steps get after SIGTERM (default: 60)")
+    worker.add_argument("--loop-per-run", action="store_true", help="give each coroutine run an event loop of its own")
+    listing = commands.add_parser("list", help="list the runs that have not ended, and what they ask")
+    listing.add_argument("prefix", nargs="?", default="", help="the first segments of their ids")
+    listing.add_argument("--all", action="store_true", help="also those that are done or cancelled")
+    listing.add_argument("--state", choices=STATES, help="only those in this state")
+    status = commands.add_parser("status", help="show the state of a run, and what it waits for")
+    result = commands.add_parser("result", help="wait until a run is done, and print its result as JSON")
+    result.add_argument("--timeout", type=float, help="seconds to wait at most")
+    answer = commands.add_parser("answer", help="answer the question that a run has open")
+    for command in (status, result, answer):
+        command.add_argument("run", help="its id")
+    answer.add_argument("answer", help="a text, or JSON with --json")
+    answer.add_argument("--question", default="", help="the question or its first words; needed if there are several")
+    answer.add_argument("--json", action="store_true", help="the answer is JSON")
+    retry = commands.add_parser("retry", help="continue a failed run, or all failed runs below a prefix")
+    cancel = commands.add_parser("cancel", help="end a run permanently, or all runs below a prefix")
+    cancel.add_argument("--reason", default="", help="a note for the status of the run")
+    for command in (retry, cancel):
+        target = command.add_mutually_exclusive_group(required=True)
+        target.add_argument("run", nargs="?", help="its id")
+        target.add_argument("--prefix", help="the first segments of the ids; prints each id")
+    return root
+
+
+def run(arguments: argparse.Namespace) -> None:
+    """Run the command that the arguments name."""
+    if arguments.command == "work":
+        work(arguments.module, arguments.threads, arguments.ttl, arguments.grace, arguments.loop_per_run)
+    elif arguments.command == "list":
+        show(arguments.prefix, arguments.all, arguments.state)
+    elif arguments.command == "status":
+        write(f"{inspection.status(arguments.run)}\n")
+    elif arguments.command == "result":
+        inspection.result(arguments.run, timeout=arguments.timeout)
+        write(json.dumps(Hawser().agent(PREFIX + arguments.run).load()["result"]) + "\n")  # as it is stored, without its types
+    elif arguments.command == "answer":
+        try:
+            value = json.loads(arguments.answer) if arguments.json else arguments.answer
+        except json.JSONDecodeError as error:
+            sys.exit(f"the answer is not JSON ({error}); without --json it is a text")
+        control.answer(arguments.run, value, question=arguments.question)
+    elif arguments.command == "retry" and arguments.run is None:
+        report(control.retry_each(arguments.prefix, Hawser()), f"no run below {arguments.prefix!r} has failed")
+    elif arguments.command == "retry":
+        control.retry(arguments.run)
+    elif arguments.run is None:
+        report(control.cancel_each(arguments.prefix, arguments.reason, Hawser()), f"no run below {arguments.prefix!r} is active")
+    else:
+        control.cancel(arguments.run, reason=arguments.reason)
+
+
+def report(run_ids: Iterator[str], if_none: str) -> None:
+    """Print the id of each run that a command has changed."""
+    is_empty = True
+    for run_id in run_ids:
+        is_empty = False
+        write(run_id + "\n")
+    if is_empty:
+        sys.stderr.write(for_stream(sys.stderr, if_none + "\n"))
+
+
+def work(module: str, threads: int, ttl: float, grace: float = GRACE, loop_per_run: bool = False) -> None:
+    """Execute the runs of a module's workflows until SIGINT or SIGTERM."""
     if threads < 1:
         sys.exit(f"--threads is {threads}, so the worker would do nothing; set it to 1 or more")
     sys.path.insert(0, "")
@@ -87,25 +127,19 @@ def work(module: str, threads: int, ttl: float) -> None:
             sys.exit(f"module {module!r} has two workflows {item.full_name!r}; give one of them another name=")
     if not found:
         sys.exit(f"module {module!r} has no function that is marked with @durable.workflow")
-    worker = Worker(Hawser(), found, threads, ttl)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    thread = threading.Thread(target=worker.run)
-    logging.getLogger("hawserdb").info("working on %s", ", ".join(found))
-    try:
-        thread.start()  # in the block, because a signal may come at once
-        thread.join()
-    except KeyboardInterrupt:
-        for number in (signal.SIGINT, signal.SIGTERM):
-            signal.signal(number, signal.SIG_DFL)
-        worker.stop()
-        thread.join()
+    worker = Worker(Hawser(), found, threads, ttl, grace=grace, loop_per_run=loop_per_run, signal_delay=SIGNAL_DELAY)
+    run_until_signal(worker, f"working on {', '.join(found)}")
+    if worker.has_left_threads:  # Python would wait for some of them
+        sys.stdout.flush()
+        logging.shutdown()
+        os._exit(0)
 
 
-def show(prefix: str, ended: bool) -> None:
+def show(prefix: str, ended: bool, state: str | None) -> None:
     """Print a line for each run, and one for each of its questions."""
-    for run in steer.list(prefix, ended=ended):
-        state = WAITING if run.state == "failed" else run.state  # as released; its question tells of the failure
-        write("\n    ".join([f"{run.id}\t{run.workflow.rpartition(':')[2]}\t{state}\t{run.owner}", *run._asked()]) + "\n")
+    for run in inspection.list(prefix, ended=ended or state in ("done", "cancelled")):
+        if state in (None, run.state):
+            write("\n    ".join([f"{run.id}\t{run.workflow.rpartition(':')[2]}\t{run.state}\t{run.owner}", *run._asked()]) + "\n")
 
 
 class Terminal(logging.StreamHandler):  # type: ignore[type-arg]

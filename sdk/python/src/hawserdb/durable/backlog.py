@@ -15,20 +15,20 @@ from collections.abc import Callable, Sequence
 from ..hold import now
 from .workflow import AnyWorkflow
 
-LOOK = 1.0  # seconds between two looks at the clock, which may be set
-MOST = 10_000  # due runs of a workflow that are kept; also the sleeping runs that stay when there are twice as many
+POLL_INTERVAL = 1.0  # seconds between two checks of the clock, which may be set
+MAX_RUNS = 10_000  # due runs of a workflow that are kept; also the sleeping runs that stay when there are twice as many
 
 
 class Backlog:
     """Hands runs to the threads of a worker.
 
-    It drops the runs for which it has no room. When such a run is due and its workflow has no other
-    due run, the backlog calls ``look_again``, so that the worker adds all runs again.
+    It drops the runs for which it has no capacity. When such a run is due and its workflow has no other
+    due run, the backlog calls ``relist``, so that the worker adds all runs again.
     Two threads never have the same run, because they would compete for it after an outage.
     """
 
-    def __init__(self, workflows: Sequence[AnyWorkflow], threads: int, look_again: Callable[[], object]) -> None:
-        self._threads, self._look_again = threads, look_again
+    def __init__(self, workflows: Sequence[AnyWorkflow], threads: int, relist: Callable[[], object]) -> None:
+        self._threads, self._relist = threads, relist
         self._changed = threading.Condition()  # guards all below
         self._due = {workflow: collections.OrderedDict[str, float]() for workflow in workflows}  # runs, and since when
         self._later: dict[str, tuple[float, AnyWorkflow]] = {}  # runs, and when they wake
@@ -47,11 +47,11 @@ class Backlog:
             elif self._later.get(name) != (wake, workflow):
                 self._later[name] = wake, workflow
                 heapq.heappush(self._wakes, (wake, name))
-                if len(self._wakes) > 2 * min(len(self._later), MOST):
+                if len(self._wakes) > 2 * min(len(self._later), MAX_RUNS):
                     self._wakes = sorted((at, run) for run, (at, _) in self._later.items())
-                    for _, run in self._wakes[MOST:]:
+                    for _, run in self._wakes[MAX_RUNS:]:
                         self._drop(*self._later.pop(run))
-                    del self._wakes[MOST:]
+                    del self._wakes[MAX_RUNS:]
             self._changed.notify()
 
     def forget(self, name: str) -> None:
@@ -72,7 +72,7 @@ class Backlog:
                     self._again.add(name)
                 else:
                     first = self._wakes[0][0] if self._wakes else math.inf
-                    self._changed.wait(min(first - time.time(), LOOK) if self._wakes or self._dropped else None)
+                    self._changed.wait(min(first - time.time(), POLL_INTERVAL) if self._wakes or self._dropped else None)
         return None
 
     def give_back(self, name: str, *, again: bool) -> None:
@@ -100,7 +100,7 @@ class Backlog:
     def _queue(self, name: str, workflow: AnyWorkflow) -> None:
         if name in self._busy:
             self._again.add(name)
-        elif len(self._due[workflow]) < MOST and self._dropped.get(workflow, math.inf) > time.time():  # else it would overtake
+        elif len(self._due[workflow]) < MAX_RUNS and self._dropped.get(workflow, math.inf) > time.time():  # else it would overtake
             self._due[workflow].setdefault(name, now())
         elif name not in self._due[workflow]:
             self._drop(0, workflow)
@@ -116,7 +116,7 @@ class Backlog:
                 self._queue(name, self._later.pop(name)[1])
         if any(wake <= time.time() and not self._due[workflow] for workflow, wake in self._dropped.items()):
             self._dropped.clear()
-            self._look_again()
+            self._relist()
         busy = collections.Counter(self._busy.values())
         ready = [
             workflow for workflow, runs in self._due.items() if runs and busy[workflow] < (workflow._limit or self._threads + 1)

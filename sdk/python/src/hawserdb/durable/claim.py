@@ -5,33 +5,27 @@
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import logging
 import math
 import random
 import threading
 from collections.abc import Mapping
-from concurrent.futures import Future, InvalidStateError, wait
+from concurrent.futures import Future, wait
 
 from .. import _state
 from ..agent import Owned
 from ..errors import Busy, Conflict, Fenced, HawserError, OwnershipLost
 from ..hold import Hold, now
 from ..version import Version
+from .futures import fire
 
-FIRST_PAUSE, LAST_PAUSE = 0.05, 0.5
+MIN_PAUSE, MAX_PAUSE = 0.05, 0.5
 log = logging.getLogger("hawserdb")
 
 
-def fire(event: Future[None]) -> None:
-    """Complete a future that serves as an event, for threads and event loops alike."""
-    with contextlib.suppress(InvalidStateError):
-        event.set_result(None)
-
-
 class Claim:
-    """Saves a run. When the claim lapses, it claims the run again, and goes on if nobody has saved meanwhile.
+    """Saves a run. When the claim lapses, it claims the run again, and continues if no other process has saved meanwhile.
 
     That is safe because every execution saves before it calls anything.
     """
@@ -48,16 +42,16 @@ class Claim:
         self._due = math.inf
 
     def save(self, data: bytes, labels: Mapping[str, str]) -> None:
-        """Save a state, however long the cluster is away. Raise OwnershipLost if another process has taken the run."""
+        """Save a state, however long the cluster is unavailable. Raise OwnershipLost if another process has taken the run."""
         with self._lock:
             self._sent = hashlib.sha256(data).hexdigest()
-            self._insist(data, labels)
+            self._retry(data, labels)
 
     def confirm(self) -> None:
         """Return when this process surely owns the run, or raise OwnershipLost."""
         if self.over.done() or self.own.hold.left <= 0:
             with self._lock:
-                self._insist(None, {})
+                self._retry(None, {})
 
     def limit(self, due: float) -> None:
         """Stop renewing the claim one TTL after ``due``, even if this process then hangs with the interpreter lock."""
@@ -69,13 +63,13 @@ class Claim:
         fire(self.over)
         self.own.hold.release()
 
-    def _insist(self, data: bytes | None, labels: Mapping[str, str]) -> None:
+    def _retry(self, data: bytes | None, labels: Mapping[str, str]) -> None:
         """Retry until this process owns the run and has saved the data, if there is any."""
-        pause, is_fenced, began = FIRST_PAUSE, False, now()
+        pause, is_fenced, began = MIN_PAUSE, False, now()
         while not self.over.done():
             try:
                 if is_fenced or self.own.hold.left <= 0:
-                    self._regain()
+                    self._reclaim()
                     is_fenced = False
                 if data is not None and not self.over.done():
                     self.own._save_encoded(data, _state.JSON, labels=labels)
@@ -89,10 +83,10 @@ class Claim:
                     raise
                 log.warning("run %r is saved again in a moment: %s", self.own.name, error)
             wait([self.over], pause * random.uniform(0.5, 1))  # noqa: S311
-            pause = min(2 * pause, LAST_PAUSE)
-        raise OwnershipLost(f"{self.own.name!r} is not owned by this process any more")
+            pause = min(2 * pause, MAX_PAUSE)
+        raise OwnershipLost(f"{self.own.name!r} is no longer owned by this process")
 
-    def _regain(self) -> None:
+    def _reclaim(self) -> None:
         """Claim the run again if it is as this process left it, else give it up.
 
         Another owner is no reason to give up: it may be an earlier lease of this process, or a worker that saves nothing.
@@ -101,7 +95,7 @@ class Claim:
         hold = Hold(old._db, "claims", old.name, old.hold.ttl, {"priority": 1})
         try:
             try:
-                hold._wait(now() + FIRST_PAUSE)  # unlike _acquire, this keeps the place in the queue
+                hold._wait(now() + MIN_PAUSE)  # unlike _acquire, this keeps the place in the queue
             except Busy:  # the owner is usually the old lease; this process is next in the queue, so no worker gets in between
                 old.hold.release()
                 if not self._is_untouched(old.show().version):

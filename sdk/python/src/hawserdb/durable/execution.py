@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""One call of a workflow in this process: what its steps share."""
+"""One call of a workflow in this process, and the state that its steps share."""
 
 from __future__ import annotations
 
@@ -14,29 +14,25 @@ import time
 from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
-from typing import Any, NoReturn
+from typing import Any, NoReturn, TypeVar
 
-from .._values import Values, printable
+from .._values import printable
 from ..errors import HawserError, Invalid, OwnershipLost
 from ..hold import now
-from .claim import fire, log
 from .failure import members_of
-from .journal import WAITING, Journal, in_doubt
+from .futures import fire
+from .handle import handle_as_none
+from .journal import FAILED, Journal, values_of
 from .replay import Replay
+from .stopped import Stopped
 
-TICK = 0.25  # seconds between two looks at the claim and the attempts
-SLOW = 30.0  # seconds after which the log names an attempt
+T = TypeVar("T")
+
+TICK = 0.25  # seconds between two checks of the claim and the attempts
 LIMIT = 3600.0  # seconds for an attempt without a timeout
-OVERDUE = 20  # ticks after an attempt's limit; counted, not timed, because the process may have been suspended
-FAILED, CHANGED = "The run has failed: ", "The program has changed"  # how two questions begin
-MOST_DEATHS = 5  # processes that ended in a row while a run did not get on
-DIED = f"The run was set aside: {MOST_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
 SHORT, LONG = 1.0, 60.0  # seconds of a pause for which a run always keeps its thread, and for which it may
-MOST_CAUSES = 20  # errors in a chain that are looked at
-
-
-class Stopped(BaseException):
-    """Ends a workflow in this process: it waits for a person or a time, or belongs to another process. No program catches it."""
+MAX_CAUSES = 20  # errors in a chain that are inspected
+CLEANUP = "(cancel)"  # the scope of the cleanup steps
 
 
 class Clock:
@@ -64,12 +60,24 @@ class Attempt:
     began: float
     due: float
     replay: Replay | None = None  # of the steps that it runs itself
-    is_over: bool = False  # it has timed out, or one of its own steps or questions has stopped
+    is_over: bool = False  # it has timed out or was cancelled, or one of its own steps or questions has stopped
     is_slow: bool = False
     overdue: int = 0
 
 
 inside: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar("hawserdb attempt", default=None)
+previous: contextvars.ContextVar[str | None] = contextvars.ContextVar("hawserdb previous", default=None)
+"""The last step or question of the caller's branch. It is None on threads of a pool, which serve any branch."""
+
+
+@contextlib.contextmanager
+def setting(variable: contextvars.ContextVar[T], value: T) -> Iterator[None]:
+    """Set a context variable for the duration of a block."""
+    token = variable.set(value)
+    try:
+        yield
+    finally:
+        variable.reset(token)
 
 
 class Execution:
@@ -77,32 +85,43 @@ class Execution:
 
     def __init__(self, journal: Journal) -> None:
         self.journal, self.id = journal, journal.claim.own.name.partition("/")[2]
-        self.values = Values(as_json=journal.is_old)
+        self.values = values_of(journal.format, handle_as_none)
         self.lock = threading.Condition()  # guards the collections below
         self.running: set[str] = set()
+        self.cancelled: set[str] = set()
+        """The steps whose callers asyncio has cancelled. They may still be running."""
         self.count = 0
-        """The number of steps that have come up."""
+        """The number of steps that the program has reached."""
+        self.draining: Future[None] = Future()
+        """Done when the process shuts down. Running steps finish, and no others begin."""
+        self.signal_delay = 0.0  # seconds by which a shutdown may become known after an error that it caused
+        self.lag: Callable[[], float] = lambda: 0.0  # seconds for which other runs have blocked this one
         self.closed: Future[None] = Future()
         """Done when no more steps begin."""
         self.progressed: Future[None] = Future()
-        """Done when the run has got past the place where its last process died."""
+        """Done when the run has passed the place where its last process died."""
         self.has_ended = False  # the workflow has returned or failed
         self.is_stopped = False  # Stopped was raised before that
         self.is_waiting = False  # the run waits for a person
         self.wake = math.inf  # when the run is to continue by itself
         self.clock = Clock()
         self.is_in_the_way: Callable[[], bool] = lambda: False  # of other runs that need its thread
-        self.is_hung = False  # the run was given up during an attempt that does not end
+        self.is_abandoned = False  # the run was given up while the workflow or a step was running
         self.is_to_replay = False  # the next attempt of a step needs a new execution
         self.error: Exception | None = None
-        """Why it has stopped, if the caller of the run has to hear that."""
+        """Why it has stopped, if the caller of the run needs to know."""
         records = journal.steps()
-        self._cut = {key for key, record in records.items() if "began" in record}  # running when the last process ended
+        # the steps that were running when the last process ended
+        self._interrupted = {key for key, record in records.items() if "began" in record and "cancelled" not in record}
         self._raised: list[tuple[BaseException, str, int]] = []  # errors, each with its step and the count then
-        self._replay = Replay(records, "")
-        self._attempts: set[Attempt] = set()
+        self._replay = Replay(records, "", self.now)
+        self.attempts: set[Attempt] = set()
         self._pauses: dict[str, float] = {}  # running steps that wait, and until when
         self._moves = 0  # how often a step has ended, or has begun or ended a pause
+
+    def now(self) -> float:
+        """Return the monotonic time by which this run's attempts time out."""
+        return now() - self.lag()
 
     def scope(self) -> tuple[Replay, str]:
         """Return the replay to which a step or question of the caller belongs, and the key of the step around it."""
@@ -112,8 +131,17 @@ class Execution:
         if attempt.is_over:
             raise Stopped
         with self.lock:
-            attempt.replay = attempt.replay or Replay(self.journal.steps(), attempt.key)
+            attempt.replay = attempt.replay or Replay(self.journal.steps(), attempt.key, self.now)
         return attempt.replay, attempt.key
+
+    def is_unwinding(self, outer: str) -> bool:
+        """Report whether a scope is only replayed, to find the cleanup steps of a cancelled run."""
+        return not outer and self.journal.needs_cleanup
+
+    def forget_cancellations(self, replay: Replay | None = None) -> None:
+        """Forget the last cancellations of a scope that has failed. The failure caused them, so a retry runs those steps."""
+        for key in (replay or self._replay).last_cancelled:
+            self.journal.drop_fields(key, "cancelled")
 
     def stop(self, error: Exception | None = None) -> NoReturn:
         """End the execution. No more steps begin, even if the program catches this or has a finally block."""
@@ -146,20 +174,22 @@ class Execution:
             self.lock.notify_all()
 
     def pause(self, key: str, due: float) -> Generator[float, None, None]:
-        """Yield the seconds for which a step is to sleep, until a time. Stop if the run has nothing else to do for long."""
+        """Yield the seconds for which a step is to sleep, until a time or a shutdown. Stop if the run is idle for long."""
         with self.lock:
             self._pauses[key], self._moves = due, self._moves + 1
         try:
-            seen = None  # the moves at the last look, if all steps paused then
+            seen = None  # the moves at the last check, if all steps paused then
             while (left := due - self.clock()) > 0:
                 self.check()
+                if self.draining.done():
+                    return
                 with self.lock:
                     outer = {
                         one for one in self.running if self.clock.skips and any(k.startswith(f"{one} / ") for k in self._pauses)
                     }
                     last, seen = seen, None if self.running - self._pauses.keys() - outer else self._moves
                     if seen is not None and seen == last:
-                        self._rest(min(self._pauses.values()))
+                        self._suspend(min(self._pauses.values()))
                 yield min(left, self.clock.tick)
             self.check()
         finally:
@@ -167,7 +197,7 @@ class Execution:
                 del self._pauses[key]
                 self._moves += 1
 
-    def _rest(self, wake: float) -> None:
+    def _suspend(self, wake: float) -> None:
         """Give up the thread until a time, if that is worth a replay."""
         left = wake - self.clock()
         if self.clock.skips:
@@ -203,7 +233,7 @@ class Execution:
         return self.restore("answer", next((choice for choice in offered if choice["answer"] == found["answer"]), found))
 
     def decide(self, question: str, choices: Sequence[str] = (), error: Exception | None = None) -> Any:
-        """Return what a person has decided. The question can come up again."""
+        """Return what a person has decided. The question can be asked again."""
         decision = self.ask(question, choices, error)
         self.journal.forget(question)
         return decision
@@ -213,8 +243,7 @@ class Execution:
         try:
             return self.values.unpack(name, kept)
         except Invalid as cause:
-            error = Invalid(f"a recorded {name}{cause.detail}")
-        self.fail(error)
+            self.fail(Invalid(f"a recorded {name}{cause.detail}"))
 
     def fail(self, error: Exception) -> NoReturn:
         """Fail the run with an error that the workflow cannot catch. The run continues after the answer ``again``."""
@@ -231,9 +260,9 @@ class Execution:
     def culprits(self, error: BaseException | None, *, is_sure: bool = True, depth: int = 0) -> set[str]:
         """Return the steps that have raised an error, one of its members, or its cause.
 
-        The context of an error counts as its cause unless another step has come up in between.
+        The context of an error counts as its cause unless the program has reached another step in between.
         """
-        if error is None or depth > MOST_CAUSES:
+        if error is None or depth > MAX_CAUSES:
             return set()
         if counts := {key: count for raised, key, count in self._raised if raised is error}:
             return set(counts) if is_sure or self.count in counts.values() else set()
@@ -245,86 +274,44 @@ class Execution:
         """Return the steps whose errors the caller is handling in an ``except`` or ``finally`` block."""
         found: set[str] = set()
         error = sys.exc_info()[1]
-        for _ in range(MOST_CAUSES):
+        for _ in range(MAX_CAUSES):
             found |= self.culprits(error)
             error = error.__context__ if error is not None else None
         return sorted(found)
 
     def note_outcome(self, key: str) -> None:
         """Note that a step has ended. When no interrupted step is left, the earlier deaths of the run count no longer."""
-        self._cut.discard(key)
-        if not self._cut:
+        self._interrupted.discard(key)
+        if not self._interrupted:
             self.journal.about["starts"] = 1
             fire(self.progressed)
 
     @contextlib.contextmanager
     def attempt(self, key: str, limit: float) -> Iterator[Attempt]:
-        """Watch an attempt for the time of a block."""
-        attempt = Attempt(self, key, now(), now() + limit)
+        """Register an attempt for the duration of a block."""
+        attempt = Attempt(self, key, self.now(), self.now() + limit)
         self._toggle(attempt)
-        token = inside.set(attempt)
         try:
-            yield attempt
+            with setting(inside, attempt), setting(previous, ""):
+                yield attempt
         finally:
-            inside.reset(token)
             self._toggle(attempt)
 
     def _toggle(self, attempt: Attempt) -> None:
         with self.lock:
-            self._attempts ^= {attempt}
-            self._limit()
+            self.attempts ^= {attempt}
+            self.limit_claim()
 
-    def _limit(self) -> None:
-        self.journal.claim.limit(min((attempt.due for attempt in self._attempts), default=now() + LIMIT))
+    def limit_claim(self) -> None:
+        """Make the claim expire if an attempt hangs with the interpreter lock. The caller holds the lock."""
+        self.journal.claim.limit(min((attempt.due for attempt in self.attempts), default=self.now() + LIMIT) + self.lag())
 
-    @contextlib.contextmanager
-    def watched(self) -> Iterator[None]:
-        """Keep the claim and watch the attempts for the time of a block. At its end wait for the steps that still run."""
-        ended = threading.Event()
-        thread = threading.Thread(target=self._watch, args=(ended,), name=f"hawserdb run {self.id}", daemon=True)
-        thread.start()
+    def abandon(self, status: str) -> None:
+        """Give up the run, although the workflow or a step is still running. That does not count as a crash."""
+        fire(self.closed)
+        self.is_abandoned = True
+        self.journal.about["starts"] = 0
         try:
-            yield
-        except KeyboardInterrupt:
-            self.journal.claim.close()
-            raise
+            self.journal.save(status)
         finally:
-            fire(self.closed)
-            with self.lock:
-                while self.running and not self.journal.claim.over.done():
-                    self.lock.wait(TICK)
-            ended.set()
-            thread.join()
-
-    def _watch(self, ended: threading.Event) -> None:
-        shown = 0  # questions
-        try:
-            while not ended.wait(TICK):
-                self.journal.claim.confirm()
-                if self.is_waiting and self.is_stopped and self._attempts and shown < len(self.journal.questions):
-                    shown = len(self.journal.questions)
-                    self.journal.save(WAITING, self.wake)  # people see the question while the other steps end
-                with self.lock:
-                    self._limit()
-                    attempts = list(self._attempts)
-                for attempt in attempts:
-                    self._look_at(attempt)
-        except HawserError as error:
-            log.warning("run %r ends in this process: %s", self.id, error)
-            self.journal.claim.close()
-
-    def _look_at(self, attempt: Attempt) -> None:
-        """Name a slow attempt. If an attempt cannot be ended, leave the run to a person."""
-        seconds = now() - attempt.began
-        if seconds > SLOW and not attempt.is_slow:
-            attempt.is_slow = True
-            log.warning("run %r: step %r has been running for %.0f s", self.id, attempt.key, seconds)
-        attempt.overdue += now() > attempt.due
-        if attempt.overdue == OVERDUE:
-            log.warning("run %r waits for a person: step %r has not ended in %.0f s", self.id, attempt.key, seconds)
-            fire(self.closed)
-            self.is_waiting = self.is_hung = True
-            self.journal.ask(in_doubt(attempt.key), ())
-            self.journal.about["starts"] = 0
-            self.journal.save(WAITING)
             self.journal.claim.close()

@@ -1,35 +1,37 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What is known of a run: its input, the records of its steps, and what it asks people."""
+"""The stored state of a run: its input, the records of its steps, and its questions."""
 
 from __future__ import annotations
 
-import contextlib
 import json
 import math
+import secrets
 import threading
-import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from .._values import Values
 from ..agent import Agent, Owned
 from ..client import Hawser, client_of
-from ..errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
-from ..hold import now
+from ..errors import Invalid
 from ..version import FINISHED
-from .claim import LAST_PAUSE, Claim, log
+from .claim import Claim
 
 PREFIX = "runs/"
 FORMAT = 3  # of new runs; 0.1.0 wrote format 1, and 0.2.0 format 2
 TAG = f"v{FORMAT}:"  # precedes the workflow's name in new runs, so that workers of earlier releases skip them
 STATUS, WORKFLOW = "run", "workflow"  # labels of each version
-WAKE = "wake"  # the label with the time at which a run that sleeps or waits goes on, in seconds since 1970
-QUESTION, STEP, TIMED = "question", "step", "timed"  # labels by which the nodes tell people of questions and of steps that hang
-LINE = 300  # bytes of such a label
+WAKE = "wake"  # the label with the time at which a run that sleeps or waits continues, in seconds since 1970
+QUESTION, STEP, TIMED = "question", "step", "timed"  # labels from which the nodes raise signals for questions and hung steps
+MAX_LABEL = 300  # bytes of such a label
 OPEN, SLEEPING, WAITING, DONE, CANCELLED = "open", "sleeping", "waiting", "done", "cancelled"
-OFFER = 3600.0  # seconds for which a process tries to record an outcome in a run that it has lost
+FAILED, CHANGED = "The run has failed: ", "The program has changed"  # how two questions begin
+MAX_DEATHS = 5  # consecutive processes that died while a run made no progress
+DIED = f"The run was set aside: {MAX_DEATHS} processes in a row died or hung at the same place in it. Try it again?"
+CANCELLING = "cancelling"  # the label of a cancelled run whose cleanup has not ended
+CLEANED = "cleaned"  # the label of a cancelled run that has no cleanup left; the cancel of 0.2.0 does not set it
 
 
 def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
@@ -43,25 +45,56 @@ def agent_of(id: str, hawser: Hawser | None) -> Agent:  # noqa: A002
 
 def labels_of(workflow: str, status: str, wake: float = math.inf) -> dict[str, str]:
     """Return the labels by which workers find a run."""
-    more = {FINISHED: "true"} if status in (DONE, CANCELLED) else {WAKE: str(wake)} if wake < math.inf else {}
-    return {STATUS: status, WORKFLOW: workflow, **more}
+    labels = {STATUS: status, WORKFLOW: workflow}
+    if status in (DONE, CANCELLED):
+        labels[FINISHED] = "true"
+    elif wake < math.inf:
+        labels[WAKE] = str(wake)
+    if status == CANCELLED and workflow.startswith(TAG):
+        labels[CLEANED] = "true"
+    return labels
+
+
+def display_name(workflow: str) -> str:
+    """Return the stored name of a workflow as people write it."""
+    return workflow.removeprefix(TAG).removeprefix(":")
 
 
 def line_of(text: str) -> str:
     """Return the beginning of a text as the value of a label."""
-    line = " ".join("".join(c if c.isprintable() else " " for c in text[: 2 * LINE]).split()).encode()
-    return line.decode() if len(line) <= LINE else line[: LINE - 3].decode(errors="ignore") + "..."
+    line = " ".join("".join(c if c.isprintable() else " " for c in text[: 2 * MAX_LABEL]).split()).encode()
+    return line.decode() if len(line) <= MAX_LABEL else line[: MAX_LABEL - 3].decode(errors="ignore") + "..."
 
 
 def wake_of(labels: Mapping[str, str]) -> float:
     """Return when a run is to be continued: 0 for now, infinity for never by itself. A node's answer leaves a stale WAKE."""
     status = labels.get(STATUS)
+    if status == CANCELLED and labels.get(WORKFLOW, "").startswith(TAG) and CLEANED not in labels:
+        return 0
     return 0 if status == OPEN else float(labels.get(WAKE, "inf")) if status in (SLEEPING, WAITING) else math.inf
 
 
 def is_old(workflow: str) -> bool:
-    """Report whether commit bc06c10a has started a run. It knew workflows by bare names, and its workers take no others."""
+    """Report whether 0.1.0 started a run. It knew workflows by bare names, and its workers take no others."""
     return ":" not in workflow
+
+
+def format_of(state: Mapping[str, Any]) -> int:
+    """Return the stored format of a run."""
+    return int(state.get("format", 1 if is_old(state["workflow"]) else 2))
+
+
+def values_of(run_format: int, edit_for_old_workers: Callable[[str, Any], Any] = lambda _, value: value) -> Values:
+    """Return the codec for the values of a run."""
+    return Values(keep_subclasses=True) if run_format == FORMAT else Values(as_json=run_format == 1, edit=edit_for_old_workers)
+
+
+def check_is_run(name: str, state: Any) -> None:
+    """Raise Invalid unless a state is that of a run in a format that this package knows."""
+    if not isinstance(state, dict) or not {"workflow", "input", "steps", "questions"} <= state.keys():
+        raise Invalid(f"agent {name!r} is no durable run")
+    if format_of(state) > FORMAT:
+        raise Invalid(f"run {name!r} has format {format_of(state)}, and this package reads up to {FORMAT}; upgrade hawserdb")
 
 
 def has_outcome(record: Mapping[str, Any]) -> bool:
@@ -69,8 +102,13 @@ def has_outcome(record: Mapping[str, Any]) -> bool:
     return "result" in record or "error" in record
 
 
+def without(record: Mapping[str, Any], *names: str) -> dict[str, Any]:
+    """Return a copy of a record without some fields."""
+    return {name: value for name, value in record.items() if name not in names}
+
+
 def is_old_record(record: Mapping[str, Any] | None) -> bool:
-    """Report whether commit bc06c10a has recorded a step."""
+    """Report whether 0.1.0 recorded a step."""
     return record is not None and "lead" not in record
 
 
@@ -83,26 +121,29 @@ class Journal:
     """The state of a run that this process owns, for all threads.
 
     It is one JSON object. Changes are kept by the next save; saves that come while another one
-    is under way go together. Nodes and older clients answer questions in it, so ``questions`` keeps its form.
+    is in flight are combined. Nodes and older clients answer questions in it, so ``questions`` keeps its form.
     """
 
     def __init__(self, own: Owned) -> None:
         self.claim = Claim(own)
         found = own.load()
-        if not isinstance(found, dict) or not {"workflow", "input", "steps", "questions"} <= found.keys():
-            raise Invalid(f"agent {own.name!r} is no durable run")
+        check_is_run(own.name, found)
         self._steps = {key: (step, _encode(key) + b":" + _encode(step)) for key, step in found.pop("steps").items()}
         self.questions: dict[str, dict[str, Any]] = found.pop("questions")
         self.about: dict[str, Any] = found
         """The workflow's name, its input, how its executions ended, and at the end its result."""
         self.is_old = is_old(found["workflow"])
-        self.format: int = found.get("format", 1 if self.is_old else 2)
+        self.format = format_of(found)
         """The stored format, which a run keeps for life."""
-        if self.format > FORMAT:
-            raise Invalid(f"run {own.name!r} has format {self.format}, and this package reads up to {FORMAT}; upgrade hawserdb")
+        self.workflow_name = display_name(found["workflow"])
         self._changing, self._saving = threading.Lock(), threading.Lock()
         self._changes = self._saved = 0
         self._status = OPEN, math.inf
+
+    @property
+    def needs_cleanup(self) -> bool:
+        """Whether the run was cancelled, and its cleanup steps have not all ended."""
+        return "cancelled" in self.about and bool(self.about.get("cleanup"))
 
     def step(self, key: str) -> dict[str, Any] | None:
         """Return the record of a step. Do not change it."""
@@ -122,10 +163,32 @@ class Journal:
                 self._steps.pop(key, None)
             self._steps[key] = (step, data)
 
-    def ask(self, question: str, choices: Sequence[Any]) -> dict[str, Any]:
-        """Return what is known of a question, and add it if it is new."""
+    def move_to_end(self, keys: Iterable[str]) -> None:
+        """Move the records of some steps to the end."""
         with self._changing:
-            return self.questions.setdefault(question, {"choices": list(choices)} if choices else {})
+            for key in keys:
+                self._steps[key] = self._steps.pop(key)
+
+    def drop_fields(self, key: str, *names: str) -> None:
+        """Remove some fields from the record of a step."""
+        if (record := self.step(key)) and record.keys() & set(names):
+            self.put(key, without(record, *names))
+
+    def remove(self, key: str) -> None:
+        """Remove the record of a step."""
+        with self._changing:
+            del self._steps[key]
+
+    def ask(self, question: str, choices: Sequence[Any]) -> dict[str, Any]:
+        """Return the record of a question, and add it if it is new. Its id distinguishes it from earlier ones with its text."""
+        with self._changing:
+            if question not in self.questions:
+                self.questions[question] = {"id": secrets.token_hex(4), **({"choices": list(choices)} if choices else {})}
+            return self.questions[question]
+
+    def is_answered(self, question: str) -> bool:
+        """Report whether a question has an answer."""
+        return "answer" in self.questions.get(question, {})
 
     def note(self, question: str, known: dict[str, Any]) -> dict[str, Any]:
         """Replace what is known of a question, and return it."""
@@ -134,7 +197,7 @@ class Journal:
             return known
 
     def forget(self, question: str) -> None:
-        """Have a question come up again."""
+        """Remove a question, so that it can be asked again."""
         with self._changing:
             self.questions.pop(question, None)
 
@@ -144,7 +207,8 @@ class Journal:
 
     def save(self, status: str = "", wake: float = math.inf) -> None:
         """Save all changes so far, and a new status. The call waits for the cluster, as Claim.save does."""
-        status = CANCELLED if "cancelled" in self.about else status  # also after a late receipt
+        if "cancelled" in self.about and not self.needs_cleanup:  # also after a late outcome
+            status = CANCELLED
         with self._changing:
             self._changes += 1
             change, self._status = self._changes, (status, wake) if status else self._status
@@ -159,6 +223,7 @@ class Journal:
     def _labels(self) -> dict[str, str]:
         status, wake = self._status
         labels = labels_of(self.about["workflow"], status, wake)
+        labels |= {CANCELLING: "true"} if self.needs_cleanup else {}
         if status == WAITING:
             labels[QUESTION] = line_of(" | ".join(self.open_questions()))
         elif status == OPEN and (running := {key: step for key, (step, _) in self._steps.items() if "began" in step}):
@@ -173,57 +238,3 @@ class Journal:
 
 def _encode(value: Mapping[str, Any] | str) -> bytes:
     return json.dumps(value, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace")
-
-
-def hand_in(lost: Claim, key: str, attempt: str, record: dict[str, Any]) -> None:
-    """Record the outcome of an attempt in a run that this process has lost, unless the step has gone on since."""
-    agent, since = lost.own._db.agent(lost.own.name), now()
-    while now() < since + min(OFFER, lost.linger):
-        try:
-            state = agent.load()  # a look without a claim disturbs no owner
-            if "result" in state or state["steps"].get(key, {}).get("began") != attempt:
-                return
-            with agent.claim(ttl=lost.own.hold.ttl, timeout=1, priority=1) as own:
-                journal = Journal(own)
-                if "result" not in journal.about and (journal.step(key) or {}).get("began") == attempt:
-                    journal.put(key, record, last=True)
-                    journal.forget(in_doubt(key))
-                    with contextlib.closing(journal.claim):
-                        journal.save(OPEN)
-                return
-        except (Busy, OwnershipLost):
-            continue
-        except HawserError as error:
-            if error.retry == "never":
-                break
-            time.sleep(LAST_PAUSE)
-    log.warning("run %r: the outcome of step %r could not be recorded", agent.name.removeprefix(PREFIX), key)
-
-
-def answer(id: str, value: Any, *, question: str = "", hawser: Hawser | None = None) -> None:  # noqa: A002
-    """Answer what a run asks, so that a worker continues it. ``question`` names one of several, by its first words."""
-    agent = agent_of(id, hawser)
-    try:
-        info = agent.show()
-    except NotFound:
-        raise NotFound(f"there is no run {id!r}") from None
-    if info.owner and info.version and info.version.labels.get(STATUS) == WAITING:
-        log.info("the answer waits until %s has ended the steps of run %r", info.owner, id)
-    with agent.claim() as own:
-        journal = Journal(own)
-        is_open = journal.open_questions()
-        if not is_open:
-            raise Invalid(f"run {id!r} asks nothing now")
-        found = [question] if question in is_open else [text for text in is_open if text.startswith(question)]
-        if len(found) != 1:
-            asked = " | ".join(is_open)
-            raise Invalid(f"{len(found)} questions of run {id!r} begin with {question!r}; name one of: {asked}")
-        choices, kept = is_open[found[0]], Values(as_json=journal.is_old).pack("answer", value, "the answer")
-        if choices and kept["answer"] not in choices:
-            raise Invalid(f"{value!r} is no answer to {found[0]!r}; choose one of: {', '.join(map(str, choices))}")
-        journal.questions[found[0]] = kept
-        journal.claim.linger = 10  # the caller hears of an outage
-        try:
-            journal.save()
-        finally:
-            journal.claim.close()

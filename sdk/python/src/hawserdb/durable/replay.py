@@ -1,30 +1,32 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Matches the steps that a program runs with those that are recorded."""
+"""Matches the steps that a program reaches with the recorded steps."""
 
 from __future__ import annotations
 
 import collections
+import functools
+import math
 import threading
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import Future
 from typing import Any
 
-from ..hold import now
-from .claim import fire
+from .futures import fire
 from .journal import has_outcome, is_old_record
+from .keys import KeyPool
 
-GRACE = 3.0  # seconds that a recorded step may come up later than it did the first time
-MOST_GAP = 0.5  # seconds between two calls of turn that count as waiting; a longer gap means that the process stood still
-MOST_LEAD = 60  # the longest lead that is recorded, so that a changed program asks soon
+GRACE = 3.0  # seconds by which a replay may reach a recorded step later than the first execution did
+MAX_GAP = 0.5  # seconds between two calls of turn that count as waiting; a longer gap means that the process was suspended
+MAX_LEAD = 60  # the longest lead that is recorded, so that a changed program asks soon
 
 
 def settled(records: Mapping[str, Mapping[str, Any]]) -> set[str]:
     """Return the steps that must not be called again under another key, and the steps around them."""
     found: set[str] = set()
     for key, record in records.items():
-        if has_outcome(record) or "once" in record or "unkept" in record or record.get("began") is True:
+        if has_outcome(record) or record.keys() & {"once", "unkept", "cancelled"} or record.get("began") is True:
             step: Any = key
             while step in records and step not in found:
                 found.add(step)
@@ -33,27 +35,36 @@ def settled(records: Mapping[str, Mapping[str, Any]]) -> set[str]:
 
 
 class Replay:
-    """The steps of one call of the workflow, or of one attempt of a step that has steps of its own.
+    """The steps of one scope: a call of the workflow, or one attempt of a step that has steps of its own.
 
     Recorded steps take turns in the order in which they ended, so parallel branches see what they saw
-    the first time. All other steps come after them. A recorded step that does not come up loses its
-    turn and is missing: the program has changed, and a new step may be that step under another key.
+    the first time. All other steps come after them. A recorded step that the program does not reach
+    loses its turn and is missing: the program has changed, and a new step may be that step under another key.
 
-    A record says when its step has to come up:
+    These keys of a record determine its turn:
 
     in        the step around it
-    lead      the seconds after the begin of the execution at which the step came up
+    lead      the seconds from the start of the scope until the program reached the step
+    after     the last step or question that the program reached before this step ended, with its lead;
+              the outcome waits for it, so that a step which lost against a timer loses again
     handles   the steps whose errors it handled; it has no turn while one of these errors is forgotten
-    optional  it has no turn, because a person has accepted that it is missing
+    optional  it has no turn, because it was missing and the run continued without it
     """
 
-    def __init__(self, records: Mapping[str, Mapping[str, Any]], outer: str) -> None:
-        self.began = self._looked = now()
-        self._idle = 0.0  # seconds since the last turn, without those in which the process stood still
+    def __init__(self, records: Mapping[str, Mapping[str, Any]], outer: str, clock: Callable[[], float]) -> None:
+        self._records, self._outer, self._clock = records, outer, clock
+        self._began = self._polled = clock()
+        self._idle = 0.0  # seconds since the last turn, without those in which the process was suspended
         self.seen: dict[str, tuple[int, str]] = {}
-        """How often each key has come up, and the digest of its arguments."""
+        """How often the program has used each key, and the digest of its arguments."""
         self.asked: collections.Counter[str] = collections.Counter()
         self.sleeps = 0
+        self.last_reached: tuple[str, int] | None = None
+        """The last step or question that the program has reached outside of an error handler, and its lead."""
+        self.last_cancelled: list[str] = []
+        """The steps that asyncio has cancelled since."""
+        self._reached: set[str] = set()
+        self._given_up: set[str] = set()  # named in "after", and not reached in time
         self._missing: set[str] = set()
         kept = settled(records)
         expected = {
@@ -64,7 +75,7 @@ class Replay:
         self._handlers = {
             key: set(record["handles"])
             for key, record in expected.items()
-            if any("error" not in records.get(failed, {}) for failed in record.get("handles", ()))
+            if any(not records.get(failed, {}).keys() & {"error", "cancelled"} for failed in record.get("handles", ()))
         }
         self._due = collections.OrderedDict(
             (key, GRACE + record.get("lead", GRACE)) for key, record in expected.items() if key not in self._handlers
@@ -76,8 +87,34 @@ class Replay:
         self._waiting: dict[str, Future[None]] = {}
         self._lock = threading.Lock()
 
+    @functools.cached_property
+    def keys(self) -> KeyPool:
+        """The keys for steps that the program does not name."""
+        return KeyPool(self._records, self._outer, self.seen)
+
+    def elapsed(self) -> float:
+        """Return the seconds since the scope began."""
+        return self._clock() - self._began
+
+    def lead(self) -> int:
+        """Return the lead of a step that the program reaches now."""
+        return min(math.ceil(self.elapsed()), MAX_LEAD)
+
+    def reach(self, name: str, *, is_handler: bool) -> None:
+        """Record that the program has reached a step or a question."""
+        with self._lock:
+            self._reached.add(name)
+            if not is_handler:
+                self.last_reached, self.last_cancelled = (name, self.lead()), []
+            if self._due and (first := next(iter(self._due))) in self._waiting:
+                fire(self._waiting[first])
+
+    def has_given_up(self, name: str) -> bool:
+        """Report whether an outcome has waited in vain for the program to reach a step or a question."""
+        return name in self._given_up
+
     def is_in_old_part(self) -> bool:
-        """Report whether steps of commit bc06c10a are still to come. Until then a repeated key means the first step, as it did."""
+        """Report whether steps that 0.1.0 recorded are still to come. Until then a repeated key means the first step."""
         return bool(self._old)
 
     def replaced_by(self, handles: Collection[str]) -> list[str]:
@@ -87,23 +124,33 @@ class Replay:
             return sorted(self._missing | skipped)
 
     def accept(self, keys: Collection[str]) -> None:
-        """Note that a person has accepted that steps are missing."""
+        """Stop reporting some steps as missing."""
         with self._lock:
             self._missing.difference_update(keys)
             self._handlers = {key: failed for key, failed in self._handlers.items() if key not in keys}
 
-    def turn(self, key: str) -> Future[None] | None:
-        """Return None if a step may go on. Else return what to wait for, for a moment, before asking again."""
+    def turn(self, key: str, *, keep: bool = False) -> Future[None] | None:
+        """Return None if it is a step's turn. Otherwise return a future to wait for, briefly, before the next call.
+
+        With ``keep`` the step keeps its turn until it calls :meth:`leave`.
+        """
         with self._lock:
             self._missing.discard(key)
             if key in self._passed:
                 return None
-            self._idle, self._looked = self._idle + min(now() - self._looked, MOST_GAP), now()
+            moment = self._clock()
+            self._idle, self._polled = self._idle + min(moment - self._polled, MAX_GAP), moment
             while self._due and (first := next(iter(self._due))) != key:
                 if first in self._waiting or self._idle < self._due[first]:
-                    return self._waiting.setdefault(key, Future())
-                self._missing.add(first)
+                    return self._wait(key)
+                if "cancelled" not in self._records[first]:  # a task can be cancelled before it reaches its step
+                    self._missing.add(first)
                 self._pass(first)
+            if self._due and self._is_early(key):
+                return self._wait(key)
+            if self._due and keep:
+                self._wait(key)
+                return None
             self._waiting.pop(key, None)
             if self._due:
                 self._idle = 0
@@ -111,11 +158,26 @@ class Replay:
             return None
 
     def leave(self, key: str) -> None:
-        """Note that a step has ended or was cancelled, so that no other step waits for its turn."""
+        """Record that a step has ended or was cancelled, so that no other step waits for its turn."""
         with self._lock:
             self._waiting.pop(key, None)
             if key in self._due:
+                self._idle = 0
                 self._pass(key)
+
+    def _is_early(self, key: str) -> bool:
+        """Report whether the program has yet to reach what it had reached when a step ended."""
+        name, lead = self._records[key].get("after", ("", 0))
+        if not name or name in self._reached or name in self._given_up:
+            return False
+        if self._idle >= GRACE + lead:
+            self._given_up.add(name)
+        return name not in self._given_up
+
+    def _wait(self, key: str) -> Future[None]:
+        if key not in self._waiting or self._waiting[key].done():
+            self._waiting[key] = Future()
+        return self._waiting[key]
 
     def _pass(self, key: str) -> None:
         del self._due[key]

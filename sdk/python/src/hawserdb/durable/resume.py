@@ -1,49 +1,62 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Continues a run that this process owns, and records how that ends."""
+"""Continues a run that this process owns, and records how the execution ends."""
 
 from __future__ import annotations
 
-import asyncio
 import concurrent.futures
 import contextlib
-import functools
 import inspect
 import math
 import threading
+import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from ..errors import OwnershipLost, TooLarge
 from ..hold import now
-from .claim import fire, log
-from .execution import CHANGED, DIED, FAILED, MOST_DEATHS, TICK, Execution, Stopped
+from .claim import log
+from .execution import TICK, Execution
 from .failure import describe
-from .journal import DONE, OPEN, SLEEPING, WAITING, Journal
-from .run import AsyncRun, Run, current
-from .step import FAILURES, Policy
+from .futures import fire
+from .invoke import invoke
+from .journal import CANCELLED, CHANGED, DIED, DONE, FAILED, FORMAT, MAX_DEATHS, OPEN, SLEEPING, WAITING, Journal
+from .late import CLEANUP_WAIT
+from .loops import LoopRunner
+from .monitor import monitored
+from .policy import FAILURES, Policy, is_final
+from .stopped import Stopped
 
-MOST_REASON = 500  # characters of an error in a question
-SUSPECT = 2  # processes that ended in a row while a run did not get on
-PATIENCE = 15.0  # seconds for which a suspect waits for other suspects; four times as long after each further death
+MAX_REASON = 500  # characters of an error in a question
+SUSPECT = 2  # consecutive processes that died while a run made no progress
+SUSPECT_WAIT = 15.0  # seconds for which a suspect waits for other suspects; four times as long after each further death
 BODY = Policy()  # for errors of the workflow outside of its steps
 
-# A process does one suspect run at a time, so that the runs which have died together with a killer finish without it.
-# The wait for that has an end, because one suspect may be waiting for the result of another.
+# A process executes one suspect run at a time, so that runs which only died beside the culprit can finish.
+# The wait is bounded, because one suspect may be waiting for the result of another.
 _suspect = threading.Lock()
 
 
-def resume(function: Callable[..., Any], journal: Journal, on_begin: Callable[[Execution], object], *, retry: bool) -> None:
-    """Call a workflow until it has a result. Raise its error, or Stopped. With ``retry`` a failed run needs no answer."""
+def resume(
+    function: Callable[..., Any], journal: Journal, on_begin: Callable[[Execution], object], runner: LoopRunner, *, retry: bool
+) -> None:
+    """Call a workflow until it has a result or has cleaned up. Otherwise raise its error, or Stopped.
+
+    With ``retry`` a failed run needs no answer.
+    """
     _reopen(journal, retry)
+    if journal.needs_cleanup:
+        _await_former_owner(journal)
+    elif journal.format == FORMAT and _mentions_cleanup(function):
+        journal.about["cleanup"] = True
     failures = 0
     while True:
         execution = Execution(journal)
         on_begin(execution)
         try:
-            with _counted(execution), execution.watched():
-                result = _call(function, execution)
+            with _counted(execution), monitored(execution):
+                result = invoke(function, execution, runner)
             return _succeed(execution, result)
         except BaseException as error:
             if not isinstance(error, KeyboardInterrupt) and (execution.is_stopped or journal.claim.over.done()):
@@ -53,11 +66,17 @@ def resume(function: Callable[..., Any], journal: Journal, on_begin: Callable[[E
             failures += 1
             if not isinstance(error, FAILURES):
                 raise  # it counts as a death
+            execution.forget_cancellations()
+            if _is_interrupted(execution, error):
+                break
             if execution.culprits(error) or not BODY.repeats(error, failures):
                 _fail(execution, error)
                 raise
-            log.warning("run %r goes on in a moment: %s", execution.id, describe(error))
-        concurrent.futures.wait([journal.claim.over], 0 if execution.clock.skips else BODY.pause_after(failures))
+            log.warning("run %r failed outside of its steps, and is retried: %s", execution.id, describe(error))
+            pause = 0 if execution.clock.skips else BODY.pause_after(failures, error)
+        concurrent.futures.wait([journal.claim.over, execution.draining], pause, concurrent.futures.FIRST_COMPLETED)
+        if execution.draining.done():
+            break
     with contextlib.suppress(OwnershipLost):
         journal.save(WAITING if execution.is_waiting else SLEEPING if execution.wake < math.inf else OPEN, execution.wake)
         if execution.is_waiting:
@@ -67,17 +86,43 @@ def resume(function: Callable[..., Any], journal: Journal, on_begin: Callable[[E
     raise execution.error or Stopped
 
 
+def _is_interrupted(execution: Execution, error: BaseException) -> bool:
+    """Report whether a shutdown may have caused an error of the workflow."""
+    if is_final(error) or execution.culprits(error):
+        return execution.draining.done() and not isinstance(error, Exception)
+    concurrent.futures.wait([execution.draining], execution.signal_delay)
+    return execution.draining.done()
+
+
+def _mentions_cleanup(function: Callable[..., Any]) -> bool:
+    """Report whether a workflow may call ``on_cancel``. A run can be cancelled during the step before its first such call."""
+    code = getattr(inspect.unwrap(function), "__code__", None)
+    return code is not None and "on_cancel" in code.co_names
+
+
+def _await_former_owner(journal: Journal) -> None:
+    """Stop while the former owner of a cancelled run may still be in a step. The cleanup has to undo that step too."""
+    if "cleaning" in journal.about:
+        return
+    is_running = any("began" in record for record in journal.steps().values())
+    if is_running and (due := journal.about.setdefault("cleanup_at", time.time() + CLEANUP_WAIT)) > time.time():
+        journal.save(SLEEPING, due)
+        raise Stopped
+    journal.about["cleaning"] = True
+
+
 def _reopen(journal: Journal, retry: bool) -> None:
-    """Forget the failure of a run. If it is to be tried again, forget the errors that ended it too."""
+    """Forget the failure of a run. If the run is to be tried again, also forget the errors that ended it."""
     failures = [text for text in journal.questions if text.startswith(FAILED)]
-    is_answered = any("answer" in journal.questions[text] for text in failures)
+    is_answered = any(map(journal.is_answered, failures))
     for text in failures:
         journal.forget(text)
     for text in [text for text in journal.open_questions() if text.startswith(CHANGED)]:
-        journal.forget(text)  # this program is judged anew
+        journal.forget(text)  # this program may match the records again
     keys = journal.about.pop("failed", [])
     while keys and (is_answered or retry):
-        record = journal.step(key := keys.pop()) or {}
+        journal.drop_fields(key := keys.pop(), "cancelled")
+        record = journal.step(key) or {}
         if "error" in record and (is_answered or "once" not in record):
             journal.put(key, {name: record[name] for name in ("args", "lead", "in") if name in record})
             keys += record.get("inner", ())
@@ -85,15 +130,15 @@ def _reopen(journal: Journal, retry: bool) -> None:
 
 @contextlib.contextmanager
 def _counted(execution: Execution) -> Iterator[None]:
-    """Count an execution before it begins. The count stays if the process dies before the run gets on."""
+    """Count an execution before it begins. The count stays if the process dies before the run makes progress."""
     journal = execution.journal
     deaths = journal.about.get("starts", 0)
-    if deaths >= MOST_DEATHS:
+    if deaths >= MAX_DEATHS:
         log.warning("run %r has ended %d processes, and needs a person's answer", execution.id, deaths)
         execution.decide(DIED, ["again"])
         deaths = SUSPECT
     if deaths >= SUSPECT:
-        _isolate(execution, PATIENCE * 4 ** (deaths - SUSPECT))
+        _isolate(execution, SUSPECT_WAIT * 4 ** (deaths - SUSPECT))
     try:
         journal.about["starts"] = deaths + 1
         with execution.saving():
@@ -104,19 +149,24 @@ def _counted(execution: Execution) -> Iterator[None]:
         fire(execution.progressed)
 
 
-def _isolate(execution: Execution, patience: float) -> None:
-    """Wait until no other suspect runs in this process, and keep other suspects waiting until this run gets on."""
-    end = now() + patience
+def _isolate(execution: Execution, timeout: float) -> None:
+    """Wait until no other suspect runs in this process, and keep other suspects waiting until this run makes progress."""
+    end = now() + timeout
     while now() < end:
         if _suspect.acquire(timeout=TICK):
             execution.progressed.add_done_callback(lambda _: _suspect.release())
             execution.journal.claim.over.add_done_callback(lambda _: fire(execution.progressed))
             return
+        if execution.draining.done():
+            execution.stop()
         execution.check()
 
 
 def _succeed(execution: Execution, result: Any) -> None:
     journal = execution.journal
+    if journal.needs_cleanup:
+        journal.about["cleanup"] = False
+        return journal.save(CANCELLED)
     kept = execution.values.pack("result", result, "the result of the run")
     journal.about |= kept
     try:
@@ -127,51 +177,8 @@ def _succeed(execution: Execution, result: Any) -> None:
 
 
 def _fail(execution: Execution, error: BaseException) -> None:
-    """Ask whether to try again, and note which steps that repeats."""
+    """Ask whether to try again, and record which steps that repeats."""
     journal = execution.journal
     journal.about["failed"] = sorted(execution.culprits(error))
-    journal.ask(f"{FAILED}{describe(error)[:MOST_REASON]}. Try it again?", ["again"])
+    journal.ask(f"{FAILED}{describe(error)[:MAX_REASON]}. Try it again?", ["again"])
     journal.save(WAITING)
-
-
-def _call(function: Callable[..., Any], execution: Execution) -> Any:
-    """Call the workflow from its begin."""
-    about = execution.journal.about
-    run, args = Run(execution), execution.restore("input", about)
-    if "keywords" in about:
-        function = functools.partial(function, **execution.restore("keywords", about))
-    if inspect.iscoroutinefunction(function):
-        return asyncio.run(_await(function, AsyncRun(run), args))
-    with _ending(execution):
-        return function(run, *args)
-
-
-@contextlib.contextmanager
-def _ending(execution: Execution) -> Iterator[None]:
-    """Close an execution when the workflow ends. A workflow that has swallowed Stopped has not ended."""
-    try:
-        yield
-    finally:
-        execution.has_ended = not execution.is_stopped
-        fire(execution.closed)
-    if execution.is_stopped:
-        raise Stopped
-
-
-async def _await(function: Callable[..., Any], run: AsyncRun, args: list[Any]) -> Any:
-    """Await the workflow. It is cancelled when the run is lost."""
-    loop, task, execution = asyncio.get_running_loop(), asyncio.current_task(), run.sync._execution
-    awaited = [task] if task else []
-    current.set(run)
-
-    def cancel(_: object) -> None:
-        with contextlib.suppress(RuntimeError):  # the loop is closed
-            loop.call_soon_threadsafe(lambda: [task.cancel() for task in awaited])
-
-    execution.journal.claim.over.add_done_callback(cancel)
-    try:
-        with _ending(execution):
-            return await function(run, *args)
-    finally:
-        awaited.clear()
-        await run._drain()

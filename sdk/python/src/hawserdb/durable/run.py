@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What a workflow works with."""
+"""The interface of a run for its workflow."""
 
 from __future__ import annotations
 
@@ -9,13 +9,24 @@ import asyncio
 import contextvars
 import datetime
 import inspect
+import linecache
 import math
+import sys
+import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
-from typing import TYPE_CHECKING, Any, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, cast, overload
 
+from .._values import printable
 from ..errors import Invalid
-from .execution import TICK, Execution, Stopped
-from .step import PAUSE, AsyncStep, Policy, Step
+from .async_steps import AsyncStep, Scheduler
+from .claim import log
+from .execution import TICK, Execution, previous
+from .futures import wait_for_future
+from .journal import FORMAT
+from .keys import SleepId, short_digest
+from .policy import PAUSE, Policy
+from .steps import Step, StepCall
+from .stopped import Stopped, Unwound
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVarTuple, Unpack  # type checkers bring it along
@@ -24,9 +35,10 @@ if TYPE_CHECKING:
 
 __all__ = ["AsyncRun", "Run", "Stopped"]
 
+P = ParamSpec("P")
 T = TypeVar("T")
 When = float | datetime.timedelta | datetime.datetime
-MOST_SECONDS = 1e9  # a larger number is probably a time since 1970
+MAX_SECONDS = 1e9  # a larger number is probably a time since 1970
 LAST_DAY = datetime.datetime(9999, 1, 1, tzinfo=datetime.timezone.utc).timestamp()
 
 current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar("hawserdb run", default=None)
@@ -34,13 +46,16 @@ current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar("hawse
 
 
 class Run:
-    """One run of a workflow. Its steps may run on several threads."""
+    """One run of a workflow, which the workflow gets as its first argument. Its steps may run on several threads."""
 
     def __init__(self, execution: Execution) -> None:
         self.id = execution.id
-        """The id with which it was started."""
+        """The id with which the run was started."""
         self._execution = execution
+        self._cleanup: dict[object, StepCall] = {}
+        self._schedulers: weakref.WeakKeyDictionary[asyncio.AbstractEventLoop, Scheduler] = weakref.WeakKeyDictionary()
 
+    @overload
     def step(
         self,
         key: str,
@@ -50,30 +65,57 @@ class Run:
         retries: int | None = None,
         pause: float = PAUSE,
         timeout: float | None = None,
+    ) -> T: ...
+    @overload
+    def step(self, key: str, call: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T: ...
+    def step(  # type: ignore[misc]
+        self,
+        key: str,
+        call: Callable[..., T],
+        *args: Any,
+        once: bool = False,
+        retries: int | None = None,
+        pause: float = PAUSE,
+        timeout: float | None = None,
+        **kwargs: Any,
     ) -> T:
-        """Return what a call returns, or raise its error. Once that outcome is recorded, the call is not made again.
+        """Call a function and record its outcome. Once the outcome is recorded, the function is not called again.
 
-        ``key`` names the step within the run, such as ``f"search {topic}"``. A key that comes up
-        again with the same arguments is a new step: ``"status"``, ``"status #2"``. Most values come
-        back with their types; a tuple comes back as a list.
+        If the process dies during the call, another process repeats the call, unless ``once`` is set.
 
-        After a broken connection, a timeout or an HTTP status such as 503 the call is repeated up
-        to 5 times. With ``retries`` it is repeated that often after any error. The first pause has
-        ``pause`` seconds, and each further one twice as many, up to a minute.
+        Args:
+            key: Names the step within the run, such as ``f"search {topic}"``. A key that is used again
+                with the same arguments is a new step: ``"status"``, ``"status #2"``.
+            call: The function.
+            *args: Its arguments.
+            once: Never repeat the call without a person's answer. After a crash or a timeout the run
+                asks whether the call happened.
+            retries: How often to repeat the call after any error. By default it is repeated up to 5
+                times, and only after a transient error such as a broken connection or HTTP 503.
+                :class:`NotDone`, and an error with ``transient = False``, are never retried.
+            pause: Seconds before the first retry. Each further pause is twice as long, up to a minute,
+                or as long as the error's ``Retry-After`` asks.
+            timeout: Seconds after which an attempt fails with TimeoutError. A coroutine is cancelled
+                then. Any other function with a timeout runs on a thread of its own, which keeps
+                running. Without a timeout the run asks a person after an hour; ``math.inf`` allows any time.
+            **kwargs: Further keyword arguments of the function.
 
-        After ``timeout`` seconds an attempt fails with TimeoutError. A coroutine is cancelled then.
-        Any other function with a timeout runs on a thread of its own, which is left behind. A step
-        without a timeout asks a person after an hour, unless the timeout is ``math.inf``.
+        Returns:
+            The recorded result. Most values keep their types; a tuple becomes a list.
 
-        If the process dies during the call, it is made again. With ``once`` the call is never
-        repeated without a person's answer: after a death or a timeout the run asks what happened.
+        Raises:
+            Invalid: The key is in use with other arguments, or an option is out of range.
+            Exception: The recorded error of the function's last attempt.
         """
         if inspect.iscoroutinefunction(call):
             raise TypeError(f"the function of step {key!r} is a coroutine function; make the workflow one too")
-        return cast("T", self._step(key, call, args, Policy(once, retries, pause, timeout)))
+        return cast("T", self._perform(StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs)))
 
     def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
-        step = Step(self._execution, key, call, args, policy)
+        return self._perform(StepCall(key, call, args, policy))
+
+    def _perform(self, call: StepCall) -> Any:
+        step = Step(self._execution, call)
         try:
             if _complete(step.admit()):
                 _complete(step.work())
@@ -81,56 +123,149 @@ class Run:
             step.leave()
         return step.outcome()
 
+    async def _perform_async(self, call: StepCall) -> Any:
+        return await AsyncStep(self._scheduler(), call).perform()
+
+    def _scheduler(self) -> Scheduler:
+        loop = asyncio.get_running_loop()
+        if loop not in self._schedulers:
+            self._schedulers[loop] = Scheduler(self._execution)
+        return self._schedulers[loop]
+
     def sleep(self, until: When, *, key: str = "") -> None:
-        """Wait for some seconds or a ``timedelta``, or until a ``datetime``. A run that sleeps for long needs no process.
+        """Wait for a time. A run that sleeps for long needs no process.
 
-        The end is recorded when the sleep first comes up. Sleeps are steps that are known by their
-        order; give those of parallel branches a ``key``.
+        The end is recorded when the run first reaches the sleep, and a replay keeps it.
+
+        Args:
+            until: Seconds, a ``timedelta``, or the ``datetime`` at which the sleep ends.
+            key: Names the sleep. Without a key, a sleep is identified by the step or question before
+                it, its duration and its source line. Give a key to sleeps on the threads of a pool.
+
+        Raises:
+            Invalid: ``until`` is no duration of up to 30 years, and no ``datetime``.
         """
-        self._step(*self._sleep(until, key))
+        self._perform(self._sleep(until, key))
 
-    def _sleep(self, until: When, key: str) -> tuple[str, Callable[[], None], Sequence[Any], Policy]:
-        """Return the step of a sleep."""
+    def _sleep(self, until: When, key: str) -> StepCall:
+        """Return the step of a sleep. The caller is a public method, which the workflow has called."""
         policy = Policy(due=self._time_of(until))
+        if not key and self._execution.journal.format == FORMAT:
+            caller = sys._getframe(2)
+            line = linecache.getline(caller.f_code.co_filename, caller.f_lineno).strip()
+            sleep = SleepId(_seconds_of(until), short_digest(line), short_digest(previous.get() or ""))
+            return StepCall("", lambda: None, (), policy, sleep=sleep)
         replay, _ = self._execution.scope()
-        with self._execution.lock:
+        with self._execution.lock:  # earlier formats identify a sleep by its position
             replay.sleeps += not key
-            return f"(sleep {key or replay.sleeps})", lambda: None, (), policy
+            return StepCall(f"(sleep {key or replay.sleeps})", lambda: None, (), policy)
 
     def _time_of(self, when: When) -> float:
         """Return a time, or the end of a duration, in seconds since 1970."""
-        if isinstance(when, datetime.datetime):
-            return min(when.timestamp(), LAST_DAY)
-        seconds = when.total_seconds() if isinstance(when, datetime.timedelta) else when
-        if not (isinstance(seconds, (int, float)) and -math.inf < seconds < MOST_SECONDS):
-            raise Invalid(f"a wait takes seconds from now (up to 30 years), a timedelta or a datetime, not {when!r}")
-        return self._execution.clock() + seconds
+        return _seconds_of(when) + (0 if isinstance(when, datetime.datetime) else self._execution.clock())
 
     def ask(self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None) -> Any:
-        """Return the answer of a person, now or in days: until then the run needs no process.
+        """Ask a person, and return the answer. While the run waits, it needs no process.
 
-        The question is known by its text. A text that comes up again is a new question, which ends
-        with ``#2``. People answer with ``python -m hawserdb.durable answer``, programs with
+        People answer in the console or with ``python -m hawserdb.durable answer``, and programs with
         :func:`durable.answer`.
 
-        Without an answer after ``timeout``, which is given as for :meth:`durable.Run.sleep`, the
-        answer is ``default``. The time counts from when the question first came up.
+        Args:
+            question: The text, which also identifies the question. A text that is used again is a new
+                question, which ends with ``#2``.
+            choices: The allowed answers. By default any value is allowed.
+            timeout: How long to wait, given as for :meth:`durable.Run.sleep`. It counts from when the
+                run first reached the question.
+            default: The answer after the timeout.
+
+        Returns:
+            The answer.
+
+        Raises:
+            Invalid: A choice or the default cannot be recorded, or ``timeout`` is out of range.
         """
-        question, due = str(question), math.inf if timeout is None or timeout == math.inf else self._time_of(timeout)
-        replay, _ = self._execution.scope()
+        return self._ask(self._number(question), choices, timeout, default)
+
+    def _number(self, question: str) -> str:
+        """Return the text of a question that the workflow has reached, with its number if it is a repeat."""
+        question, (replay, _) = str(question), self._execution.scope()
         with self._execution.lock:
             if not (replay.asked[question] and replay.is_in_old_part()):
                 replay.asked[question] += 1
             count = replay.asked[question]
-        return self._execution.ask(f"{question} #{count}" if count > 1 else question, choices, due=due, default=default)
+        return printable(f"{question} #{count}" if count > 1 else question)
+
+    def _ask(self, question: str, choices: Sequence[Any], timeout: When | None = None, default: Any = None) -> Any:
+        due = math.inf if timeout is None or timeout == math.inf else self._time_of(timeout)
+        replay, _ = self._execution.scope()
+        replay.reach(name := "? " + short_digest(question), is_handler=bool(self._execution.handled()))
+        if previous.get() is not None:
+            previous.set(name)
+        if self._is_end_of_replay(question):
+            raise Unwound
+        return self._execution.ask(question, choices, due=due, default=default)
+
+    def _is_end_of_replay(self, question: str) -> bool:
+        execution = self._execution
+        return execution.is_unwinding(execution.scope()[1]) and not execution.journal.is_answered(question)
+
+    def on_cancel(
+        self,
+        key: str,
+        call: Callable[..., object],
+        *args: Any,
+        once: bool = False,
+        retries: int | None = None,
+        pause: float = PAUSE,
+        timeout: float | None = None,
+        **kwargs: Any,
+    ) -> Callable[[], None]:
+        """Register a step that runs only if the run is cancelled.
+
+        After :func:`durable.cancel`, a worker replays the recorded part of the workflow, and then runs
+        the registered steps, the last one first. The function may be a coroutine function if the workflow is one.
+
+        Args:
+            key: Names the step. The other arguments are those of :meth:`durable.Run.step`.
+
+        Returns:
+            A function that removes the registration, for work that no longer needs to be undone.
+
+        Raises:
+            Invalid: The call is inside of a step, where a replay would not reach it.
+        """
+        step = StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs, is_keyless=True)
+        journal, (_, outer) = self._execution.journal, self._execution.scope()
+        if outer:
+            raise Invalid(f"on_cancel is called inside of step {outer!r} of run {self.id!r}; call it in the workflow itself")
+        if journal.format == FORMAT:
+            journal.about.setdefault("cleanup", True)
+        elif not self._cleanup:
+            log.warning("on_cancel has no effect in run %r, which a release before 0.3.0 started", self.id)
+        self._cleanup[token := object()] = step
+
+        def remove() -> None:
+            self._cleanup.pop(token, None)
+
+        return remove
 
     def _allows(self, question: str) -> bool:
         """Report whether a person allows the call of a tool. The question names the call, so a repeat gets the same answer."""
-        return bool(self._execution.ask(question, ["yes", "no"]) == "yes")
+        return bool(self._ask(printable(question), ["yes", "no"]) == "yes")
 
     def _is_in_old_part(self) -> bool:
-        """Report whether steps of commit bc06c10a are still to come. Until then adapters record only what that commit did."""
+        """Report whether steps that 0.1.0 recorded are still to come. Until then adapters record only what 0.1.0 did."""
         return self._execution.scope()[0].is_in_old_part()
+
+
+def _seconds_of(when: When) -> float:
+    """Return a duration in seconds, or a time in seconds since 1970."""
+    if isinstance(when, datetime.datetime):
+        return min(when.timestamp(), LAST_DAY)
+    seconds = when.total_seconds() if isinstance(when, datetime.timedelta) else when
+    if not (isinstance(seconds, (int, float)) and -math.inf < seconds < MAX_SECONDS):
+        raise Invalid(f"a wait takes seconds from now (up to 30 years), a timedelta or a datetime, not {when!r}")
+    return float(seconds)
 
 
 def _complete(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -143,13 +278,13 @@ def _complete(coroutine: Coroutine[Any, Any, T]) -> T:
 
 
 class AsyncRun:
-    """A :class:`durable.Run` for workflows that are coroutines. Steps run beside each other."""
+    """A :class:`durable.Run` for workflows that are coroutine functions. Steps can run concurrently."""
 
     def __init__(self, sync: Run) -> None:
         self.sync = sync
+        """The same run with blocking methods, for code on other threads."""
         self.id = sync.id
-        """The id with which it was started."""
-        self._tasks: dict[asyncio.Task[None], Step] = {}
+        """The id with which the run was started."""
 
     @overload
     async def step(
@@ -163,6 +298,8 @@ class AsyncRun:
         timeout: float | None = None,
     ) -> T: ...
     @overload
+    async def step(self, key: str, call: Callable[P, Awaitable[T]], *args: P.args, **kwargs: P.kwargs) -> T: ...
+    @overload
     async def step(
         self,
         key: str,
@@ -173,52 +310,56 @@ class AsyncRun:
         pause: float = PAUSE,
         timeout: float | None = None,
     ) -> T: ...
-    async def step(
+    @overload
+    async def step(self, key: str, call: Callable[P, T], *args: P.args, **kwargs: P.kwargs) -> T: ...
+    async def step(  # type: ignore[misc]
         self,
         key: str,
-        call: Callable[[Unpack[Ts]], Any],
-        *args: Unpack[Ts],
+        call: Callable[..., Any],
+        *args: Any,
         once: bool = False,
         retries: int | None = None,
         pause: float = PAUSE,
         timeout: float | None = None,
+        **kwargs: Any,
     ) -> Any:
-        """Return what a call returns. See :meth:`durable.Run.step`; a function that is no coroutine runs on a thread."""
-        return await self._step(key, call, args, Policy(once, retries, pause, timeout))
+        """Call a function and record its outcome. See :meth:`durable.Run.step` for parameters, result and errors.
+
+        A function that is not a coroutine function runs on a thread. If asyncio cancels the caller, as
+        ``wait_for`` does, the cancellation is recorded and a coroutine without ``once`` is cancelled too.
+        """
+        return await self.sync._perform_async(StepCall(key, call, args, Policy(once, retries, pause, timeout), kwargs))
 
     async def _step(self, key: str, call: Callable[..., Any], args: Sequence[Any], policy: Policy) -> Any:
-        step = AsyncStep(self.sync._execution, key, call, args, policy)
-        task = None
-        try:
-            if await step.admit():
-                task = asyncio.ensure_future(step.work())
-        finally:
-            if not task:
-                step.leave()
-        if task:
-            self._tasks[task] = step
-            task.add_done_callback(self._forget)
-            await asyncio.shield(task)  # the outcome is recorded even if the caller is cancelled
-        return step.outcome()
-
-    def _forget(self, task: asyncio.Task[None]) -> None:
-        self._tasks.pop(task).leave()
-        task.cancelled() or task.exception()  # the workflow may not look any more
+        return await self.sync._perform_async(StepCall(key, call, args, policy))
 
     async def sleep(self, until: When, *, key: str = "") -> None:
-        """Wait for a time, while other steps go on. See :meth:`durable.Run.sleep`."""
-        await self._step(*self.sync._sleep(until, key))
+        """Wait for a time, while other steps continue. See :meth:`durable.Run.sleep` for parameters and errors."""
+        await self.sync._perform_async(self.sync._sleep(until, key))
 
     async def ask(self, question: str, *, choices: Sequence[Any] = (), timeout: When | None = None, default: Any = None) -> Any:
-        """Return the answer of a person. See :meth:`durable.Run.ask`."""
-        return self.sync.ask(question, choices=choices, timeout=timeout, default=default)
+        """Ask a person, and return the answer. See :meth:`durable.Run.ask` for parameters and errors."""
+        question = self.sync._number(question)
+        self.sync._scheduler().record_cancellations()
+        try:
+            return self.sync._ask(question, choices, timeout, default)
+        except Unwound:
+            replay, _ = self.sync._execution.scope()
+            while turn := replay.turn("? " + question):  # other branches register their cleanup first
+                await wait_for_future(turn, TICK)
+            await self.sync._scheduler().await_delivery(wait_for_future)
+            raise
 
-    async def _drain(self) -> None:
-        """Wait until the steps that run are recorded. If another process has the run, cancel those that it will repeat."""
-        execution = self.sync._execution
-        while self._tasks:
-            if execution.journal.claim.over.done() and not execution.is_hung:
-                for task, step in self._tasks.items():
-                    if not step.policy.once:
-                        task.cancel()
-            await asyncio.wait(self._tasks, timeout=TICK)
+    def on_cancel(
+        self,
+        key: str,
+        call: Callable[..., object],
+        *args: Any,
+        once: bool = False,
+        retries: int | None = None,
+        pause: float = PAUSE,
+        timeout: float | None = None,
+        **kwargs: Any,
+    ) -> Callable[[], None]:
+        """Register a step that runs only if the run is cancelled. See :meth:`durable.Run.on_cancel`; it is not awaited."""
+        return self.sync.on_cancel(key, call, *args, once=once, retries=retries, pause=pause, timeout=timeout, **kwargs)

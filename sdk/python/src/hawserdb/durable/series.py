@@ -13,8 +13,8 @@ from collections.abc import Callable, Mapping
 from ..agent import Agent
 from ..client import Hawser
 from ..errors import Conflict, Invalid, NotFound
+from .inspection import RunStatus, status
 from .journal import PREFIX
-from .steer import RunStatus, status
 
 log = logging.getLogger("hawserdb")
 

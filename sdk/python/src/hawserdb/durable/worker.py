@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Continues runs whose processes died, and those that nobody has begun."""
+"""The worker, which executes new runs and continues runs that have no owner."""
 
 from __future__ import annotations
 
@@ -17,76 +17,125 @@ from concurrent.futures import Future
 from ..agent import Agent
 from ..calls import in_thread
 from ..client import Hawser
-from ..errors import Busy, HawserError, NotFound, OwnershipLost
+from ..errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
 from ..hold import TTL, checked_ttl, now
 from ..version import AgentInfo
 from ..watch import Watch
 from .backlog import Backlog
-from .claim import fire, log
-from .execution import CHANGED, Execution, Stopped
-from .journal import PREFIX, STATUS, WAITING, WORKFLOW, is_old, wake_of
+from .claim import log
+from .execution import Execution
+from .futures import fire
+from .inspection import RunCancelled
+from .journal import CANCELLED, CHANGED, OPEN, PREFIX, STATUS, WAITING, WORKFLOW, Journal, display_name, is_old, wake_of
+from .loops import run_on_new_loop
 from .presence import Presence
 from .series import EPOCH, UTC, Series
+from .stopped import Stopped
 from .workflow import AnyWorkflow
 
-MOST_STRANGERS = 1000  # workflows of other workers that the log names
+MAX_FOREIGN = 1000  # workflows of other workers that the log names
+MAX_DECLINED = 100_000  # runs that the worker remembers having left to other workers
 PAUSE = 1.0  # seconds until the next connection
-LINGER = 30.0  # seconds that a stopped worker waits for the cluster to record its outcomes
-YIELD = 3.0  # seconds for which a run of commit bc06c10a is left to a worker with the very file that started it
+GRACE = 60.0  # seconds for which a stopped worker lets its running steps finish
+LINGER = 30.0  # seconds for which a stopped worker waits for the cluster to record its outcomes
+RELEASE_TIMEOUT = 5.0  # seconds for which it waits for the cluster after the grace period
+DECLINE = 600.0  # seconds for which a run with unknown classes or fields is left to other workers
+YIELD = 3.0  # seconds for which a run of 0.1.0 is left to a worker with the very file that started it
+
+
+class _Declined(Exception):
+    """The worker's code does not accept the arguments of a run."""
 
 
 class Worker:
-    """Does runs of some workflows on some threads, until it is stopped."""
+    """Executes the runs of some workflows on some threads, until it is stopped."""
 
-    def __init__(self, hawser: Hawser, workflows: Mapping[str, AnyWorkflow], threads: int, ttl: float = TTL) -> None:
+    def __init__(
+        self,
+        hawser: Hawser,
+        workflows: Mapping[str, AnyWorkflow],
+        threads: int,
+        ttl: float = TTL,
+        *,
+        grace: float = GRACE,
+        loop_per_run: bool = False,
+        signal_delay: float = 0,
+    ) -> None:
+        if not grace >= 0:
+            raise Invalid(f"grace must be a number of seconds from 0 on, not {grace!r}")
         self._hawser, self._workflows, self._ttl = hawser, list(workflows.values()), checked_ttl(ttl)
+        self._grace, self._signal_delay, self._runner = grace, signal_delay, run_on_new_loop if loop_per_run else None
         self._backlog = Backlog(self._workflows, threads, self._end_watch)
-        self._threads = [threading.Thread(target=self._work, name=f"run {i}") for i in range(threads)]
-        self._threads.append(threading.Thread(target=self._tend, name="series"))
+        self._threads = [threading.Thread(target=self._work, name=f"run {i}", daemon=True) for i in range(threads)]
+        self._threads.append(threading.Thread(target=self._tend, name="series", daemon=True))
+        self._started_at = time.time()
         self._stopped = threading.Event()
+        self._draining: Future[None] = Future()
+        self._deadline = math.inf  # the end of the grace period
         self._executions: dict[str, Execution] = {}
-        self._strangers: set[str] = set()  # workflows that the log has named
+        self._declined: dict[str, tuple[int, float]] = {}  # runs, each with its version and the time of the next try
+        self._foreign: set[str] = set()  # workflows that the log has named
         self._events: Watch | None = None
+        self.has_left_threads = False
+        """Whether the worker gave up a run whose code is still running."""
 
     def run(self) -> None:
-        """Work until another thread, or a signal, calls stop."""
+        """Work until another thread calls stop, and then until the running steps have ended or the grace period is over."""
         for thread in self._threads:
             thread.start()
+        search = in_thread(self._search)  # it may wait for the cluster, which must not delay the end
+        search.add_done_callback(lambda _: self.stop())
         try:
-            while not self._stopped.is_set():
-                try:
-                    self._find()
-                except HawserError as error:
-                    log.warning("the worker looks for runs again in a moment: %s", error)
-                    self._stopped.wait(PAUSE)
+            self._stopped.wait()
         finally:
             self.stop()
-            for thread in self._threads:
-                thread.join()
+            if not self._join(self._deadline):
+                self.has_left_threads = True
+                for execution in list(self._executions.values()):
+                    in_thread(_release, execution)
+                self._join(now() + RELEASE_TIMEOUT)
+        if concurrent.futures.wait([search], PAUSE).done:
+            search.result()
 
     def stop(self) -> None:
-        """End after the steps that run now. Their runs are continued elsewhere, or later."""
+        """Take no new work. Running steps finish and are recorded, and then their runs are released."""
+        self._deadline = min(self._deadline, now() + self._grace)
+        fire(self._draining)
         self._stopped.set()
         self._backlog.close()
         for execution in list(self._executions.values()):
-            _close(execution)
+            execution.journal.claim.linger = LINGER
         self._end_watch()
+
+    def _join(self, deadline: float) -> bool:
+        """Wait for the threads, and report whether all have ended by a deadline."""
+        for thread in self._threads:
+            thread.join(min(max(deadline - now(), 0), threading.TIMEOUT_MAX))
+        return not any(thread.is_alive() for thread in self._threads)
+
+    def _search(self) -> None:
+        while not self._stopped.is_set():
+            try:
+                self._find()
+            except HawserError as error:
+                log.warning("the worker looks for runs again in a moment: %s", error)
+                self._stopped.wait(PAUSE)
 
     def _tend(self) -> None:
         """Hold the locks that show the workflows of this worker, and start the runs of their series."""
         presence = Presence(self._hawser, (name for one in self._workflows for name in (one.full_name, one._tagged_name)))
         due = {(workflow, series): EPOCH for workflow in self._workflows for series in workflow._series.values()}
-        told: dict[str, str] = {}  # the last error of each chore
+        logged: dict[str, str] = {}  # the last error of each job
 
-        def attempt(chore: str, call: Callable[[], object]) -> None:
+        def attempt(job: str, call: Callable[[], object]) -> None:
             try:
                 if not self._stopped.is_set():
                     call()
-                told.pop(chore, None)
+                logged.pop(job, None)
             except HawserError as error:
-                if told.get(chore) != error.code:
-                    log.warning("the worker cannot %s, and keeps trying: %s", chore, error)
-                told[chore] = error.code
+                if logged.get(job) != error.code:
+                    log.warning("the worker cannot %s, and keeps trying: %s", job, error)
+                logged[job] = error.code
 
         def advance(workflow: AnyWorkflow, series: Series) -> None:
             start = functools.partial(workflow.start, hawser=self._hawser)
@@ -108,7 +157,7 @@ class Worker:
             self._events.close()
 
     def _find(self) -> None:
-        """Find runs that nobody does: first all, then those that become free."""
+        """Find runs that have no owner: first all, then those that become free."""
         with self._hawser.watch(PREFIX[:-1], kinds=["VERSION_SAVED", "CLAIM_ENDED"]) as events:
             self._events = events
             for agent in self._hawser.agents(PREFIX[:-1]):
@@ -128,31 +177,36 @@ class Worker:
         name = labels.get(WORKFLOW, ":")
         wake = wake_of(labels)
         if wake == math.inf and labels.get(STATUS) == WAITING and is_old(name):
-            wake = 0  # _choose_old judges it
+            wake = 0  # _choose_old decides
+        if (declined := self._declined.get(agent.name)) and agent.version:
+            if declined[0] == agent.version.number:
+                wake = max(wake, declined[1])
+            else:
+                self._declined.pop(agent.name, None)
         if wake == math.inf:
             self._backlog.forget(agent.name)
         elif found := self._known_as(name):
             self._backlog.add(agent.name, found[0], wake)
-        elif name not in self._strangers and len(self._strangers) < MOST_STRANGERS:
-            self._strangers.add(name)
-            log.info("run %r is left to other workers, as are all runs of the workflow %r", agent.name, name)
+        elif name not in self._foreign and len(self._foreign) < MAX_FOREIGN:
+            self._foreign.add(name)
+            log.info("run %r is left to other workers, as are all runs of the workflow %r", agent.name, display_name(name))
 
     def _known_as(self, name: str) -> list[AnyWorkflow]:
         return [workflow for workflow in self._workflows if name in workflow._names]
 
     def _work(self) -> None:
-        """Do one run after the other."""
+        """Execute one run after the other."""
         while found := self._backlog.take():
             is_due = self._try(*found)
             self._executions.pop(found[0], None)
             self._backlog.give_back(found[0], again=is_due)
 
     def _try(self, name: str, since: float) -> bool:
-        """Do a run, and report whether to try it again."""
+        """Execute a run, and report whether to try it again."""
         try:
             if not self._stopped.is_set():
-                self._do(self._hawser.agent(name), since)
-        except (Busy, NotFound, OwnershipLost, Stopped):
+                self._execute(self._hawser.agent(name), since)
+        except (Busy, NotFound, OwnershipLost, RunCancelled, Stopped):
             pass
         except BaseException as error:  # of the workflow
             is_outage = isinstance(error, HawserError) and error.retry != "never"
@@ -165,29 +219,68 @@ class Worker:
             return is_outage
         return False
 
-    def _do(self, agent: Agent, since: float) -> None:
-        """Do a run, unless it has ended, waits for a person or a time, or belongs to somebody."""
+    def _execute(self, agent: Agent, since: float) -> None:
+        """Execute a run, unless it has ended, waits for a person or a time, or has an owner."""
         version = agent.show().version
         workflow = self._choose(agent, version.labels, since) if version else None
         if not version or not workflow:
-            return
+            return None
+        declined_version, next_try = self._declined.get(agent.name, (0, 0))
+        was_declined = declined_version == version.number
+        if was_declined and time.time() < next_try:
+            return self._backlog.add(agent.name, workflow, next_try)
         with agent.claim(ttl=self._ttl, timeout=0) as own:
             if own.head != version.number:
-                return  # the end of this claim tells of the run again
-            left: Future[None] = Future()
+                return None  # the end of this claim reports the run again
+            if version.labels[STATUS] == CANCELLED and not (journal := Journal(own)).needs_cleanup:
+                return journal.save()  # 0.2.0 has cancelled it; the new labels show that nothing is left to do
+            abandoned: Future[None] = Future()
 
-            def note(execution: Execution) -> None:
+            def on_begin(execution: Execution) -> None:
+                if reason := self._reason_to_decline(workflow, execution, was_declined=was_declined):
+                    raise _Declined(reason)
                 self._executions[agent.name] = execution
                 execution.is_in_the_way = lambda: self._backlog.is_in_the_way(agent.name)
-                execution.journal.claim.over.add_done_callback(lambda _: fire(left) if execution.is_hung else None)
+                execution.draining, execution.signal_delay = self._draining, self._signal_delay
+                execution.journal.claim.over.add_done_callback(lambda _: fire(abandoned) if execution.is_abandoned else None)
                 if self._stopped.is_set():
-                    _close(execution)
+                    execution.journal.claim.linger = LINGER
 
-            # On a thread of its own, which a step that hangs may keep for ever.
-            ended = in_thread(workflow._continue, own, note)
-            concurrent.futures.wait([ended, left], return_when=concurrent.futures.FIRST_COMPLETED)
-            if ended.done():
+            # On a thread of its own, which a step that hangs may keep forever.
+            ended = in_thread(workflow._continue, own, on_begin, self._runner)
+            concurrent.futures.wait([ended, abandoned], return_when=concurrent.futures.FIRST_COMPLETED)
+            if not ended.done():
+                self.has_left_threads = True
+            elif isinstance(error := ended.exception(), _Declined):
+                log.warning("run %r is left to workers with other code: %s", agent.name.removeprefix(PREFIX), error)
+                self._decline(agent.name, version.number, workflow)
+            else:
                 ended.result()
+        return None
+
+    def _reason_to_decline(self, workflow: AnyWorkflow, execution: Execution, *, was_declined: bool) -> str:
+        """Return why this worker's code cannot take the arguments of a run, or an empty string.
+
+        An unknown class or field may be new, or a deploy may have removed it. The worker assumes the latter
+        if the run was in progress before the worker started, or if no other worker has taken the run for long.
+        """
+        state = execution.journal.about
+        if reason := workflow._refusal_of(state):
+            return f"workflow {workflow.name!r} cannot take its arguments: {reason}"
+        if was_declined or ("starts" in state and state.get("started_at", 0) < self._started_at):
+            return ""
+        try:
+            for name in state.keys() & {"input", "keywords"}:
+                execution.values.check_restorable(name, state)
+        except Invalid as error:
+            return f"its input{error.detail}"
+        return ""
+
+    def _decline(self, name: str, version: int, workflow: AnyWorkflow) -> None:
+        if len(self._declined) >= MAX_DECLINED:
+            self._declined.clear()
+        self._declined[name] = version, (next_try := time.time() + DECLINE)
+        self._backlog.add(name, workflow, next_try)
 
     def _choose(self, agent: Agent, labels: Mapping[str, str], since: float) -> AnyWorkflow | None:
         """Return the workflow with which to continue a run now."""
@@ -198,10 +291,10 @@ class Worker:
         return found[0] if found and is_due else None
 
     def _choose_old(self, agent: Agent, found: list[AnyWorkflow], is_waiting: bool, since: float) -> AnyWorkflow | None:
-        """Return the workflow for a run of commit bc06c10a. A run that has stopped for a changed file is judged anew."""
+        """Return the workflow for a run of 0.1.0. A run that has stopped for a changed file is checked again."""
         state = agent.load()
-        was_misjudged = "starts" not in state and any(text.startswith(CHANGED) for text in state["questions"])
-        if is_waiting and not was_misjudged:
+        has_stopped_for_file = "starts" not in state and any(text.startswith(CHANGED) for text in state["questions"])
+        if is_waiting and not has_stopped_for_file:
             return None
         same = [workflow for workflow in found if workflow._code == state.get("code")]
         if not same:
@@ -209,6 +302,9 @@ class Worker:
         return (same or found)[0]
 
 
-def _close(execution: Execution) -> None:
-    fire(execution.closed)
-    execution.journal.claim.linger = LINGER
+def _release(execution: Execution) -> None:
+    """Give up a run whose steps have outlasted the grace period. The next owner treats them as after a crash."""
+    steps = ", ".join(repr(attempt.key) for attempt in list(execution.attempts)) or "none"
+    log.warning("run %r is released at the end of the grace period; steps that are still running: %s", execution.id, steps)
+    execution.journal.claim.linger = RELEASE_TIMEOUT
+    execution.abandon(WAITING if execution.is_waiting else OPEN)

@@ -8,28 +8,52 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import datetime
+import functools
 import hashlib
 import inspect
 import pathlib
 import time
 from collections.abc import Callable, Coroutine, Mapping, Sequence
+from concurrent.futures import Future
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from .._names import program_of
 from .._values import Values
-from ..agent import Owned
+from ..agent import Agent, Owned
+from ..aio import _call
 from ..client import Hawser, client_of
 from ..errors import Busy, Conflict, Fenced, HawserError, Invalid, OwnershipLost
 from ..hold import TTL
 from ..version import Version
+from .aio import AnyHawser, sync_client
 from .claim import log
-from .execution import Clock, Execution, Stopped
-from .journal import CANCELLED, DONE, FORMAT, OPEN, PREFIX, STATUS, TAG, Journal, agent_of, is_old, labels_of, wake_of
+from .execution import Clock, Execution
+from .futures import await_thread
+from .handle import AsyncRunHandle, RunHandle
+from .inspection import RunCancelled, await_result, wait_for
+from .journal import (
+    CANCELLED,
+    DONE,
+    FORMAT,
+    OPEN,
+    PREFIX,
+    STATUS,
+    TAG,
+    Journal,
+    agent_of,
+    display_name,
+    format_of,
+    is_old,
+    labels_of,
+    values_of,
+    wake_of,
+)
+from .loops import LoopRunner, run_on_default_loop, run_on_new_loop, runner_of
+from .policy import PAUSE
 from .resume import resume
 from .run import AsyncRun, Run
 from .series import EPOCH, Series
-from .steer import RunCancelled, await_result, wait_for
-from .step import PAUSE
+from .stopped import Stopped
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -42,14 +66,21 @@ class WorkflowFunction(Generic[P, R]):
     also has ``hawser``, ``ttl`` or ``skip_time``.
     """
 
-    def __init__(self, function: Callable[..., Any], name: str | None = None, priority: int = 0, limit: int | None = None) -> None:
+    def __init__(
+        self,
+        function: Callable[..., Any],
+        name: str | None = None,
+        priority: int = 0,
+        limit: int | None = None,
+        loop_per_run: bool = False,
+    ) -> None:
         if not callable(function):
             raise TypeError(f"a workflow is a function, not {function!r}; to name it, write @durable.workflow(name=...)")
         if name is not None and not (isinstance(name, str) and name):
             raise Invalid(f"the name of a workflow is a text that is not empty, not {name!r}")
         if not isinstance(priority, int) or not (limit is None or (isinstance(limit, int) and limit > 0)):
             raise Invalid(f"priority is a whole number, and limit a number of runs from 1 on, not {priority!r} and {limit!r}")
-        self._priority, self._limit = priority, limit
+        self._priority, self._limit, self._loop_per_run = priority, limit, loop_per_run
         self.__doc__ = function.__doc__
         self.name: str = name or function.__name__
         self.full_name = f"{program_of(str(function.__module__))}:{self.name}" if name is None else name
@@ -68,41 +99,77 @@ class WorkflowFunction(Generic[P, R]):
         self._series: dict[str, Series] = {}
 
     @overload
-    def start(self, id: str, *args: P.args, **kwargs: P.kwargs) -> None: ...
+    def start(self, id: str, *args: P.args, **kwargs: P.kwargs) -> RunHandle[R]: ...
     @overload
-    def start(self, id: str, *args: Any, hawser: Hawser | None, **kwargs: Any) -> None: ...
-    def start(self, id: str, *args: Any, hawser: Hawser | None = None, **kwargs: Any) -> None:  # type: ignore[misc]  # noqa: A002
-        """Start a run, and return at once. A worker does it: ``python -m hawserdb.durable work MODULE``.
+    def start(self, id: str, *args: Any, hawser: Hawser | None, **kwargs: Any) -> RunHandle[R]: ...
+    def start(self, id: str, *args: Any, hawser: Hawser | None = None, **kwargs: Any) -> RunHandle[R]:  # type: ignore[misc]  # noqa: A002
+        """Start a run, and return at once. A worker executes it: ``python -m hawserdb.durable work MODULE``.
 
-        ``id`` is yours, such as ``"order-17"``. The same run can be started again, which changes
-        nothing. The id of a deleted run is free again. The arguments are kept as the results of steps are.
+        Args:
+            id: Your id for the run, such as ``"order-17"``. Starting the same run again changes nothing.
+                The id of a deleted run is free again.
+            *args: The arguments of the workflow. They are recorded as the results of steps are.
+            hawser: The client; by default one for ``$HAWSER_URL``.
+            **kwargs: The keyword arguments of the workflow.
+
+        Returns:
+            A handle to the run.
+
+        Raises:
+            TypeError: The workflow cannot take the arguments.
+            Invalid: The id belongs to a run with another workflow or other arguments, or an argument cannot be recorded.
         """
         agent = agent_of(id, hawser)
         if kwargs:  # an argument is the same by name and by position
             bound = inspect.signature(self._function).bind(None, *args, **kwargs)
-            args, kwargs = bound.args[1:], bound.kwargs
-        keywords = Values().pack("keywords", dict(sorted(kwargs.items())), "the input") if kwargs else {}
-        head = {"format": FORMAT, "workflow": self._tagged_name}
-        begin = {**head, **Values().pack("input", args, "the input"), **keywords, "questions": {}, "steps": {}}
+            args, kwargs = bound.args[1:], dict(sorted(bound.kwargs.items()))
+        if (found := self._create(agent, args, kwargs)) is not None:
+            self._check_is_same(agent, found, args, kwargs)
+        return RunHandle._of(id, hawser)
+
+    def _create(self, agent: Agent, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
+        """Save the first version of a run. If the agent has a state, return that instead."""
+        state = {"format": FORMAT, "workflow": self._tagged_name, "started_at": time.time()}
+        state |= _pack_input(values_of(FORMAT), args, kwargs)
+        if not _refusal(self._function, args, kwargs, follow_wrapped=True):
+            state["binds"] = True  # no decorator changes the arguments, so workers can check them against the inner function
+        state |= {"questions": {}, "steps": {}}
         labels = labels_of(self._tagged_name, OPEN)
         if (found := agent.load(default=None)) is None:  # the console would show a refused save as an incident
-            self._check_call(f"run {id!r}", args, kwargs)
+            self._check_call(f"run {agent.name.removeprefix(PREFIX)!r}", args, kwargs)
             with contextlib.suppress(Conflict, Fenced):
-                if agent.save(begin, labels=labels).number > 1:  # workers hear of first versions, and of claims that end
+                if agent.save(state, labels=labels).number > 1:  # workers notice first versions, and claims that end
                     with contextlib.suppress(Busy), agent.claim(timeout=0):
                         pass
-                return
+                return None
         while found is None and (found := agent.load(default=None)) is None:  # a deleted run, which takes saves of owners only
             with contextlib.suppress(Busy, OwnershipLost), agent.claim(timeout=1) as own:
                 if own.load(default=None) is None:
-                    own.save(begin, labels=labels)
-        if "input" not in found:
+                    own.save(state, labels=labels)
+        return found
+
+    def _check_is_same(self, agent: Agent, found: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
+        """Raise Invalid unless a stored run is a run of this workflow with these arguments."""
+        if not isinstance(found, dict) or "input" not in found:
             raise Invalid(f"agent {agent.name!r} is no durable run; choose another id")
-        given = Values(as_json=is_old(found["workflow"])).pack("input", args, "the input")
-        is_same = found["input"] == given["input"] and found.get("keywords") == keywords.get("keywords")
+        values = values_of(format_of(found))
+        given, recorded = _pack_input(values, args, kwargs), [found]
+        with contextlib.suppress(Invalid):  # a class may have gained a field since
+            recorded.append(_pack_input(values, *_unpack_input(found)))
+        is_same = any(all(one.get(name) == given.get(name) for name in ("input", "keywords")) for one in recorded)
         if found["workflow"] not in self._names or not is_same:
-            more = f" and {found['keywords']!r}" if "keywords" in found else ""
-            raise Invalid(f"there is another run {id!r}, of {found['workflow']!r} with {found['input']!r}{more}")
+            run_id, workflow = agent.name.removeprefix(PREFIX), display_name(found["workflow"])
+            keywords = f" and {found['keywords']!r}" if "keywords" in found else ""
+            raise Invalid(f"there is another run {run_id!r}, of {workflow!r} with {found['input']!r}{keywords}")
+
+    @overload
+    async def start_async(self, id: str, *args: P.args, **kwargs: P.kwargs) -> AsyncRunHandle[R]: ...
+    @overload
+    async def start_async(self, id: str, *args: Any, hawser: AnyHawser, **kwargs: Any) -> AsyncRunHandle[R]: ...
+    async def start_async(self, id: str, *args: Any, hawser: AnyHawser = None, **kwargs: Any) -> AsyncRunHandle[R]:  # type: ignore[misc]  # noqa: A002
+        """Start a run, and return a handle to it. See :meth:`durable.WorkflowFunction.start` for parameters and errors."""
+        await _call(functools.partial(self.start, id, *args, hawser=sync_client(hawser), **kwargs))
+        return AsyncRunHandle._of(id, sync_client(hawser))
 
     def every(
         self: WorkflowFunction[[datetime.datetime], Any],
@@ -111,17 +178,27 @@ class WorkflowFunction(Generic[P, R]):
         *,
         since: datetime.datetime | None = None,
         catch_up: bool = False,
+        skip_if_running: bool = False,
     ) -> None:
-        """Have the workers of this workflow start one run in each period. Call it where the workflow is defined.
+        """Make the workers of this workflow start one run in each period. Call it where the workflow is defined.
 
-        The run gets the time at which its period begins, and has an id such as ``NAME/2026-12-26T03:00:00Z``.
-        Periods count from ``since``, by default from midnight UTC of 1 January 1970. Periods of whole days
-        keep the local time of ``since``. The first run is that of the first period after a worker has started.
+        The run gets the time at which its period begins. The first run is that of the first period
+        after a worker has started.
 
-        If no worker ran for several periods, only the newest period gets a run. With ``catch_up`` all of them do.
+        Args:
+            name: Names the series. Its runs have ids such as ``NAME/2026-12-26T03:00:00Z``.
+            period: The length of a period, in whole seconds.
+            since: The time from which periods count; by default midnight UTC of 1 January 1970. Periods
+                of whole days keep its local time.
+            catch_up: Give a run to every period in which no worker ran. By default only the newest gets one.
+            skip_if_running: Skip a period while the previous run of the series is active.
+
+        Raises:
+            TypeError: The workflow does not take one ``datetime``.
+            Invalid: The name is empty, the period is out of range, or ``since`` has no time zone.
         """
         self._check_call(f"the series {name!r}, which passes the time of each period", [EPOCH], {})
-        self._series[name] = Series(name, period, since, catch_up)
+        self._series[name] = Series(name, period, since, catch_up, workflow=self.full_name, skip_if_running=skip_if_running)
 
     @overload
     def run(self, id: str, *args: P.args, **kwargs: P.kwargs) -> R: ...
@@ -140,66 +217,150 @@ class WorkflowFunction(Generic[P, R]):
         skip_time: bool = False,
         **kwargs: Any,
     ) -> Any:
-        """Do a run in this process, and return its result. It starts the run, or continues it.
+        """Execute a run in this process, and return its result. This starts the run, or continues it.
 
-        If another process does the run, this one waits and takes over when that dies. While the
-        run waits for a person or a time, so does this call. A run that had failed is tried again, as after
-        the answer ``again``, except that a step with ``once`` is not repeated.
+        If another process has the run, the call waits and takes over when that process dies. While the run
+        waits for a person or a time, so does the call. A run that had failed is retried, except that a step
+        with ``once`` is not repeated.
 
-        ``skip_time`` is for tests: sleeps and the pauses of retries end at once, in their order, and
-        a question with a timeout gets its default.
+        Args:
+            id: The id of the run, as for :meth:`durable.WorkflowFunction.start`.
+            *args: The arguments of the workflow.
+            hawser: The client; by default one for ``$HAWSER_URL``.
+            ttl: Seconds after which this process loses the run if it dies.
+            skip_time: For tests: sleeps and the pauses of retries end at once, in their order, and a
+                question with a timeout gets its default.
+            **kwargs: The keyword arguments of the workflow.
+
+        Returns:
+            The recorded result.
+
+        Raises:
+            RunCancelled: The run was cancelled.
+            Exception: The error that ended the workflow, or an error of ``start``.
         """
         if inspect.iscoroutinefunction(self._function) and _is_in_loop():
-            raise TypeError(f"this would stop the event loop; write await asyncio.to_thread({self.name}.run, ...)")
+            raise TypeError(f"this would stop the event loop; write await {self.name}.run_async(...)")
         hawser = client_of(hawser)
         self.start(id, *args, hawser=hawser, **kwargs)
-        agent = agent_of(id, hawser)
-        begun: list[Execution] = []
-        clock = Clock(skips=skip_time)
+        return self._execute(agent_of(id, hawser), ttl, Clock(skips=skip_time))
 
-        def note(execution: Execution) -> None:
-            execution.clock = clock
-            begun[:] = [execution]
+    @overload
+    async def run_async(self, id: str, *args: P.args, **kwargs: P.kwargs) -> R: ...
+    @overload
+    async def run_async(self, id: str, *args: Any, hawser: AnyHawser, **kwargs: Any) -> R: ...
+    @overload
+    async def run_async(self, id: str, *args: Any, ttl: float, **kwargs: Any) -> R: ...
+    @overload
+    async def run_async(self, id: str, *args: Any, skip_time: bool, **kwargs: Any) -> R: ...
+    async def run_async(  # type: ignore[misc]
+        self,
+        id: str,  # noqa: A002
+        *args: Any,
+        hawser: AnyHawser = None,
+        ttl: float = TTL,
+        skip_time: bool = False,
+        **kwargs: Any,
+    ) -> Any:
+        """Execute a run in this process. See :meth:`durable.WorkflowFunction.run` for parameters, result and errors.
 
-        def patience(version: Version, _: str) -> float:
+        A coroutine workflow runs on the caller's event loop. If the caller is cancelled, the running steps
+        finish, and the run is left to a worker or a later call.
+        """
+        client = client_of(sync_client(hawser))
+        await self.start_async(id, *args, hawser=client, **kwargs)
+        runner = runner_of(asyncio.get_running_loop())
+        return await await_thread(lambda stop: self._execute(agent_of(id, client), ttl, Clock(skips=skip_time), runner, stop))
+
+    def _execute(
+        self, agent: Agent, ttl: float, clock: Clock, runner: LoopRunner | None = None, stop: Future[None] | None = None
+    ) -> Any:
+        """Continue a run whenever it is due, until it ends. Raise Stopped when ``stop`` is done."""
+        executions = 0
+
+        def on_begin(execution: Execution) -> None:
+            nonlocal executions
+            executions += 1
+            execution.clock, execution.draining = clock, stop or execution.draining
+
+        def remaining(version: Version, _: str) -> float:
             return 0 if version.labels.get(STATUS) in (DONE, CANCELLED) else wake_of(version.labels) - clock()
 
-        while True:
-            before = begun[:]
+        is_first = True
+        while not (stop and stop.done()):
+            before = executions
             try:
-                if begun:
-                    wait_for(agent, patience)
-                with contextlib.suppress(Stopped, OwnershipLost), agent.claim(ttl=ttl) as own:
-                    return self._continue(own, note, retry=not begun)
+                if not is_first:
+                    wait_for(agent, remaining, stop)
+                with contextlib.suppress(Stopped, OwnershipLost), contextlib.ExitStack() as stack:
+                    try:
+                        own = stack.enter_context(agent.claim(ttl=ttl, timeout=PAUSE if stop else None))
+                    except Busy:
+                        continue
+                    is_first = False
+                    return self._continue(own, on_begin, runner, retry=not executions)
             except HawserError as error:
-                if error.retry == "never" or begun != before:  # else it is an outage, not the workflow's error
+                if error.retry == "never" or executions != before:  # otherwise it is an outage, not the workflow's error
                     raise
-                log.warning("run %r is tried again in a moment: %s", id, error)
+                log.warning("run %r is tried again in a moment: %s", agent.name.removeprefix(PREFIX), error)
                 time.sleep(PAUSE)
+        raise Stopped
 
     def result(self, id: str, *, timeout: float | None = None, hawser: Hawser | None = None) -> R:  # noqa: A002
-        """Wait until a run is done, and return its result, as :func:`durable.result` does.
+        """Wait until a run is done, and return its result. See :func:`durable.result` for parameters and errors.
 
-        Without a ``timeout`` a failed run raises no error: the call logs a warning, and waits until somebody answers ``again``.
+        Without a ``timeout`` a failed run raises no error: the call logs a warning, and waits until the run is retried.
         """
         return cast("R", await_result(id, timeout, hawser, waits_for_again=timeout is None))
 
+    async def result_async(self, id: str, *, timeout: float | None = None, hawser: AnyHawser = None) -> R:  # noqa: A002
+        """Wait until a run is done, and return its result. See :meth:`durable.WorkflowFunction.result`."""
+        wait = functools.partial(await_result, id, timeout, sync_client(hawser), waits_for_again=timeout is None)
+        return cast("R", await await_thread(lambda stop: wait(stop=stop)))
+
     def _check_call(self, caller: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
         """Raise TypeError if the function cannot take the arguments. A decorator that wraps it may add arguments."""
-        try:
-            inspect.signature(self._function, follow_wrapped=False).bind(None, *args, **kwargs)
-        except TypeError as error:
-            raise TypeError(f"workflow {self.name!r} cannot take the arguments of {caller}: {error}") from None
+        if reason := _refusal(self._function, args, kwargs, follow_wrapped=False):
+            raise TypeError(f"workflow {self.name!r} cannot take the arguments of {caller}: {reason}")
 
-    def _continue(self, own: Owned, on_begin: Callable[[Execution], object] = lambda _: None, *, retry: bool = False) -> Any:
-        """Do the rest of a run that this process owns, and return the result."""
+    def _refusal_of(self, state: Mapping[str, Any]) -> str:
+        """Return why the function cannot take the arguments of a stored run, or an empty string."""
+        return _refusal(self._function, state["input"], state.get("keywords", {}), follow_wrapped="binds" in state)
+
+    def _continue(
+        self,
+        own: Owned,
+        on_begin: Callable[[Execution], object] = lambda _: None,
+        runner: LoopRunner | None = None,
+        *,
+        retry: bool = False,
+    ) -> Any:
+        """Execute the rest of a run that this process owns, and return the result."""
         journal = Journal(own)
+        runner = run_on_new_loop if self._loop_per_run else runner or run_on_default_loop
         with contextlib.closing(journal.claim):
+            if journal.needs_cleanup or not journal.about.keys() & {"result", "cancelled"}:
+                resume(self._function, journal, on_begin, runner, retry=retry)
             if "cancelled" in journal.about:
                 raise RunCancelled.of(own.name.removeprefix(PREFIX), journal.about)
-            if "result" not in journal.about:
-                resume(self._function, journal, on_begin, retry=retry)
         return Values().unpack("result", journal.about, strict=False)
+
+
+def _refusal(function: Callable[..., Any], args: Sequence[Any], kwargs: Mapping[str, Any], *, follow_wrapped: bool) -> str:
+    """Return why a workflow's function cannot take some arguments, or an empty string."""
+    try:
+        inspect.signature(function, follow_wrapped=follow_wrapped).bind(None, *args, **kwargs)
+    except TypeError as error:
+        return str(error)
+    return ""
+
+
+def _pack_input(values: Values, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
+    return values.pack("input", args, "the input") | (values.pack("keywords", kwargs, "the input") if kwargs else {})
+
+
+def _unpack_input(state: Mapping[str, Any]) -> tuple[Sequence[Any], Mapping[str, Any]]:
+    return Values().unpack("input", state), Values().unpack("keywords", state) if "keywords" in state else {}
 
 
 AnyWorkflow = WorkflowFunction[..., Any]
@@ -221,27 +382,32 @@ def workflow(
     name: str | None = None,
     priority: int = 0,
     limit: int | None = None,
+    loop_per_run: bool = False,
 ) -> WorkflowFunction[P, R]: ...
 @overload
 def workflow(
-    function: Callable[Concatenate[Run, P], R], *, name: str | None = None, priority: int = 0, limit: int | None = None
+    function: Callable[Concatenate[Run, P], R],
+    *,
+    name: str | None = None,
+    priority: int = 0,
+    limit: int | None = None,
+    loop_per_run: bool = False,
 ) -> WorkflowFunction[P, R]: ...
 @overload
-def workflow(*, name: str | None = None, priority: int = 0, limit: int | None = None) -> Marker: ...
+def workflow(*, name: str | None = None, priority: int = 0, limit: int | None = None, loop_per_run: bool = False) -> Marker: ...
 def workflow(
-    function: Callable[..., Any] | None = None, *, name: str | None = None, priority: int = 0, limit: int | None = None
+    function: Callable[..., Any] | None = None,
+    *,
+    name: str | None = None,
+    priority: int = 0,
+    limit: int | None = None,
+    loop_per_run: bool = False,
 ) -> WorkflowFunction[..., Any] | Marker:
-    """Mark a function of a module as one that is run durably.
+    """Mark a function of a module as a workflow, which is run durably.
 
-    Its first argument is a :class:`durable.Run`, or a :class:`durable.AsyncRun` if it is a
-    coroutine function. When its process dies, another one calls it from its begin again, and
-    steps that were recorded return their results without running.
-
-    Workers know a workflow by its module and its name. With ``@durable.workflow(name="billing")``
-    they know it by that name, wherever the function moves.
-
-    A worker gives its next free thread to the workflow with the highest ``priority``, and does at
-    most ``limit`` runs of this workflow at a time.
+    Its first argument is a :class:`durable.Run`, or a :class:`durable.AsyncRun` if it is a coroutine
+    function. When its process dies, another process calls it again from the beginning, and the recorded
+    steps return their results without running.
 
     >>> from hawserdb import durable
     >>> def pay(number):
@@ -253,14 +419,29 @@ def workflow(
     >>> order.run("order-17", 17)
     paying for order 17
     'receipt 17'
+
+    Args:
+        function: The function.
+        name: The name by which workers know the workflow, wherever the function moves. By default they
+            know it by its module and its name.
+        priority: A worker gives its next free thread to the workflow with the highest priority.
+        limit: The most runs of this workflow that one worker executes at a time.
+        loop_per_run: Give each run an event loop of its own, instead of the loop that the worker's runs
+            share. Use it for a coroutine function that blocks, and that shares no async client with other runs.
+
+    Returns:
+        The workflow, which has ``start`` and ``run``.
+
+    Raises:
+        Invalid: An option is out of range.
     """
     if function is None:
-        return lambda function: WorkflowFunction(function, name, priority, limit)
-    return WorkflowFunction(function, name, priority, limit)
+        return lambda function: WorkflowFunction(function, name, priority, limit, loop_per_run)
+    return WorkflowFunction(function, name, priority, limit, loop_per_run)
 
 
 def _code_of(function: Callable[..., Any]) -> str:
-    """Return the digest of a function's file that commit bc06c10a kept with each run, empty if there is no file."""
+    """Return the digest of a function's file that 0.1.0 kept with each run, empty if there is no file."""
     try:
         return hashlib.sha256(pathlib.Path(inspect.getsourcefile(function) or "").read_bytes()).hexdigest()[:16]
     except (OSError, TypeError):

@@ -20,7 +20,7 @@ from pydantic import TypeAdapter
 
 from .._context import TrackedStep, ignores_instructions
 from ..durable import AsyncRun
-from ..durable.step import Policy
+from ..durable.policy import Policy
 
 ANSWER = TypeAdapter(ModelResponse)
 SESSION = "the session"  # in errors

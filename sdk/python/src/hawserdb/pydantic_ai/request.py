@@ -23,7 +23,7 @@ from pydantic_ai.capabilities import AbstractCapability, CombinedCapability
 from pydantic_ai.durable_exec._capability_operation import get_durable_operation_marker
 
 from .._context import ignores_instructions
-from ..durable.step import Policy
+from ..durable.policy import Policy
 from .changes import Changes, History, replay, steady, without_instructions
 from .steps import Steps, outcome_of, raise_recorded
 

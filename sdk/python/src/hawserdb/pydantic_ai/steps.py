@@ -18,7 +18,7 @@ from pydantic_ai._agent_graph import _OutputSubmitted
 from .._context import TrackedStep
 from ..durable import AsyncRun
 from ..durable.failure import pack_error, unpack_error
-from ..durable.step import Policy
+from ..durable.policy import Policy
 
 HANDLER = Policy(replays=True)  # Pydantic AI refuses a second call of a handler
 TURNS = (ModelRetry, ApprovalRequired, CallDeferred)  # errors after which the agent goes on, with what the step has changed

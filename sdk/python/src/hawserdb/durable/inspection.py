@@ -1,37 +1,53 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""What people and programs do with runs from outside: look at them, wait for them, cancel them."""
+"""Reads runs from outside: their status, lists of them, and their results."""
 
 from __future__ import annotations
 
+import builtins
 import contextlib
 import datetime
 import logging
 import math
-import secrets
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any
 
-from .._values import Values, printable
-from ..agent import Agent, Owned
+from .._values import Values
+from ..agent import Agent
 from ..client import Hawser, client_of
-from ..errors import Busy, HawserError, Invalid, NotFound, OwnershipLost
-from ..hold import SILENT, TTL, Hold, now
+from ..errors import HawserError, Invalid, NotFound
+from ..hold import SILENT, now
 from ..version import Version
+from ..watch import Watch
 from .claim import log
-from .execution import DIED, FAILED
-from .journal import CANCELLED, DONE, OPEN, PREFIX, STATUS, TAG, WAITING, WORKFLOW, Journal, agent_of, has_outcome, wake_of
+from .journal import (
+    CANCELLED,
+    CANCELLING,
+    DIED,
+    DONE,
+    FAILED,
+    OPEN,
+    PREFIX,
+    STATUS,
+    WAITING,
+    WORKFLOW,
+    agent_of,
+    display_name,
+    has_outcome,
+    wake_of,
+)
+from .stopped import Stopped
 
-MOST_TIMER = 60.0  # seconds between two looks at the clock, which may be set
-ABOVE_OWNERS = 2  # the priority of a claim that cancels; an owner that has lost its claim comes back with 1
+MAX_TIMER = 60.0  # seconds between two checks of the clock, which may be set
 
 
 class RunFailed(HawserError):
-    """A run has failed. It continues when somebody answers ``again``."""
+    """A run has failed. It continues after :func:`durable.retry`, or the answer ``again``."""
 
     code = "run_failed"
     advice = "To repeat the failed step, answer the run with: again"
@@ -50,14 +66,15 @@ class RunCancelled(HawserError):
 
 @dataclass(frozen=True)
 class RunStatus:
-    """How a run stands. ``str()`` tells it to people."""
+    """The status of a run. ``str()`` formats it for people."""
 
     id: str
     workflow: str
     state: str
-    """``"open"``, ``"sleeping"`` until a time, ``"waiting"`` for a person, ``"failed"``, ``"done"`` or ``"cancelled"``."""
+    """``"open"``, ``"sleeping"`` until a time, ``"waiting"`` for a person, ``"failed"``, ``"done"`` or ``"cancelled"``.
+    A cancelled run whose cleanup steps have not ended is ``"cancelling"``."""
     owner: str
-    """The process that does it, empty for none."""
+    """The process that executes it, empty for none."""
     updated_at: datetime.datetime
     wakes_at: datetime.datetime | None
     """When it continues by itself, if it sleeps or its question has a timeout."""
@@ -66,14 +83,14 @@ class RunStatus:
     questions: Mapping[str, Sequence[Any]]
     """Its open questions, each with its choices."""
     steps: Mapping[str, str]
-    """The steps that have come up and not ended, each with how it stands."""
+    """The steps that it has reached and not ended, each with a description of its state."""
 
     def __str__(self) -> str:
         head = f"run {self.id!r} of {self.workflow} is {self.state}"
         if self.owner or self.state == "open":
             head += f", in {self.owner}" if self.owner else ", and no worker has it"
         head += f" until {self.wakes_at:%Y-%m-%d %H:%M:%S} UTC" if self.wakes_at else ""
-        head += f": {self.reason}" if self.reason and self.state == CANCELLED else ""
+        head += f": {self.reason}" if self.reason and self.state in (CANCELLED, CANCELLING) else ""
         return "\n    ".join([head, *(f"step {key!r} {how}" for key, how in self.steps.items()), *self._asked()])
 
     def _asked(self) -> Iterator[str]:
@@ -82,13 +99,33 @@ class RunStatus:
 
 
 def status(id: str, *, hawser: Hawser | None = None) -> RunStatus:  # noqa: A002
-    """Return how a run stands."""
+    """Return the status of a run.
+
+    Args:
+        id: The id of the run.
+        hawser: The client; by default one for ``$HAWSER_URL``.
+
+    Returns:
+        The status at this moment.
+
+    Raises:
+        NotFound: There is no such run.
+    """
     agent = agent_of(id, hawser)
-    return _status(agent, *_newest(agent))
+    return _status(agent, *newest(agent))
 
 
 def list(prefix: str = "", *, ended: bool = False, hawser: Hawser | None = None) -> Iterator[RunStatus]:  # noqa: A001
-    """Yield how the runs stand whose ids begin with the segments in ``prefix``. ``ended`` adds those that are done or cancelled."""
+    """List the runs that have not ended.
+
+    Args:
+        prefix: The first segments of their ids: ``shop`` finds ``shop/17``, but not ``shop-17``.
+        ended: Also list the runs that are done or cancelled.
+        hawser: The client; by default one for ``$HAWSER_URL``.
+
+    Yields:
+        The status of each run, in the order of the ids.
+    """
     hawser = client_of(hawser)
     for found in hawser.agents((PREFIX + prefix).rstrip("/")):
         state = found.version.labels.get(STATUS) if found.version else None
@@ -98,28 +135,46 @@ def list(prefix: str = "", *, ended: bool = False, hawser: Hawser | None = None)
 
 
 def result(id: str, *, timeout: float | None = None, hawser: Hawser | None = None) -> Any:  # noqa: A002
-    """Wait until a run is done, and return its result. A value whose class this process lacks comes as JSON.
+    """Wait until a run is done, and return its result.
 
-    It raises :class:`durable.RunFailed` or :class:`durable.RunCancelled` if the run has no result to wait for.
-    After ``timeout`` seconds it raises TimeoutError, which tells how the run stands.
+    Args:
+        id: The id of the run.
+        timeout: The most seconds to wait.
+        hawser: The client; by default one for ``$HAWSER_URL``.
+
+    Returns:
+        The result. A value whose class this process lacks is returned as JSON.
+
+    Raises:
+        NotFound: There is no such run.
+        RunFailed: The run has failed.
+        RunCancelled: The run was cancelled.
+        TimeoutError: The timeout has passed. The message describes the run's status.
     """
     return await_result(id, timeout, hawser, waits_for_again=False)
 
 
-def await_result(id: str, timeout: float | None, hawser: Hawser | None, *, waits_for_again: bool) -> Any:  # noqa: A002
-    """Do what :func:`result` does. With ``waits_for_again`` a failure is logged, and the wait goes on."""
+def await_result(
+    id: str,  # noqa: A002
+    timeout: float | None,
+    hawser: Hawser | None,
+    *,
+    waits_for_again: bool,
+    stop: Future[None] | None = None,
+) -> Any:
+    """Do what :func:`result` does. With ``waits_for_again`` a failure is logged, and the wait continues."""
     if timeout is not None and not (isinstance(timeout, (int, float)) and timeout >= 0):
         raise Invalid(f"timeout must be a number of seconds from 0 on, not {timeout!r}")
     agent, end = agent_of(id, hawser), now() + (math.inf if timeout is None else timeout)
-    told = 0  # the last version that the log has named
-    quiet = now() + SILENT if timeout is None else math.inf  # until when the wait says nothing
+    logged = 0  # the last version that the log has named
+    quiet = now() + SILENT if timeout is None else math.inf  # until when the wait logs nothing
 
-    def patience(version: Version, owner: str) -> float:
-        nonlocal told, quiet
+    def remaining(version: Version, owner: str) -> float:
+        nonlocal logged, quiet
         if version.labels.get(STATUS) in (DONE, CANCELLED):
             return 0
-        if version.labels.get(STATUS) == WAITING and version.number != told:
-            found, told = _status(agent, version, owner), version.number
+        if version.labels.get(STATUS) == WAITING and version.number != logged:
+            found, logged = _status(agent, version, owner), version.number
             has_failed = found.state == "failed"
             if has_failed and not waits_for_again:
                 raise RunFailed(f"run {id!r} has failed: {found.reason}")
@@ -132,63 +187,33 @@ def await_result(id: str, timeout: float | None, hawser: Hawser | None, *, waits
             raise TimeoutError(f"there is no result after {timeout:g} s: {_status(agent, version, owner)}")
         return min(left, max(quiet - now(), 0.001))
 
-    wait_for(agent, patience)
+    wait_for(agent, remaining, stop)
     state = agent.load()
     if "cancelled" in state:
         raise RunCancelled.of(id, state)
     return Values().unpack("result", state, strict=False)
 
 
-def cancel(id: str, *, reason: str = "", hawser: Hawser | None = None) -> None:  # noqa: A002
-    """End a run for good. When this call returns, no further step or attempt begins.
+def wait_for(agent: Agent, remaining: Callable[[Version, str], float], stop: Future[None] | None = None) -> None:
+    """Wait until ``remaining`` returns 0 or less. It gets a run's newest version and owner, and returns seconds.
 
-    Steps that run are cancelled if they are coroutines without ``once``. The others go on to their end.
+    Raise Stopped when ``stop`` is done.
     """
-    agent = agent_of(id, hawser)
-    while (state := _newest(agent)[0].labels.get(STATUS)) not in (DONE, CANCELLED):
-        with contextlib.suppress(OwnershipLost), _taken(agent) as own:
-            journal = Journal(own)
-            with contextlib.closing(journal.claim):
-                if "result" not in journal.about:
-                    journal.about.setdefault("cancelled", printable(reason))
-                    for question in journal.open_questions():
-                        journal.forget(question)
-                    journal.claim.linger = 10  # the caller hears of an outage
-                    journal.save()
-    if state == DONE:
-        raise Invalid(f"run {id!r} is done, and cannot be cancelled")
+    stop = stop or Future()
+    watches: builtins.list[Watch] = []
 
+    def close(_: object) -> None:
+        for watch in watches:
+            watch.close()
 
-@contextlib.contextmanager
-def _taken(agent: Agent) -> Iterator[Owned]:
-    """Own a run for the time of a block. Its owner has to hand it over."""
-    hold = Hold(agent._db, "claims", agent.name, TTL, {"priority": ABOVE_OWNERS})
-    hold._instance = f"cancel-{secrets.token_hex(8)}"  # the owner may be this process
-    try:
-        seconds = 0.0
-        while not hold.fence:
-            try:
-                hold._wait(now() + seconds)
-            except Busy:
-                seconds = TTL
-                try:
-                    agent._db.call(
-                        "POST", "handover/" + agent.name, body=b'{"to":"%s","reason":"cancelled"}' % hold._instance.encode()
-                    )
-                except HawserError as error:
-                    if error.code not in ("fenced", "not_found", "refused", "outcome_unknown"):  # the owner has changed meanwhile
-                        raise
-        yield Owned(agent._db, hold)
-    finally:
-        hold.release()
-
-
-def wait_for(agent: Agent, patience: Callable[[Version, str], float]) -> None:
-    """Wait until ``patience`` returns 0 or less. It gets a run's newest version and owner, and returns seconds."""
-    while True:
+    stop.add_done_callback(close)
+    while not stop.done():
         with agent._db.watch(agent.name, kinds=["VERSION_SAVED", "AGENT_DELETED"]) as events:
-            while (seconds := patience(*_newest(agent))) > 0:
-                timer = threading.Timer(min(seconds, MOST_TIMER), events.close)
+            watches[:] = [events]
+            while not stop.done():
+                if (seconds := remaining(*newest(agent))) <= 0:
+                    return
+                timer = threading.Timer(min(seconds, MAX_TIMER), events.close)
                 timer.daemon = True
                 timer.start()
                 try:
@@ -196,11 +221,10 @@ def wait_for(agent: Agent, patience: Callable[[Version, str], float]) -> None:
                         break
                 finally:
                     timer.cancel()
-            else:
-                return
+    raise Stopped
 
 
-def _newest(agent: Agent) -> tuple[Version, str]:
+def newest(agent: Agent) -> tuple[Version, str]:
     """Return the newest version of a run, and its owner."""
     with contextlib.suppress(NotFound):
         found = agent.show()
@@ -216,22 +240,31 @@ def _status(agent: Agent, version: Version, owner: str) -> RunStatus:
     found = {} if state == DONE else agent.load()
     questions = {text: asked.get("choices", []) for text, asked in found.get("questions", {}).items() if "answer" not in asked}
     steps = {key: step for key, step in found.get("steps", {}).items() if "began" in step or state != CANCELLED}
-    failures = [text for text in questions if text.startswith(FAILED) or text == DIED] if state == WAITING else []
+    failures = [text for text, choices in questions.items() if is_failure(text, choices)] if state == WAITING else []
     return RunStatus(
         id=agent.name.removeprefix(PREFIX),
-        workflow=version.labels[WORKFLOW].removeprefix(TAG).removeprefix(":"),
-        state="failed" if failures else state,
+        workflow=display_name(version.labels[WORKFLOW]),
+        state="failed" if failures else CANCELLING if CANCELLING in version.labels and state != WAITING else state,
         owner=owner,
         updated_at=version.created_at,
         wakes_at=_moment(wake) if 0 < wake < math.inf else None,
         reason=failures[0].removeprefix(FAILED).removesuffix(". Try it again?") if failures else found.get("cancelled", ""),
         questions=questions,
-        steps={key: _how(record) for key, record in steps.items() if not has_outcome(record)},
+        steps={key: _describe(record) for key, record in steps.items() if _is_in_progress(record)},
     )
 
 
-def _how(record: Mapping[str, Any]) -> str:
-    """Return how a step without an outcome stands."""
+def is_failure(question: str, choices: Sequence[Any]) -> bool:
+    """Report whether a question asks to try a failed run again."""
+    return (question.startswith(FAILED) or question == DIED) and [*choices] == ["again"]
+
+
+def _is_in_progress(record: Mapping[str, Any]) -> bool:
+    return not has_outcome(record) and ("began" in record or "cancelled" not in record)
+
+
+def _describe(record: Mapping[str, Any]) -> str:
+    """Return the state of a step without an outcome."""
     if "began" in record:
         return f"has begun attempt {record.get('failures', 0) + 1}"
     waits = f"waits until {_moment(record['next']):%Y-%m-%d %H:%M:%S} UTC" if record.get("next", 0) > time.time() else "is due"

@@ -1,0 +1,266 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Steps of coroutine workflows, whose callers asyncio can cancel.
+
+A replay has to take the path that the workflow took, so the journal records what the workflow saw:
+
+- Outcomes are delivered one at a time, and the workflow reacts to each before it gets the next. The
+  journal keeps the order of delivery. An outcome is marked ``unseen`` until it is delivered.
+- A step whose caller is cancelled is marked ``cancelled``, with the age of its scope in seconds. In a
+  replay the step waits until its caller is cancelled again. If that does not happen, it asks a person.
+- In a replay, timers can fire earlier than they did. So a recorded step defers a cancellation until its
+  turn, and then returns the outcome if the workflow had seen it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import collections
+import inspect
+import math
+import weakref
+from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
+from typing import Any
+
+from ..aio import _call
+from ..calls import in_thread
+from .execution import TICK, Execution, inside
+from .futures import fire, wait_for_future
+from .journal import CHANGED, FORMAT, has_outcome, without
+from .replay import GRACE
+from .steps import Ended, Step, StepCall
+from .stopped import Unwound
+
+SETTLE_ITERATIONS = 16  # of the loop after a delivery; each level of gather or wait_for needs about two
+
+
+class Scheduler:
+    """The steps that one execution runs on one event loop."""
+
+    def __init__(self, execution: Execution) -> None:
+        self.execution = execution
+        self.working: dict[asyncio.Task[None], AsyncStep] = {}
+        self.undelivered: dict[str, None] = {}  # steps whose outcome this execution has recorded, in order
+        self.deferred: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()  # tasks whose cancellation was deferred
+        self._queue: collections.deque[Future[None]] = collections.deque()  # for delivery; the first has its turn
+        self._receiver: asyncio.Task[Any] | None = None  # of the delivery that is settling
+
+    async def await_delivery(self, wait: Callable[[Future[None], None], Awaitable[None]]) -> None:
+        """Return when the caller may deliver an outcome. The next delivery waits until the workflow has reacted to it."""
+        if self._receiver and self._receiver is asyncio.current_task() and len(self.execution.running) == 1:
+            self._remove(self._queue[0])  # no other branch can react
+        self._queue.append(ticket := Future[None]())
+        try:
+            while self._queue[0] is not ticket:
+                await wait(ticket, None)
+        except BaseException:
+            self._remove(ticket)
+            raise
+        self._receiver = asyncio.current_task()
+        self._settle(ticket, SETTLE_ITERATIONS)
+
+    def _settle(self, ticket: Future[None], iterations: int) -> None:
+        if self._queue and self._queue[0] is ticket:
+            if iterations:
+                asyncio.get_running_loop().call_soon(self._settle, ticket, iterations - 1)
+            else:
+                self._remove(ticket)
+
+    def _remove(self, ticket: Future[None]) -> None:
+        if ticket is self._queue[0]:
+            self._receiver = None
+        self._queue.remove(ticket)
+        if self._queue:
+            fire(self._queue[0])
+
+    def record_cancellations(self) -> None:
+        """Record the cancellations that the workflow has requested, and that asyncio has not delivered yet."""
+        for step in list(self.working.values()):
+            if step.waiter and step.waiter.cancelled():
+                step.cancel()
+
+    async def drain(self) -> None:
+        """Wait until the running steps are recorded. If another process has the run, cancel those that it will repeat."""
+        execution = self.execution
+        while self.working:
+            if execution.journal.claim.over.done() and not execution.is_abandoned:
+                for task, step in self.working.items():
+                    if step.is_interruptible():
+                        task.cancel()
+            await asyncio.wait(self.working, timeout=TICK)
+
+
+class AsyncStep(Step):
+    """A step of a workflow that is a coroutine."""
+
+    def __init__(self, scheduler: Scheduler, call: StepCall) -> None:
+        super().__init__(scheduler.execution, call)
+        self._scheduler, self._parent = scheduler, inside.get() if self._outer else None
+        self.waiter: asyncio.Future[None] | None = None  # what the caller awaits while the step works
+        self._call_task: asyncio.Task[Ended] | None = None
+        self._is_on_thread = False
+        self._defers = False  # a cancellation
+        self._deferred: asyncio.CancelledError | None = None
+
+    async def perform(self) -> Any:
+        """Return the recorded value, or raise the recorded error. Call the function first if there is no outcome."""
+        task = None
+        try:
+            if await self._admit_in_order():
+                task = asyncio.ensure_future(self.work())
+                self._scheduler.working[task] = self
+                task.add_done_callback(self._forget)
+                self.waiter = asyncio.shield(task)  # the task records how the step ends, even if the caller is cancelled
+                await self.waiter
+            await self._deliver()
+        except Unwound:
+            await self._scheduler.await_delivery(self._wait)  # other branches register their cleanup first
+            raise
+        except asyncio.CancelledError as error:
+            self.cancel()
+            if "cancelled" in (self._record or {}):
+                self._execution.note_error(self.key, error)
+            raise
+        finally:
+            self._scheduler.undelivered.pop(self.key, None)
+            if task and not task.done():
+                task.add_done_callback(lambda _: self.leave())
+            else:
+                self.leave()
+        return self.outcome()
+
+    def _forget(self, task: asyncio.Task[None]) -> None:
+        del self._scheduler.working[task]
+        task.cancelled() or task.exception()  # the caller may be gone
+
+    async def _admit_in_order(self) -> bool:
+        record = self._record or {}
+        if "cancelled" in record:
+            await self._replay_cancellation(record["cancelled"])
+        elif self._journal.format == FORMAT and has_outcome(record) and "unseen" not in record:
+            self._defers = True
+        elif self._has_deferred_cancellation():
+            raise asyncio.CancelledError
+        if is_to_call := await self.admit():
+            self._defers = False
+            if self._deferred:
+                raise self._deferred
+        return is_to_call
+
+    async def _replay_cancellation(self, age: float) -> None:
+        """Wait until the caller is cancelled again. Return only if a person decides that the step continues."""
+        execution, question = self._execution, f"{CHANGED}: it no longer cancels step {self.key!r}. Continue?"
+        self._defers = True
+        await self._await_turn(keep=True)
+        self._defers = False
+        if self._deferred or self._has_deferred_cancellation():
+            raise self._deferred or asyncio.CancelledError
+        end = execution.now() + age + GRACE  # no timer of the scope can be older than the scope
+        while execution.now() < end and not self._journal.is_answered(question):
+            await self._wait(Future(), TICK)
+            await self._check()
+        if execution.is_unwinding(self._outer):
+            raise Unwound
+        execution.decide(question, ["continue"])
+        self._journal.drop_fields(self.key, "cancelled")
+
+    def _has_deferred_cancellation(self) -> bool:
+        """Report, once, whether an earlier step has deferred a cancellation of the caller that is still in force."""
+        task: Any = asyncio.current_task()
+        if task not in self._scheduler.deferred:
+            return False
+        self._scheduler.deferred.remove(task)
+        return not hasattr(task, "cancelling") or task.cancelling() > 0  # Python 3.10 cannot withdraw a cancellation
+
+    async def _deliver(self) -> None:
+        """Wait until the workflow may see the outcome, and record that it has."""
+        await self._scheduler.await_delivery(self._wait)
+        if self._deferred and (task := asyncio.current_task()):
+            self._scheduler.deferred.add(task)
+        if self.key not in self._scheduler.undelivered or not self._moves:
+            self._journal.drop_fields(self.key, "unseen")
+            return
+        del self._scheduler.undelivered[self.key]
+        self._journal.put(self.key, without(self._record or {}, "unseen", "after") | super()._order(), last=True)
+        self._journal.move_to_end(self._scheduler.undelivered)
+
+    def _order(self) -> dict[str, Any]:
+        return super()._order() | ({"unseen": True} if self._journal.format == FORMAT else {})
+
+    async def _save(self, record: dict[str, Any]) -> None:
+        if has_outcome(record) and not self._is_cancelled:
+            self._scheduler.undelivered[self.key] = None
+        await super()._save(record)
+
+    def cancel(self) -> None:
+        """Record that the program has cancelled the caller, and stop the call if that is safe."""
+        execution = self._execution
+        if self._is_cancelled or execution.is_stopped or self._journal.claim.over.done():
+            return  # the end of an execution cancels its branches, but lets their steps finish
+        self._is_cancelled, self._moves = True, False
+        with execution.lock:
+            execution.cancelled.add(self.key)
+        if not (self._parent and self._parent.is_over) and not execution.is_unwinding(self._outer):
+            self._replay.last_cancelled.append(self.key)
+            if "cancelled" not in (record := self._record or {}):
+                self._base["cancelled"] = math.ceil(self._replay.elapsed())
+                self._journal.put(
+                    self.key, self._base | without(record, "after") | {"cancelled": self._base["cancelled"]}, last=True
+                )
+        if self._call_task and self._attempt and self.is_interruptible():
+            self._attempt.is_over = True
+            self._call_task.cancel()
+
+    def is_interruptible(self) -> bool:
+        """Report whether the call may be cancelled. A thread cannot be stopped, and a step with ``once`` needs its outcome."""
+        return not (self.policy.once or self._is_on_thread)
+
+    async def _invoke(self) -> Ended | Future[Ended] | None:
+        late: Future[Ended] = Future()
+        task = self._call_task = asyncio.ensure_future(self._await_call(late))
+        try:
+            await asyncio.wait([task], timeout=self._timeout)
+        finally:
+            task.cancel()
+        if not task.done():
+            return late
+        was_stopped = self._is_cancelled and (task.cancelled() or not isinstance(task.result()[1], Exception | None))
+        return None if was_stopped and not self.policy.once else task.result()
+
+    async def _await_call(self, late: Future[Ended]) -> Ended:
+        """Await the function. If it runs on a thread that may time out, ``late`` gets its end."""
+        ended = self._plain_call() if inspect.iscoroutinefunction(self._call.function) else await self._call_on_thread(late)
+        if not inspect.isawaitable(ended[0]):
+            return ended
+        if self._is_cancelled and self.is_interruptible() and inspect.iscoroutine(ended[0]):
+            ended[0].close()
+            raise asyncio.CancelledError
+        try:
+            return await ended[0], None
+        except BaseException as error:
+            return None, error
+
+    async def _call_on_thread(self, late: Future[Ended]) -> Ended:
+        self._is_on_thread = True
+        try:
+            if self._timeout is None:
+                return await asyncio.to_thread(self._plain_call)
+            thread: Future[Ended] = in_thread(self._plain_call)
+            thread.add_done_callback(lambda done: late.set_result(done.result()))
+            await self._wait(thread, None)
+            return thread.result()
+        finally:
+            self._is_on_thread = False
+
+    async def _wait(self, future: Future[Any], seconds: float | None) -> None:
+        try:
+            await wait_for_future(future, seconds)
+        except asyncio.CancelledError as error:
+            if not self._defers or self._execution.closed.done() or self._journal.claim.over.done():
+                raise
+            self._deferred = error
+
+    async def _block(self, function: Callable[[], None]) -> None:
+        await _call(function)

@@ -1,0 +1,154 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Functions that are steps wherever a workflow calls them."""
+
+from __future__ import annotations
+
+import concurrent.futures
+import contextlib
+import contextvars
+import functools
+import inspect
+import threading
+from collections.abc import Callable
+from typing import Any, ParamSpec, TypeVar, cast, overload
+
+from .claim import log
+from .execution import inside, setting
+from .policy import PAUSE, Policy
+from .run import Run
+from .steps import StepCall, flatten
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+active_run: contextvars.ContextVar[Run | None] = contextvars.ContextVar("hawserdb active run", default=None)
+"""The run in which the caller is."""
+executing: set[Run] = set()
+"""The runs that this process is executing."""
+
+_submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.ContextVar("hawserdb submitter", default=None)
+
+
+@overload
+def step(function: Callable[P, T], /) -> Callable[P, T]: ...
+@overload
+def step(
+    *, name: str | None = None, once: bool = False, retries: int | None = None, pause: float = PAUSE, timeout: float | None = None
+) -> Callable[[Callable[P, T]], Callable[P, T]]: ...
+def step(
+    function: Callable[..., Any] | None = None,
+    /,
+    *,
+    name: str | None = None,
+    once: bool = False,
+    retries: int | None = None,
+    pause: float = PAUSE,
+    timeout: float | None = None,
+) -> Callable[..., Any]:
+    """Mark a function as a step. In a run, each call is recorded; outside a run, it is an ordinary function.
+
+    A call needs no key: a replay finds its record by the function's name and the arguments. If the
+    arguments have changed, the run asks a person instead of calling the function again.
+
+    >>> from hawserdb import durable
+    >>> @durable.step(retries=3)
+    ... def search(topic, *, limit=5):
+    ...     print("searching", topic)
+    ...     return [topic] * limit
+    >>> @durable.workflow
+    ... def research(run, topic):
+    ...     return search(topic, limit=2)
+    >>> research.run("research-7", "ropes")
+    searching ropes
+    ['ropes', 'ropes']
+
+    Args:
+        function: A function or a coroutine function. It gets all arguments of a call.
+        name: The name in the run's records; by default the function's name. Keep it when you rename the function.
+        once: As for :meth:`durable.Run.step`, and so are ``retries``, ``pause`` and ``timeout``.
+
+    Returns:
+        A function with the same signature.
+
+    Raises:
+        TypeError: ``function`` is not callable, or is a generator function, whose items cannot be recorded.
+        Invalid: An option is out of range.
+    """
+    policy = Policy(once, retries, pause, timeout)
+    if function is None:
+        return lambda function: _wrap(function, name, policy)
+    return _wrap(function, name, policy)
+
+
+def _wrap(function: Callable[..., Any], given_name: str | None, policy: Policy) -> Callable[..., Any]:
+    if not callable(function):
+        raise TypeError(f"a step is a function, not {function!r}; to name it, write @durable.step(name=...)")
+    name = given_name or getattr(function, "__name__", type(function).__name__)
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError(f"step {name!r} is a generator function, whose items cannot be recorded; return a list")
+    _patch_thread_pools()
+
+    def call_of(args: tuple[Any, ...], kwargs: dict[str, Any]) -> StepCall:
+        compared = None
+        with contextlib.suppress(TypeError, ValueError):  # the call raises the error, unless a decorator supplies what is missing
+            bound = inspect.signature(function).bind(*args, **kwargs)
+            compared = flatten(bound.args, bound.kwargs)  # an argument is the same by name and by position
+        return StepCall(name, function, args, policy, kwargs, is_keyless=True, compared=compared)
+
+    @functools.wraps(function)
+    async def call_async(*args: Any, **kwargs: Any) -> Any:
+        if not (context := _context_of_run(name)):
+            return await function(*args, **kwargs)
+        run = cast("Run", context[active_run])
+        with setting(active_run, run), setting(inside, context.get(inside)):
+            return await run._perform_async(call_of(args, kwargs))
+
+    @functools.wraps(function)
+    def call(*args: Any, **kwargs: Any) -> Any:
+        if not (context := _context_of_run(name)):
+            return function(*args, **kwargs)
+        run = cast("Run", context[active_run])
+        with setting(active_run, run), setting(inside, context.get(inside)):
+            return run._perform(call_of(args, kwargs))
+
+    return call_async if inspect.iscoroutinefunction(inspect.unwrap(function)) or inspect.iscoroutinefunction(function) else call
+
+
+def _context_of_run(name: str) -> contextvars.Context | None:
+    """Return a context that has the caller's run, or None outside a run."""
+    context = contextvars.copy_context() if active_run.get() else _submitted_by.get()
+    if not context and executing and threading.current_thread() is not threading.main_thread():
+        _warn_of_thread(name)
+    return context
+
+
+@functools.cache
+def _warn_of_thread(name: str) -> None:
+    log.warning(
+        "step %r was called on a thread that belongs to no run, and is not recorded; "
+        "if a workflow started that thread, use a ThreadPoolExecutor or contextvars.copy_context().run",
+        name,
+    )
+
+
+@functools.cache
+def _patch_thread_pools() -> None:
+    """Make ``ThreadPoolExecutor.submit`` pass on the caller's run.
+
+    Threads inherit no context, so a step in ``pool.map`` would be an ordinary call, and each replay would repeat it.
+    """
+    submit: Callable[..., Any] = concurrent.futures.ThreadPoolExecutor.submit
+
+    def run_for(context: contextvars.Context, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> T:
+        with setting(_submitted_by, context):
+            return function(*args, **kwargs)
+
+    @functools.wraps(submit)
+    def submit_in_run(pool: Any, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+        if context := contextvars.copy_context() if active_run.get() else _submitted_by.get():
+            return submit(pool, run_for, context, function, *args, **kwargs)
+        return submit(pool, function, *args, **kwargs)
+
+    concurrent.futures.ThreadPoolExecutor.submit = submit_in_run  # type: ignore[method-assign]

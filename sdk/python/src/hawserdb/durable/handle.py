@@ -1,0 +1,83 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Handles to started runs."""
+
+from __future__ import annotations
+
+import contextvars
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+
+from ..client import Hawser
+from . import aio, control, inspection
+from .inspection import RunStatus
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+R = TypeVar("R")
+
+run_client: contextvars.ContextVar[Hawser | None] = contextvars.ContextVar("hawserdb client of the run", default=None)
+"""The client of the run in which the caller is. A handle that a step has returned is recorded without its client."""
+
+
+@dataclass(frozen=True)
+class _Handle:
+    id: str
+
+    @classmethod
+    def _of(cls, run_id: str, hawser: Hawser | None) -> Self:
+        handle = cls(run_id)
+        if hawser:
+            object.__setattr__(handle, "_given", hawser)
+        return handle
+
+    @property
+    def _hawser(self) -> Hawser | None:
+        return getattr(self, "_given", None) or run_client.get()
+
+
+class RunHandle(_Handle, Generic[R]):
+    """A started run, as :meth:`durable.WorkflowFunction.start` returns it. ``id`` is the id of the run."""
+
+    def result(self, *, timeout: float | None = None) -> R:
+        """Wait until the run is done, and return its result. See :func:`durable.result` for parameters and errors."""
+        return cast("R", inspection.result(self.id, timeout=timeout, hawser=self._hawser))
+
+    def status(self) -> RunStatus:
+        """Return the status of the run. See :func:`durable.status` for errors."""
+        return inspection.status(self.id, hawser=self._hawser)
+
+    def answer(self, value: Any, *, question: str = "") -> None:
+        """Answer one question of the run. See :func:`durable.answer` for parameters and errors."""
+        control.answer(self.id, value, question=question, hawser=self._hawser)
+
+    def cancel(self, *, reason: str = "") -> None:
+        """End the run permanently. See :func:`durable.cancel` for parameters and errors."""
+        control.cancel(self.id, reason=reason, hawser=self._hawser)
+
+
+class AsyncRunHandle(_Handle, Generic[R]):
+    """A :class:`durable.RunHandle` whose methods are awaited, as :meth:`durable.WorkflowFunction.start_async` returns it."""
+
+    async def result(self, *, timeout: float | None = None) -> R:
+        """Wait until the run is done, and return its result. See :func:`durable.result` for parameters and errors."""
+        return cast("R", await aio.result_async(self.id, timeout=timeout, hawser=self._hawser))
+
+    async def status(self) -> RunStatus:
+        """Return the status of the run. See :func:`durable.status` for errors."""
+        return await aio.status_async(self.id, hawser=self._hawser)
+
+    async def answer(self, value: Any, *, question: str = "") -> None:
+        """Answer one question of the run. See :func:`durable.answer` for parameters and errors."""
+        await aio.answer_async(self.id, value, question=question, hawser=self._hawser)
+
+    async def cancel(self, *, reason: str = "") -> None:
+        """End the run permanently. See :func:`durable.cancel` for parameters and errors."""
+        await aio.cancel_async(self.id, reason=reason, hawser=self._hawser)
+
+
+def handle_as_none(_name: str, value: Any) -> Any:
+    """Replace a handle by None, which ``start`` returned in 0.2.0. Workers of that release cannot restore a handle."""
+    return None if isinstance(value, _Handle) else value

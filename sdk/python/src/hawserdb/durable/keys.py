@@ -1,0 +1,113 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Keys for steps that the program does not name: calls of decorated functions, and sleeps.
+
+Such a key ends in a number, but the number identifies nothing. A replay finds the record by what the
+program asks for, so a step that was removed or reordered cannot pass its record to another step.
+"""
+
+from __future__ import annotations
+
+import collections
+import hashlib
+import itertools
+import re
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping
+from typing import Any, NamedTuple
+
+from .journal import has_outcome
+
+MAX_COMPARED = 100  # recorded sleeps that one sleep is compared with
+MAX_MATCHED = 10  # recorded calls that are tried with older versions of the arguments' classes, which is slow
+SLEEP = "(sleep)"  # the family of sleeps without a key
+
+Record = Mapping[str, Any]
+
+
+class SleepId(NamedTuple):
+    """Identifies a sleep. Programs compute some durations differently each time, so the duration is not enough."""
+
+    duration: float  # or the time at which it ends
+    line: str  # a digest of the source line that calls it
+    follows: str  # a digest of the step or question before it in its branch
+
+    def resembles(self, other: SleepId) -> bool:
+        """Report whether a changed program may have turned one sleep into the other."""
+        return any(mine == theirs for mine, theirs in zip(self, other, strict=True))
+
+
+def short_digest(text: str) -> str:
+    """Return eight characters that stand for a text in a record."""
+    return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:8]
+
+
+class KeyPool:
+    """The recorded keys of one scope that no step of this replay has taken. The caller holds the execution's lock."""
+
+    def __init__(self, records: Mapping[str, Record], outer: str, taken: Container[str]) -> None:
+        self._records, self._taken, self._prefix = records, taken, f"{outer} / " if outer else ""
+        self._last_number: collections.Counter[str] = collections.Counter()
+        self._by_family: dict[str, collections.deque[str]] = collections.defaultdict(collections.deque)
+        self._by_identity: dict[tuple[str, str], collections.deque[str]] = collections.defaultdict(collections.deque)
+        in_scope = (key for key, record in records.items() if record.get("in", "") == outer)
+        for _, family, key in sorted((*self._parse(key), key) for key in in_scope):
+            self._by_family[family].append(key)
+            identity = SleepId(*records[key]["sleep"]).follows if family == SLEEP else records[key]["args"]
+            self._by_identity[family, identity].append(key)
+
+    def key_of_call(self, name: str, digest: str, matches: Callable[[Record], bool]) -> str:
+        """Return the key of a recorded call of a function with the same arguments, or else a new key."""
+        equal = self._free(self._by_identity[name, digest])
+        similar = itertools.islice(self._free(self._by_family[name]), MAX_MATCHED)
+        matching = (key for key in similar if matches(self._records[key]))
+        return next(equal, "") or next(matching, "") or self._new_key(name)
+
+    def key_of_sleep(self, sleep: SleepId) -> str:
+        """Return the key of a recorded sleep at the same place, with the same duration or line, or else a new key."""
+        best, best_score = "", (False, False)
+        for key in self._free(self._by_identity[SLEEP, sleep.follows]):
+            recorded = SleepId(*self._records[key]["sleep"])
+            if (score := (recorded.duration == sleep.duration, recorded.line == sleep.line)) > best_score:
+                best, best_score = key, score
+            if all(best_score):
+                break
+        return best or self._new_key(SLEEP)
+
+    def changed_call(self, name: str, missing: Iterable[str]) -> str:
+        """Return the first missing call of a function, or an empty string."""
+        calls = ((*self._parse(key), key) for key in missing if key not in self._taken)
+        return min((call for call in calls if call[1] == name), default=(0, "", ""))[2]
+
+    def changed_sleep(self, sleep: SleepId) -> str:
+        """Return a recorded sleep that the program has not reached and that resembles a new one, or an empty string."""
+        for key in self._free(self._by_family[SLEEP]):
+            record = self._records[key]
+            if not record.keys() & {"handles", "cancelled"} and sleep.resembles(SleepId(*record["sleep"])):
+                return key
+        return ""
+
+    def is_pending(self, key: str) -> bool:
+        """Report whether a recorded step has not ended, and has not been reached in this replay."""
+        return key not in self._taken and not has_outcome(self._records[key])
+
+    def _free(self, keys: collections.deque[str]) -> Iterator[str]:
+        while keys and keys[0] in self._taken:
+            keys.popleft()
+        return itertools.islice((key for key in keys if key not in self._taken), MAX_COMPARED)
+
+    def _new_key(self, family: str) -> str:
+        while True:
+            self._last_number[family] += 1
+            number = self._last_number[family]
+            key = self._prefix + (f"(sleep {number})" if family == SLEEP else f"{family} #{number}" if number > 1 else family)
+            if key not in self._records and key not in self._taken:
+                return key
+
+    def _parse(self, key: str) -> tuple[int, str]:
+        """Return the number and the family of a recorded key."""
+        name = key.removeprefix(self._prefix)
+        if "sleep" in self._records[key]:
+            return int(name.removeprefix("(sleep ").removesuffix(")")), SLEEP
+        numbered = re.fullmatch(r"(.*) #([0-9]{1,9})", name, re.DOTALL)
+        return (int(numbered[2]), numbered[1]) if numbered else (1, name)

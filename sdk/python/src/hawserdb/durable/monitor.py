@@ -1,0 +1,92 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Keeps the claim of an execution, and gives up a run that hangs or delays a shutdown."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Iterator
+
+from ..calls import in_thread
+from ..errors import HawserError
+from .claim import log
+from .execution import TICK, Attempt, Execution
+from .futures import fire
+from .journal import OPEN, WAITING, in_doubt
+from .late import CLEANUP_WAIT, postpone_cleanup
+
+SLOW = 30.0  # seconds after which the log names an attempt
+# Ticks are counted instead of timed, because the process may have been suspended.
+OVERDUE = 20  # ticks after an attempt's limit until the run asks a person
+IDLE = 8  # ticks for which a shutdown waits for a workflow that runs no step
+
+
+@contextlib.contextmanager
+def monitored(execution: Execution) -> Iterator[None]:
+    """Monitor an execution for the duration of a block, and then wait for the steps that still run."""
+    claim, ended = execution.journal.claim, threading.Event()
+    thread = threading.Thread(target=_monitor, args=(execution, ended), name=f"hawserdb run {execution.id}", daemon=True)
+    thread.start()
+    try:
+        yield
+    except KeyboardInterrupt:
+        claim.close()
+        raise
+    finally:
+        fire(execution.closed)
+        with execution.lock:
+            while execution.running and not claim.over.done():
+                execution.lock.wait(TICK)
+        ended.set()
+        thread.join()
+
+
+def _monitor(execution: Execution, ended: threading.Event) -> None:
+    journal = execution.journal
+    shown = idle = 0  # questions, ticks
+    try:
+        while not ended.wait(TICK):
+            journal.claim.confirm()
+            if execution.is_waiting and execution.is_stopped and execution.attempts and shown < len(journal.questions):
+                shown = len(journal.questions)
+                journal.save(WAITING, execution.wake)  # people see the question while the other steps end
+            with execution.lock:
+                execution.limit_claim()
+                attempts = list(execution.attempts)
+                idle = idle + 1 if execution.draining.done() and not execution.running else 0
+            for attempt in attempts:
+                _check_attempt(execution, attempt)
+            if idle == IDLE:
+                execution.abandon(OPEN)
+    except HawserError as error:
+        if not execution.is_abandoned:
+            log.warning("run %r ends in this process: %s", execution.id, error)
+        journal.claim.close()
+    if journal.claim.over.done() and journal.about.get("cleanup") and not journal.needs_cleanup:
+        in_thread(_hold_back_cleanup, execution)
+
+
+def _check_attempt(execution: Execution, attempt: Attempt) -> None:
+    """Log a slow attempt. If an attempt is long past its limit, leave the run to a person."""
+    seconds = execution.now() - attempt.began
+    if seconds > SLOW and not attempt.is_slow:
+        attempt.is_slow = True
+        log.warning("run %r: step %r has been running for %.0f s", execution.id, attempt.key, seconds)
+    attempt.overdue += execution.now() > attempt.due
+    if attempt.overdue == OVERDUE:
+        log.warning("run %r waits for a person: step %r has not ended in %.0f s", execution.id, attempt.key, seconds)
+        execution.is_waiting = True
+        execution.journal.ask(in_doubt(attempt.key), ())
+        execution.abandon(WAITING)
+
+
+def _hold_back_cleanup(execution: Execution) -> None:
+    """If the run was lost to ``cancel``, keep its cleanup waiting until the steps of this process have ended."""
+    claim = execution.journal.claim
+    while True:
+        with execution.lock:
+            is_idle = execution.lock.wait_for(lambda: not execution.running, CLEANUP_WAIT / 5)
+        if not postpone_cleanup(claim, 0 if is_idle else CLEANUP_WAIT) or is_idle:
+            return
