@@ -5,6 +5,7 @@ package eino_test
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -88,6 +89,46 @@ func TestStore_SavesDifferences(t *testing.T) {
 	if len(stored) != 3 || slices.Max(stored[:2]) > 1000 || stored[2] < 100_000 {
 		t.Errorf("the versions take %v bytes, newest first, want two small ones after a whole one", stored)
 	}
+}
+
+// Claim: a forked checkpoint, also after an undelete, is read, changed and deleted without
+// touching the original.
+func TestStore_ForkIsIndependent(t *testing.T) {
+	ctx := t.Context()
+	cluster := hawsertest.StartCluster(t, 1)
+	c := cluster.Client()
+	cluster.Eventually("deletes can be undone", func() error {
+		status, err := c.Cluster().Status(ctx)
+		if err == nil && status.FeatureLevel < 3 {
+			return errors.New("a new cluster starts at a lower feature level")
+		}
+		return err
+	})
+	store := eino.Store{Client: c}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := func(id, checkpoint string) {
+		t.Helper()
+		if got, _, err := store.Get(ctx, id); string(got) != checkpoint || err != nil {
+			t.Errorf("Get(%q) = %q, %v, want %q", id, got, err, checkpoint)
+		}
+	}
+	must(store.Set(ctx, "real", []byte("first")))
+	_, err := c.Agent("eino/real").Fork(ctx, "eino/trial")
+	must(err)
+	want("trial", "first")
+	must(store.Set(ctx, "trial", []byte("second")))
+	must(store.Delete(ctx, "trial"))
+	want("trial", "")
+	_, err = c.Agent("eino/trial").Undelete(ctx)
+	must(err)
+	want("trial", "second")
+	must(store.Delete(ctx, "trial"))
+	want("real", "first")
 }
 
 // Claim: an error says what to do, and can be told by Hawser's codes.
