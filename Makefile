@@ -222,12 +222,17 @@ rpm: # build the .rpm for this machine into dist/
 image: # build the container image of the program, for this machine
 	$(PYTHON) packaging/images.py hawser
 
+# flit writes its wheel with mode 0600, and other users, as in a container, must be able to install it.
+DIST := dist
+
 wheel: # build the Python package, and the program hawser in a package for this machine, into dist/
-	$(PYTHON) -m pip wheel --no-deps --wheel-dir dist ./sdk/python ./sdk/python/server
+	$(PYTHON) -m pip wheel --no-deps --wheel-dir '$(DIST)' ./sdk/python ./sdk/python/server
+	chmod 644 '$(DIST)'/hawserdb*.whl
 
 wheels: # build the Python package, and the program hawser in packages for five systems, into dist/
-	$(PYTHON) -m pip wheel --no-deps --wheel-dir dist ./sdk/python
-	$(PYTHON) sdk/python/server/wheels.py dist
+	$(PYTHON) -m pip wheel --no-deps --wheel-dir '$(DIST)' ./sdk/python
+	$(PYTHON) sdk/python/server/wheels.py '$(DIST)'
+	chmod 644 '$(DIST)'/hawserdb*.whl
 
 images: # build the container images of the program and of the example agents, for this machine
 	$(PYTHON) packaging/images.py

@@ -51,6 +51,7 @@ def save(file: Path, tag: str, processor: str) -> Path:
     build_hawser(tag, processor)
     file.unlink(missing_ok=True)  # podman adds to it
     run(engine(), "save", "--output", file, tag)
+    file.chmod(0o644)  # Docker writes it with mode 0600
     return file
 
 

@@ -16,6 +16,8 @@ sys.dont_write_bytecode = True
 
 from wheels import licenses, release_version  # noqa: E402
 
+os.umask(0o022)  # other users install the packages, and images keep the modes of the staged files
+
 GO = os.environ.get("GO") or "go"
 
 

@@ -6,12 +6,14 @@ from __future__ import annotations
 import os
 import pathlib
 import re
+import stat
 import subprocess
 import sys
+import zipfile
 
 import pytest
 
-from hawserdb import testing
+from hawserdb import __version__, testing
 
 PACKAGE = pathlib.Path(__file__).parents[1]
 CHECKOUT = PACKAGE.parents[1]
@@ -50,8 +52,15 @@ print(hawserdb.__file__, hawserdb.Hawser().agent("installed").save({"step": 1}).
 
 def test_wheels_are_the_whole_set_up(python: pathlib.Path, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Install the wheels into an empty environment, start a node, and run the first example of the guide."""
-    run(*PIP, "wheel", "--no-deps", "--wheel-dir", tmp_path, PACKAGE, PACKAGE / "server")
+    run("make", "-C", CHECKOUT, "wheel", f"PYTHON={sys.executable}", f"DIST={tmp_path}")
+    wheels = sorted(tmp_path.glob("*.whl"))
+    assert [wheel.name.split("-")[:2] for wheel in wheels] == [["hawserdb", __version__], ["hawserdb_server", __version__]]
+    for wheel in wheels:  # other users can read the file and everything in it
+        assert stat.S_IMODE(wheel.stat().st_mode) == 0o644
+        with zipfile.ZipFile(wheel) as archive:
+            assert all(entry.external_attr >> 16 & stat.S_IROTH for entry in archive.infolist())
     run(*PIP, "--python", python, "install", "--no-index", "--find-links", tmp_path, "hawserdb[server]")
+    assert run(python.with_name("hawser"), "version").startswith(f"hawser {__version__} ")
     start = tmp_path / "start"  # it is given the arguments of the program itself
     start.write_text(f'#!/bin/sh\nunset HAWSER_BINARY PYTHONPATH\nPATH=/nowhere\nshift\nexec {python} -m hawserdb.dev "$@"\n')
     start.chmod(0o755)
