@@ -5,6 +5,7 @@ package repotest
 
 import (
 	"encoding/json"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -79,6 +80,22 @@ func TestVersion_SameInNpmPackages(t *testing.T) {
 				t.Fatalf("%s: %v", file, err)
 			}
 			check(file, p)
+		}
+	}
+}
+
+// Claim: `go get` works for the nested modules. It ignores their replace directive, so they must require
+// a released commit of the root module.
+func TestVersion_NestedModulesRequireARelease(t *testing.T) {
+	t.Chdir(root)
+	required := regexp.MustCompile(`(?m)^\s*github\.com/hawserdb/hawser v\S+\d{14}-([0-9a-f]{8})[0-9a-f]{4}$`)
+	for _, file := range []string{"sdk/eino/go.mod", "examples/postgres/go.mod", "bench/go.mod"} {
+		match := required.FindStringSubmatch(read(t, file))
+		if match == nil {
+			t.Fatalf("%s does not require the root module at the pseudo-version of a commit", file)
+		}
+		if _, err := os.Stat("internal/released/testdata/" + match[1]); err != nil {
+			t.Errorf("%s requires commit %s, which is not a recorded release: %v", file, match[1], err)
 		}
 	}
 }
