@@ -91,9 +91,9 @@ def start(hawser: testing.Server, tmp_path: Path) -> Iterator[Start]:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(program.pid, signal.SIGKILL)
 
-        def begin(name: str, code: str, first: str = "blocks", **variables: str) -> Program:
+        def begin(name: str, code: str, first: str = "blocks", before: str = "", **variables: str) -> Program:
             program = Program(
-                [sys.executable, "-W", "error::ResourceWarning", "-c", PRELUDE + code, name],
+                [sys.executable, "-W", "error::ResourceWarning", "-c", before + PRELUDE + code, name],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
@@ -183,6 +183,34 @@ def test_a_blocked_process_keeps_what_it_owns(hawser: testing.Server, start: Sta
         assert program.communicate() == ("", None)
         assert program.returncode == 0
     assert not Path(f"/proc/{renewer}").exists()  # not even a zombie
+
+
+PATCHES = {
+    "gevent": "from gevent import monkey; monkey.patch_all()\n",
+    "eventlet": "import eventlet, logging; logging.disable(); eventlet.monkey_patch()\n",  # it logs errors about a late patch
+}
+
+GREEN = """
+import subprocess, threading, time
+def other():
+    with hawser.lock(name + "/other", ttl=ttl):
+        time.sleep(600)
+threading.Thread(target=other, daemon=True).start()  # a greenlet, which runs while the renewer starts
+subprocess.run(["true"], check=True)
+"""
+
+
+def test_the_renewer_works_under_monkey_patching(hawser: testing.Server, start: Start) -> None:
+    quiet = {"PYTHONWARNINGS": "ignore"}  # eventlet is deprecated, and gevent warns about a late patch
+    programs = {}
+    for library, patch in PATCHES.items():
+        programs[f"{library}/early"] = start(f"{library}/early", GREEN + "hold()", before=patch, **quiet)
+        client = "hawser = Hawser()" if library == "eventlet" else ""  # its patch breaks every existing threading.Condition
+        programs[f"{library}/late"] = start(f"{library}/late", patch + client + GREEN + "hold()", **quiet)
+    programs["gevent/replaced"] = start("gevent/replaced", REPLACED, before=PATCHES["gevent"], **quiet)
+    assert {name: len(program.renewers()) for name, program in programs.items()} == dict.fromkeys(programs, 1)
+    stays_taken(hawser, "gevent/replaced")
+    assert {name: program.wake() for name, program in programs.items()} == dict.fromkeys(programs, "owns")
 
 
 QUEUED = """

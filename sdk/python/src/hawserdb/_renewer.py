@@ -13,6 +13,7 @@ import atexit
 import contextlib
 import json
 import logging
+import math
 import mmap
 import os
 import socket
@@ -127,24 +128,28 @@ class Renewer:
         if obstacle := _obstacle():
             self._give_up(obstacle)
             return
+        self._started = math.inf  # under gevent, other greenlets run during the start, and may pass the lock
         try:
             self._spawn()
         except Exception as error:  # sandboxes and patched modules raise all kinds
             self._give_up(f"it did not start: {error}")
+        finally:
+            self._started = now()
 
     def _spawn(self) -> None:
-        self._started = now()
         if not self._file:
             self._file = _memory()
             self._file.truncate(8 * WORDS * SLOTS)
             self._words = memoryview(mmap.mmap(self._file.fileno(), 0)).cast("q")
             if util := sys.modules.get("multiprocessing.util"):  # its children end without atexit
                 util.Finalize(None, self.close, exitpriority=0)
-        memory = self._file.fileno()
         flags = "-ISB" if sys.dont_write_bytecode else "-IS"
         ours, theirs = socket.socketpair()
-        with theirs, contextlib.ExitStack() as on_error:
+        with theirs, contextlib.ExitStack() as on_error, contextlib.ExitStack() as always:
             on_error.enter_context(ours).setblocking(False)
+            # gevent's Popen runs the fork handlers in the child, where forget() closes the original descriptor.
+            memory = os.dup(self._file.fileno())
+            always.callback(os.close, memory)
             with contextlib.suppress(OSError):
                 ours.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
             process = subprocess.Popen(  # noqa: S603

@@ -289,9 +289,10 @@ class Keeper:
         with self._changed:
             self._holds[hold.lease] = hold
             self._changed.notify()
-            if not self._running:
-                self._running = True
-                threading.Thread(target=self._run, args=(self._changed,), name="hawserdb renewals", daemon=True).start()
+            was_running, self._running = self._running, True
+        # Outside the lock: start() switches greenlets, and a lock from before gevent's patching does not exclude them.
+        if not was_running:
+            threading.Thread(target=self._run, args=(self._changed,), name="hawserdb renewals", daemon=True).start()
 
     def remove(self, hold: Hold) -> None:
         """Renew a hold no more."""
