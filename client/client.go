@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/setting"
 )
 
 // Client reaches one cluster. Make one a process with [Dial] and share it.
@@ -44,6 +45,10 @@ func Dial(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
+	var err error
+	if cfg.Token, err = setting.Token(cfg.Token); err != nil {
+		return nil, configError("Token", err.Error())
+	}
 	cfg.inherited = inheritedFence(cfg.Fence)
 	if cfg.trusted != cfg.TLS && cfg.trusted != nil {
 		cfg.Files.CA = ""
@@ -55,6 +60,7 @@ func Dial(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.Token = "" // only the connections need it, and fmt prints the fields of a Client
 	c := &Client{cfg: cfg, shared: &shared{conn: conn, cache: newCache(cfg.MaxCachedBytes)}}
 	c.renewer, c.senders = newRenewer(c), newSenders(c)
 	c.moved = c.renewer.loseAll

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/setting"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -104,6 +105,18 @@ type Files struct {
 	Token string
 }
 
+// String returns the fields of cfg with the token hidden, so that cfg can be logged.
+func (cfg Config) String() string {
+	type fields Config // without this method
+	if cfg.Token != "" {
+		cfg.Token = setting.Hidden
+	}
+	return fmt.Sprintf("%+v", fields(cfg))
+}
+
+// GoString returns the same text as [Config.String].
+func (cfg Config) GoString() string { return cfg.String() }
+
 // withDefaults returns cfg with every zero field filled.
 func (cfg Config) withDefaults() Config {
 	if len(cfg.Endpoints) == 0 {
@@ -157,6 +170,8 @@ func configError(field, why string) error {
 func checkEndpoint(endpoint string) error {
 	host, port, err := net.SplitHostPort(endpoint)
 	switch {
+	case endpoint == setting.Hidden || setting.MayHoldSecret(endpoint):
+		return errors.New("is not host:port (not shown, because it may contain a secret)")
 	case err != nil:
 		return fmt.Errorf("%q is not host:port: %w", endpoint, err)
 	case strings.ContainsAny(endpoint, "\"'"):

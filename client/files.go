@@ -8,9 +8,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,7 +18,6 @@ import (
 
 	"github.com/hawserdb/hawser/internal/pemfile"
 	"github.com/hawserdb/hawser/internal/setting"
-	"github.com/hawserdb/hawser/internal/textfile"
 )
 
 // readFiles reports what is wrong with the files before the first call needs them.
@@ -36,9 +35,6 @@ func (cfg Config) readFiles() error {
 		if _, err := readToken(cfg.Files.Token); err != nil {
 			return configError("Files.Token", err.Error())
 		}
-	}
-	if strings.ContainsAny(cfg.Token, " \t\r\n") {
-		return configError("Token", "has spaces or ends of lines in it") // and is not repeated here
 	}
 	return nil
 }
@@ -137,16 +133,25 @@ const (
 
 // readToken returns the token in a file. Errors never have any of its content.
 func readToken(file string) (string, error) {
-	f, err := os.Open(setting.InHome(file))
+	file = setting.InHome(file)
+	if err := setting.CheckPath(file); err != nil {
+		return "", err
+	}
+	f, err := os.Open(file)
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = f.Close() }()
-	text := make([]byte, maxToken+1)
-	n, _ := f.Read(text)
-	token := setting.Text(string(textfile.Plain(text[:n])))
-	if token == "" || n > maxToken || strings.ContainsAny(token, " \t\r\n") {
-		return "", fmt.Errorf("%s does not hold one token alone", file)
+	text, err := io.ReadAll(io.LimitReader(f, maxToken+1))
+	if err != nil {
+		return "", err
+	}
+	token, err := setting.Token(string(text))
+	if err != nil {
+		return "", fmt.Errorf("%s %w", file, err)
+	}
+	if token == "" || len(text) > maxToken {
+		return "", fmt.Errorf("%s does not hold one token alone: it is empty, or larger than 16 KiB", file)
 	}
 	return token, nil
 }

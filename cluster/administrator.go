@@ -19,7 +19,6 @@ import (
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/setting"
 	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/internal/textfile"
 )
 
 const (
@@ -144,11 +143,14 @@ func (n *Node) adminToken() (string, error) {
 
 // readAdminToken returns the token in a file. Errors have nothing of its content.
 func readAdminToken(files disk.FS, path string) (string, error) {
+	if err := setting.CheckPath(path); err != nil {
+		return "", fmt.Errorf("token of the first administrator: %w", err)
+	}
 	text, err := disk.ReadFile(files, path)
 	if err != nil {
 		return "", fmt.Errorf("token of the first administrator: %w; \"hawser cluster prepare\" makes one", err)
 	}
-	token := setting.Text(string(textfile.Plain(text)))
+	token := setting.Clean(string(text))
 	if _, ok := words.HashToken(token); !ok {
 		return "", fmt.Errorf("token of the first administrator: %s does not hold a whole token of Hawser alone; \"hawser cluster prepare\" makes one", path)
 	}

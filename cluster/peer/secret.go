@@ -18,6 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/setting"
 	"github.com/hawserdb/hawser/internal/textfile"
 )
 
@@ -76,6 +77,9 @@ func ReadSecretOn(files disk.FS, path string) (Secret, error) {
 }
 
 func readSecret(files disk.FS, path string) ([]byte, fs.FileMode, error) {
+	if err := setting.CheckPath(path); err != nil {
+		return nil, 0, secretError(setting.Hidden, err)
+	}
 	f, err := disk.Open(files, path)
 	if err != nil {
 		return nil, 0, secretError(path, err)

@@ -25,6 +25,7 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/setting"
 	"github.com/hawserdb/hawser/internal/strictjson"
 )
 
@@ -124,10 +125,10 @@ func (f File) Write(path string) error {
 // that it was not meant for.
 func Environment(getenv func(string) string, name string, isPlaced bool) (func(string) string, error) {
 	if name == "" {
-		name = strings.TrimSpace(getenv(Variable))
+		name = setting.Text(getenv(Variable))
 	}
 	isNamed := name != ""
-	if !isNamed && (isPlaced || getenv("HAWSER_ENDPOINTS") != "" || getenv("HAWSER_URL") != "") {
+	if !isNamed && (isPlaced || setting.Text(getenv("HAWSER_ENDPOINTS")) != "" || setting.Text(getenv("HAWSER_URL")) != "") {
 		return getenv, nil
 	}
 	path := Path(getenv)
@@ -151,7 +152,7 @@ func Environment(getenv func(string) string, name string, isPlaced bool) (func(s
 		if isNamed && variable == "HAWSER_TOKEN" && context["token_file"] != "" {
 			return "" // which would win over the file
 		}
-		if own := getenv(variable); own != "" && (!isNamed || said == "") {
+		if own := getenv(variable); setting.Text(own) != "" && (!isNamed || said == "") {
 			return own
 		}
 		return said

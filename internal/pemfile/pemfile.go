@@ -17,6 +17,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/hawserdb/hawser/internal/setting"
 	"github.com/hawserdb/hawser/internal/textfile"
 )
 
@@ -33,6 +34,9 @@ type file struct {
 }
 
 func open(path string) (*file, error) {
+	if err := setting.CheckPath(path); err != nil {
+		return nil, err
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err

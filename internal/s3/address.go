@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/hawserdb/hawser/internal/setting"
 )
 
 // Scheme begins the addresses of buckets.
@@ -51,7 +53,8 @@ func usesPathStyle(endpoint *url.URL, chosen string) (bool, error) {
 // What it does not say comes from the variables that AWS' own tools read. Errors do not repeat the address:
 // somebody may have written a key into it.
 func parseAddress(text string, getenv func(string) string) (address, error) {
-	u, err := url.Parse(text)
+	variable := func(name string) string { return cleanKey(getenv(name)) }
+	u, err := url.Parse(strings.TrimSpace(text))
 	if err != nil || u.Scheme+"://" != Scheme || u.Host == "" {
 		return address{}, errors.New("an address of a bucket is s3://BUCKET/PREFIX")
 	}
@@ -69,8 +72,8 @@ func parseAddress(text string, getenv func(string) string) (address, error) {
 	}
 	a := address{
 		bucket:   u.Host,
-		endpoint: cmp.Or(query.Get("endpoint"), getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL")),
-		region:   cmp.Or(query.Get("region"), getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), "us-east-1"),
+		endpoint: cmp.Or(query.Get("endpoint"), variable("AWS_ENDPOINT_URL_S3"), variable("AWS_ENDPOINT_URL")),
+		region:   cmp.Or(query.Get("region"), variable("AWS_REGION"), variable("AWS_DEFAULT_REGION"), "us-east-1"),
 	}
 	if prefix := strings.Trim(u.Path, "/"); prefix != "" {
 		a.prefix = prefix + "/"
@@ -82,13 +85,13 @@ func parseAddress(text string, getenv func(string) string) (address, error) {
 	if a.pathStyle, err = usesPathStyle(e, query.Get("path-style")); err != nil {
 		return address{}, err
 	}
-	a.keys = keySource{file: query.Get("credentials"), profile: cmp.Or(getenv("AWS_PROFILE"), "default")}
+	a.keys = keySource{file: query.Get("credentials"), profile: cmp.Or(variable("AWS_PROFILE"), "default")}
 	if a.keys.file == "" {
-		own := keys{getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY"), getenv("AWS_SESSION_TOKEN")}
+		own := keys{variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")}
 		if own.id != "" && own.secret != "" {
 			a.keys.own = &own
 		}
-		a.keys.file = getenv("AWS_SHARED_CREDENTIALS_FILE")
+		a.keys.file = setting.Text(getenv("AWS_SHARED_CREDENTIALS_FILE"))
 	}
 	if home, err := os.UserHomeDir(); a.keys.file == "" && err == nil {
 		a.keys.file = filepath.Join(home, ".aws", "credentials")

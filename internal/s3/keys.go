@@ -4,11 +4,25 @@
 package s3
 
 import (
-	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"regexp"
 	"strings"
+	"unicode"
+
+	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/textfile"
+)
+
+// maxCredentialsFile is the max size of a credentials file, in bytes.
+const maxCredentialsFile = 4 << 20
+
+var (
+	sectionLine = regexp.MustCompile(`^\[\s*(?:profile\s+)?([^\]]*)\]`)
+	settingLine = regexp.MustCompile(`^(\w+)\s*[=:](.*)`)
 )
 
 // keys are what proves who calls.
@@ -30,28 +44,45 @@ type keySource struct {
 // read returns the keys. Errors hold nothing of the file but its name.
 func (s keySource) read() (keys, error) {
 	if s.own != nil {
-		return *s.own, nil
+		return *s.own, s.own.check()
 	}
-	f, err := os.Open(s.file)
+	if err := setting.CheckPath(s.file); err != nil {
+		return keys{}, fmt.Errorf("credentials file: %w", err)
+	}
+	f, err := os.Open(setting.InHome(s.file))
 	if err != nil {
 		return keys{}, fmt.Errorf("no credentials for the bucket: neither AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set, nor is there a file: %w", err)
 	}
 	defer func() { _ = f.Close() }()
+	text, err := io.ReadAll(io.LimitReader(f, maxCredentialsFile+1))
+	if err != nil {
+		return keys{}, fmt.Errorf("credentials file: %w", err)
+	}
+	if len(text) > maxCredentialsFile {
+		return keys{}, fmt.Errorf("credentials file %s: is larger than %d bytes", s.file, maxCredentialsFile)
+	}
+	found := parseCredentials(text, s.profile)
+	if found.id == "" || found.secret == "" {
+		return keys{}, fmt.Errorf("credentials file %s: has no aws_access_key_id and aws_secret_access_key in the section [%s]", s.file, s.profile)
+	}
+	return found, found.check()
+}
+
+// parseCredentials returns the keys of a profile in the text of a credentials file.
+func parseCredentials(text []byte, profile string) keys {
+	plain := strings.ReplaceAll(string(textfile.Plain(text)), "\x00", "") // UTF-16 without a byte order mark leaves NUL bytes
 	var found keys
 	section := ""
-	lines := bufio.NewScanner(f)
-	for lines.Scan() {
-		line := strings.TrimSpace(lines.Text())
-		if name, ok := strings.CutPrefix(line, "["); ok {
-			section = strings.TrimSpace(strings.TrimSuffix(name, "]"))
+	for line := range strings.FieldsFuncSeq(plain, func(r rune) bool { return r == '\r' || r == '\n' }) {
+		line = strings.TrimFunc(line, func(r rune) bool { return r == '\ufeff' || unicode.IsSpace(r) })
+		if match := sectionLine.FindStringSubmatch(line); match != nil {
+			section = setting.Clean(match[1])
+		}
+		match := settingLine.FindStringSubmatch(line)
+		if match == nil || section != profile {
 			continue
 		}
-		name, value, _ := strings.Cut(line, "=")
-		if section != s.profile {
-			continue
-		}
-		value = strings.TrimSpace(value)
-		switch strings.ToLower(strings.TrimSpace(name)) {
+		switch value := cleanKey(match[2]); strings.ToLower(match[1]) {
 		case "aws_access_key_id":
 			found.id = value
 		case "aws_secret_access_key":
@@ -60,11 +91,23 @@ func (s keySource) read() (keys, error) {
 			found.session = value
 		}
 	}
-	if err := lines.Err(); err != nil {
-		return keys{}, errors.New("credentials file " + s.file + ": cannot be read as text")
+	return found
+}
+
+// cleanKey is [setting.Clean], except that a single word that begins with # or ; is a value and not a
+// comment: some storage servers accept any password as a key.
+func cleanKey(text string) string {
+	word := ""
+	if words := strings.Fields(text); len(words) == 1 && strings.ContainsAny(words[0][:1], "#;") {
+		word = words[0]
 	}
-	if found.id == "" || found.secret == "" {
-		return keys{}, fmt.Errorf("credentials file %s: has no aws_access_key_id and aws_secret_access_key in the section [%s]", s.file, s.profile)
+	return cmp.Or(word, setting.Clean(text))
+}
+
+// check returns an error if a key cannot be part of a request.
+func (k keys) check() error {
+	if strings.ContainsFunc(k.id+k.secret+k.session, unicode.IsControl) {
+		return errors.New("a key of the bucket contains several lines or a control character; give each key alone")
 	}
-	return found, nil
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hawserdb/hawser/internal/setting"
 	"github.com/hawserdb/hawser/internal/textfile"
 )
 
@@ -62,11 +63,11 @@ func (s Secrets) find(id []byte) (Secret, bool) {
 
 // ParseSecrets reads keys, one a line: what "hawser secret generate" prints, or 32
 // bytes in base64 or hexadecimal digits. Editors and shells may have put quotes and spaces
-// around them. Its errors hold no part of a key.
+// around them, and comments are allowed. Its errors hold no part of a key.
 func ParseSecrets(text []byte) (Secrets, error) {
 	var secrets Secrets
 	for line := range strings.Lines(string(textfile.Plain(text))) {
-		line = strings.Trim(line, " \t\r\n\"'")
+		line = strings.Trim(setting.Clean(line), " \t\r\n\"'")
 		if line == "" {
 			continue
 		}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/setting"
 )
 
 const (
@@ -45,6 +46,9 @@ func (s Source) Read(ctx context.Context) (Secrets, error) {
 	case s.File != "" && s.Command != "":
 		return nil, errors.New("encryption key: name a file or a command, not both")
 	case s.File != "":
+		if err := setting.CheckPath(s.File); err != nil {
+			return nil, fmt.Errorf("encryption key file: %w", err)
+		}
 		text, err = readFile(s.File)
 	case s.Command != "":
 		what = "encryption key command"

@@ -8,6 +8,7 @@ package setting
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -55,26 +56,53 @@ func InHome(path string) string {
 	return filepath.Join(home, rest)
 }
 
+// quoteThenComment matches the end of a quoted value that a comment follows.
+var quoteThenComment = regexp.MustCompile(`["']\s+[#;]`)
+
 func tidy(value string) string {
-	value = strings.TrimSpace(value)
+	value = strings.TrimSpace(strings.TrimPrefix(value, "\ufeff"))
+	if quoteThenComment.MatchString(value) { // the last quote is part of the comment
+		return value
+	}
+	return unquote(value)
+}
+
+func unquote(value string) string {
 	if n := len(value); n >= 2 && (value[0] == '"' || value[0] == '\'') && value[n-1] == value[0] {
 		return value[1 : n-1]
 	}
 	return value
 }
 
-// Split splits lists at commas and spaces. A list may come from a file that begins with a byte order mark.
+// Split splits lists at commas and spaces, after [Clean]. It also removes quotes around single items.
 func Split(lists ...string) []string {
-	return strings.FieldsFunc(strings.Join(lists, ","), func(r rune) bool { return r == ',' || r == '\ufeff' || unicode.IsSpace(r) })
+	var items []string
+	for _, list := range lists {
+		for item := range strings.FieldsFuncSeq(Clean(list), func(r rune) bool { return r == ',' || r == '\ufeff' || unicode.IsSpace(r) }) {
+			if item = strings.Trim(item, `"'`); item != "" {
+				items = append(items, item)
+			}
+		}
+	}
+	return items
 }
 
+// hostAndPort matches an address that has no other parts.
+var hostAndPort = regexp.MustCompile(`^([\w.-]+|\[[[:xdigit:]:.]+\])(:\d{1,5})?$`)
+
 // Addresses splits lists of addresses as [Split] does, and drops repeated ones. Of a URL, as
-// Kubernetes and many configurations write addresses, it takes the host and port.
+// Kubernetes and many configurations write addresses, it takes the host and port. An invalid
+// address that may contain a secret is replaced by [Hidden], so that errors can quote the result.
 func Addresses(lists ...string) []string {
 	var addresses []string
-	for _, a := range Split(lists...) {
+	items := Split(lists...)
+	mayHoldSecret := slices.ContainsFunc(items, MayHoldSecret)
+	for _, a := range items {
 		if _, place, isURL := strings.Cut(a, "://"); isURL {
 			a = strings.TrimSuffix(place, "/")
+		}
+		if a = a[strings.LastIndex(a, "@")+1:]; mayHoldSecret && (MayHoldSecret(a) || !hostAndPort.MatchString(a)) {
+			a = Hidden
 		}
 		if !slices.Contains(addresses, a) {
 			addresses = append(addresses, a)

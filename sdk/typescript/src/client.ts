@@ -13,6 +13,7 @@ import { type RegisterOptions, type Registration, register, Service } from "./re
 import { type RetentionOptions, rulesOf } from "./retention.js";
 import { Runner, type RunOptions, type Step } from "./run.js";
 import { variable } from "./runtime.js";
+import { parseAddresses } from "./setting.js";
 import { loadAll, saveAll, Transaction } from "./several.js";
 import { encode, json } from "./state.js";
 import type { AgentInfo, Version, VersionRef } from "./version.js";
@@ -67,7 +68,7 @@ export class Hawser {
     this.namespace = options.namespace || said("HAWSER_NAMESPACE") || "default";
     this.#instance = options.instance || variable("HAWSER_INSTANCE");
     this.#transport = new Transport(
-      options.url || said("HAWSER_URL") || defaultUrl,
+      parseAddresses(options.url || said("HAWSER_URL") || defaultUrl),
       options.timeout ?? 10_000,
       new Proof(options, said),
     );

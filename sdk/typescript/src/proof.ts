@@ -6,22 +6,26 @@
 import { invalid } from "./errors.js";
 import { builtin, variable } from "./runtime.js";
 import type { Tls } from "./send.js";
+import { checkPath, decode, parseToken, setting } from "./setting.js";
 
 const lookEvery = 1000; // ms after which a file is looked at again
+const maxTokenFile = 16 << 10; // characters
 
 type Say = (name: string) => string | undefined;
 
 /** A text in a file, which is read again when it has changed. */
 class Watched {
   readonly #file: string;
+  readonly #parse: (text: string) => string;
   #text: string;
   #looked = performance.now();
 
   /** `text` is what another thread has read, when the file may be gone. */
-  constructor(file: string, text?: string) {
+  constructor(file: string, parse: (text: string) => string, text?: string) {
     const home = variable("HOME");
     this.#file = home && file.startsWith("~/") ? home + file.slice(1) : file;
-    this.#text = text ?? read(this.#file);
+    this.#parse = parse;
+    this.#text = text ?? parse(read(this.#file));
   }
 
   /** Returns what the file has now, or last had while somebody replaces it. */
@@ -29,7 +33,7 @@ class Watched {
     if (performance.now() - this.#looked >= lookEvery) {
       this.#looked = performance.now();
       try {
-        this.#text = read(this.#file) || this.#text;
+        this.#text = this.#parse(read(this.#file)) || this.#text;
       } catch {}
     }
     return this.#text;
@@ -38,12 +42,19 @@ class Watched {
 
 function read(file: string): string {
   const fs = builtin?.("node:fs");
+  checkPath(file);
   if (!fs) throw invalid(`${file}: there are no files here; give the token itself`);
   try {
-    return fs.readFileSync(file, "utf8").replace(/^\uFEFF/, "");
+    return decode(fs.readFileSync(file));
   } catch (cause) {
     throw invalid((cause as Error).message);
   }
+}
+
+function tokenIn(text: string, file: string): string {
+  const token = text.length <= maxTokenFile && parseToken(text, file);
+  if (!token) throw invalid(`${file} does not hold one token alone: it is empty, or larger than 16 KiB`);
+  return token;
 }
 
 type Sources = Partial<Record<"token" | "tokenFile" | "tlsCa" | "tlsClientCert" | "tlsClientKey", string | undefined>>;
@@ -63,17 +74,16 @@ export class Proof {
   readonly #watched = new Map<string, Watched>();
 
   constructor(options: Sources, said: Say, texts: ProofSettings["texts"] = {}) {
-    const watch = (file: string) => {
-      const watched = new Watched(file, Object.hasOwn(texts, file) ? texts[file] : undefined);
+    const watch = (file: string, parse = (text: string) => text) => {
+      const watched = new Watched(file, parse, Object.hasOwn(texts, file) ? texts[file] : undefined);
       this.#watched.set(file, watched);
       return watched;
     };
     const given = options.token || options.tokenFile;
-    const token = options.token || (given ? undefined : said("HAWSER_TOKEN"));
+    const token = parseToken((given ? options.token : said("HAWSER_TOKEN")) || "", "the token option or $HAWSER_TOKEN");
     const tokenFile = options.tokenFile || (given ? undefined : said("HAWSER_TOKEN_FILE"));
-    const file = !token && tokenFile ? watch(tokenFile) : undefined;
-    this.#token = file ? () => file.now().trim() : () => token;
-    if (file && !/^\S+$/.test(file.now().trim())) throw invalid(`${tokenFile} does not hold one token alone`);
+    const file = !token && tokenFile ? watch(tokenFile, (text) => tokenIn(text, tokenFile)) : undefined;
+    this.#token = () => file?.now() ?? token;
     const names = {
       ca: options.tlsCa || said("HAWSER_TLS_CA"),
       cert: options.tlsClientCert || said("HAWSER_TLS_CLIENT_CERT"),
@@ -115,17 +125,17 @@ export class Proof {
  * token never goes to a cluster that it was not meant for.
  */
 export function environment(given: string | undefined, isPlaced: boolean): Say {
-  const named = given || variable("HAWSER_CONTEXT")?.trim();
-  if (!named && (isPlaced || variable("HAWSER_URL") || variable("HAWSER_ENDPOINTS"))) return variable;
+  const named = given || setting("HAWSER_CONTEXT");
+  if (!named && (isPlaced || setting("HAWSER_URL") || setting("HAWSER_ENDPOINTS"))) return setting;
   const [path, file] = contexts();
   const name = named || file.use;
-  if (!name) return variable;
+  if (!name) return setting;
   const said = file.contexts?.[name];
   if (!said) throw invalid(`context ${JSON.stringify(name)}: ${path} has none of that name; "hawser context list" shows them`);
   if (!said.url) throw invalid(`context ${JSON.stringify(name)} has no addresses for HTTP; add it again with --url`);
   return (variableName) => {
     if (named && variableName === "HAWSER_TOKEN" && said.token_file) return undefined; // it would win over the file
-    const own = variable(variableName);
+    const own = setting(variableName);
     const other = said[variableName.replace("HAWSER_", "").toLowerCase()];
     return named ? other || own : own || other;
   };
@@ -151,15 +161,19 @@ function contexts(): [path: string, file: { use?: string; contexts?: Record<stri
 
 /** Parses JSON as editors save it. It takes a byte order mark, and refuses another encoding and a repeated key. */
 function parse(data: Uint8Array): object {
-  const encoding =
-    data[0] === 0xff && data[1] === 0xfe ? "utf-16le" : data[0] === 0xfe && data[1] === 0xff ? "utf-16be" : "utf-8";
   let text: string;
   try {
-    text = new TextDecoder(encoding, { fatal: true }).decode(data);
+    text = decode(data, true);
   } catch {
     throw new Error("the text is not UTF-8; write it as UTF-8");
   }
-  const value = JSON.parse(text);
+  let value: object;
+  try {
+    value = JSON.parse(text);
+  } catch (cause) {
+    // The parser's message may quote the text.
+    throw new Error(`the text is not valid JSON${/ at position \d+/.exec(String(cause))?.[0] ?? ""}`);
+  }
   const open: Set<string>[] = []; // the keys of the objects around a place
   for (const [token, key, colon] of text.matchAll(/("(?:[^"\\]|\\.)*")(\s*:)?|[{}]/g)) {
     if (token === "{") open.push(new Set());

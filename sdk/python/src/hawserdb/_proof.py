@@ -16,9 +16,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from ._setting import check_path, decode, parse_token, variable
 from .errors import Invalid
 
 LOOK_EVERY = 1.0  # seconds after which a file is looked at again
+MAX_TOKEN_FILE = 16 << 10  # bytes
 
 
 class Watched:
@@ -55,7 +57,9 @@ class Proof:
     def __init__(self, token: str | None, token_file: str | None, ca: str | None, cert: str | None, key: str | None) -> None:
         if bool(cert) != bool(key):
             raise Invalid("a certificate and its key are given together; a file that holds both is given twice")
-        self._token, self._token_file = token, None if token else token_file
+        self._token = parse_token(token or "", "the token argument or $HAWSER_TOKEN")
+        self._token_file = None if self._token else token_file
+        check_path(self._token_file, "token_file")
         self._ca, self._cert, self._key = None if ca == "system" else ca, cert, key
         try:
             self._headers = Watched(self._make_headers, self._token_file)
@@ -83,14 +87,18 @@ class Proof:
     def _make_headers(self) -> dict[str, str]:
         token = self._token
         if self._token_file:
-            token = Path(self._token_file).expanduser().read_text("utf-8-sig").strip()
-            if not token or len(token.split()) != 1:
-                raise Invalid(f"{self._token_file} does not hold one token alone")
+            with Path(self._token_file).expanduser().open("rb") as file:
+                data = file.read(MAX_TOKEN_FILE + 1)
+            token = parse_token(decode(data), self._token_file)
+            if not token or len(data) > MAX_TOKEN_FILE:
+                raise Invalid(f"{self._token_file} does not hold one token alone: it is empty, or larger than 16 KiB")
         return {"Authorization": f"Bearer {token}"} if token else {}
 
     def tls(self) -> ssl.SSLContext:
         """Return how to connect by https. Nothing is read before somebody does."""
         if not self._tls:
+            for file in (self._ca, self._cert, self._key):
+                check_path(file, "the files for https")
             try:
                 self._tls = Watched(self._make_tls, self._ca, self._cert, self._key)
             except OSError as error:  # also those of ssl
@@ -119,24 +127,24 @@ def environment(name: str | None, *, is_placed: bool) -> Callable[[str], str | N
     One that is named comes before the variables. The one in use comes after them, and only if
     nothing else says where the cluster is: a token never goes to a cluster that it was not meant for.
     """
-    name = name or os.environ.get("HAWSER_CONTEXT", "").strip()
+    name = name or variable("HAWSER_CONTEXT")
     is_named = bool(name)
-    if not is_named and (is_placed or os.environ.get("HAWSER_URL") or os.environ.get("HAWSER_ENDPOINTS")):
-        return os.environ.get
+    if not is_named and (is_placed or variable("HAWSER_URL") or variable("HAWSER_ENDPOINTS")):
+        return variable
     path, file = _read()
     name = name or file.get("use") or ""
     said = (file.get("contexts") or {}).get(name)
     if said is None:
         if name:
             raise Invalid(f'context {name!r}: {path} has none of that name; "hawser context list" shows them')
-        return os.environ.get
+        return variable
     if not said.get("url"):
         raise Invalid(f"context {name!r} has no addresses for HTTP; add it again with --url")
 
-    def find(variable: str) -> str | None:
-        if is_named and variable == "HAWSER_TOKEN" and said.get("token_file"):
+    def find(key: str) -> str | None:
+        if is_named and key == "HAWSER_TOKEN" and said.get("token_file"):
             return None  # which would win over the file
-        own, other = os.environ.get(variable), said.get(variable.removeprefix("HAWSER_").lower())
+        own, other = variable(key), said.get(key.removeprefix("HAWSER_").lower())
         return (other or own) if is_named else (own or other)
 
     return find
@@ -157,10 +165,12 @@ def _read() -> tuple[Path, dict[str, Any]]:
     except FileNotFoundError:
         return path, {}
     except UnicodeDecodeError as error:
-        raise Invalid(f"{path}: the text is not UTF-8 (at offset {error.start}); write it as UTF-8") from error
+        problem = f"the text is not UTF-8 (at offset {error.start}); write it as UTF-8"
     except (OSError, ValueError) as error:
-        raise Invalid(f"{path}: {error}") from error
-    return path, file if isinstance(file, dict) else {}
+        problem = str(error)
+    else:
+        return path, file if isinstance(file, dict) else {}
+    raise Invalid(f"{path}: {problem}")  # without a cause, because decoding errors contain the whole file
 
 
 def _each_key_once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:

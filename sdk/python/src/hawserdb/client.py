@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from . import _state
 from ._http import DEFAULT_URL, Answer, Transport
 from ._proof import Proof, environment
+from ._setting import parse_addresses
 from .agent import Agent
 from .calls import CallPolicy
 from .errors import Invalid
@@ -75,7 +76,7 @@ class Hawser:
             tls_client_cert or said("HAWSER_TLS_CLIENT_CERT"),
             tls_client_key or said("HAWSER_TLS_CLIENT_KEY"),
         )
-        self._transport = Transport(url or said("HAWSER_URL") or DEFAULT_URL, timeout=timeout, proof=proof)
+        self._transport = Transport(parse_addresses(url or said("HAWSER_URL") or DEFAULT_URL), timeout=timeout, proof=proof)
         self._keeper = Keeper(self._transport)
         self._sender = Sender(self)
         self._pid, self._instance = 0, ""

@@ -1,0 +1,80 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Parses tokens, addresses and paths as shells, editors and secret stores write them.
+
+The Go client and the TypeScript package implement the same rules. No error quotes a secret.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+
+from .errors import Invalid
+
+MARKS = "\ufeff\ufffd\udcff\udcfe"  # a byte order mark, and that of UTF-16 when it is decoded as UTF-8
+QUOTED_LINE = re.compile(r"""("[^"]*"|'[^']*')\s*(?:[#;].*)?""")
+COMMENT = re.compile(r"(?:^|\s)[#;].*")
+TOKEN = re.compile(r"[!#-&(-~]*")  # visible ASCII except quotes
+SECRET = re.compile(r"hwt_\w{16}|hawser-secret-1:|PRIVATE KEY-----")
+ADDRESS = re.compile(r"(?i)(?:https?://)?(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?/?")
+
+
+def decode(data: bytes) -> str:
+    """Decode UTF-8, or UTF-16 with a byte order mark. Never raises: a UnicodeDecodeError would contain the data."""
+    is_utf16 = data[:2] in (b"\xff\xfe", b"\xfe\xff") and b"\0" in data
+    return data.decode("utf-16" if is_utf16 else "utf-8", "replace")
+
+
+def _unquote(text: str) -> str:
+    return text[1:-1] if len(text) >= 2 and text[0] in "\"'" and text[-1] == text[0] else text
+
+
+def clean(text: str) -> str:
+    """Remove a byte order mark, comments, blank lines, and surrounding quotes and white space."""
+    lines = []
+    for raw in re.split(r"[\r\n]", text.replace("\0", "").lstrip(MARKS)):
+        quoted = QUOTED_LINE.fullmatch(raw.strip())
+        if line := quoted[1] if quoted else COMMENT.sub("", raw).strip():
+            lines.append(line)
+    return _unquote("\n".join(lines)).strip()
+
+
+def parse_token(text: str, source: str) -> str:
+    """Return the token in a text, or "" if the text has none. ``source`` names the text in the error."""
+    token = clean(text)
+    if not TOKEN.fullmatch(token):
+        raise Invalid(
+            f"{source} does not hold one token alone: it contains spaces, several lines, a stray quote or characters outside ASCII"
+        )
+    return token
+
+
+def parse_addresses(text: str) -> str:
+    """Return a list of addresses separated by commas, without users and passwords, which nodes do not use."""
+    text = clean(text)
+    items = (item.strip("\"'") for item in re.split(r"[\s,]+", text))
+    addresses = [re.sub(r"^(\w+://)?.*@", r"\1", item) for item in items if item]
+    may_hold_secret = "@" in text or "?" in text or SECRET.search(text)
+    if may_hold_secret and any(not ADDRESS.fullmatch(address) or SECRET.search(address) for address in addresses):
+        raise Invalid("an address (not shown, because it may contain a secret) is not of the form http://HOST:PORT")
+    return ",".join(addresses)
+
+
+def variable(name: str) -> str | None:
+    """Return an environment variable without surrounding quotes and white space, unless a file has that exact name."""
+    value = os.environ.get(name, "")
+    trimmed = value.lstrip("\ufeff").strip()
+    if not re.search(r"""["']\s+[#;]""", trimmed):  # else the last quote is part of a comment
+        trimmed = _unquote(trimmed)
+    return (value if trimmed != value and os.path.lexists(value) else trimmed) or None
+
+
+def check_path(path: str | None, what: str) -> None:
+    """Raise Invalid if a path is a secret instead of a file name, because an OSError would quote it."""
+    if path and SECRET.search(os.fspath(path)) and not os.path.lexists(path):
+        raise Invalid(
+            f"{what}: the file name looks like a secret, and no such file exists; "
+            "write the secret to a file, and give the name of that file"
+        )

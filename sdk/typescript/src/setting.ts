@@ -1,0 +1,79 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Parses tokens, addresses and paths as shells, editors and secret stores write them.
+// The Go client and the Python package implement the same rules. No error quotes a secret.
+
+import { invalid } from "./errors.js";
+import { builtin, variable } from "./runtime.js";
+
+const secretForm = /hwt_\w{16}|hawser-secret-1:|PRIVATE KEY-----/;
+const addressForm = /^(https?:\/\/)?([\w.-]+|\[[\da-f:.]+\])(:\d{1,5})?\/?$/i;
+
+/** Decodes UTF-8, or UTF-16 with a byte order mark. With `fatal`, it throws for invalid data. */
+export function decode(data: Uint8Array, fatal = false): string {
+  const mark = data.includes(0) ? data.subarray(0, 2).join() : "";
+  const encoding = mark === "255,254" ? "utf-16le" : mark === "254,255" ? "utf-16be" : "utf-8";
+  return new TextDecoder(encoding, { fatal }).decode(data);
+}
+
+const unquote = (text: string) => text.replace(/^(["'])(.*)\1$/s, "$2");
+
+/** Removes a byte order mark, comments, blank lines, and surrounding quotes and white space. */
+function clean(text: string): string {
+  const lines = text
+    .replaceAll("\0", "")
+    .replace(/^[\uFEFF\uFFFD]+/, "") // U+FFFD is the mark of UTF-16, decoded as UTF-8
+    .split(/[\r\n]/)
+    .map((line) => /^("[^"]*"|'[^']*')\s*([#;].*)?$/s.exec(line.trim())?.[1] ?? line.replace(/(^|\s)[#;].*/s, "").trim());
+  return unquote(lines.filter(Boolean).join("\n")).trim();
+}
+
+/** Returns the token in a text, or "" if the text has none. `source` names the text in the error. */
+export function parseToken(text: string, source: string): string {
+  const token = clean(text);
+  if (/^[!#-&(-~]*$/.test(token)) return token; // visible ASCII except quotes
+  throw invalid(
+    `${source} does not hold one token alone: it contains spaces, several lines, a stray quote or characters outside ASCII`,
+  );
+}
+
+/** Returns a list of addresses separated by commas, without users and passwords, which nodes do not use. */
+export function parseAddresses(given: string): string {
+  const text = clean(given);
+  const addresses = text
+    .split(/[\s,]+/)
+    .map((item) => item.replace(/^["']+|["']+$/g, ""))
+    .filter(Boolean)
+    .map((item) => item.replace(/^(\w+:\/\/)?.*@/, "$1"));
+  const mayHoldSecret = /[@?]/.test(text) || secretForm.test(text);
+  if (mayHoldSecret && addresses.some((address) => !addressForm.test(address) || secretForm.test(address))) {
+    throw invalid("an address (not shown, because it may contain a secret) is not of the form http://HOST:PORT");
+  }
+  return addresses.join(",");
+}
+
+function exists(path: string): boolean {
+  try {
+    return Boolean(builtin?.("node:fs").existsSync(path));
+  } catch {
+    return false; // Deno without --allow-read
+  }
+}
+
+/** Returns an environment variable without surrounding quotes and white space, unless a file has that exact name. */
+export function setting(name: string): string | undefined {
+  const value = variable(name) ?? "";
+  let trimmed = value.trim(); // which includes a byte order mark
+  if (!/["']\s+[#;]/.test(trimmed)) trimmed = unquote(trimmed); // else the last quote is part of a comment
+  return (trimmed !== value && !secretForm.test(value) && exists(value) ? value : trimmed) || undefined;
+}
+
+/** Throws if a path is a secret instead of a file name, because an error of the file system would quote it. */
+export function checkPath(path: string): void {
+  if (secretForm.test(path) && !exists(path)) {
+    throw invalid(
+      "a file name looks like a secret, and no such file exists; write the secret to a file, and give the name of that file",
+    );
+  }
+}

@@ -1,0 +1,100 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Tokens and addresses in the forms of the table that Go and Python also test against.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, beforeEach, test } from "node:test";
+import { inspect } from "node:util";
+import { Hawser, HawserError, type HawserOptions } from "../src/index.js";
+import { parseAddresses, setting } from "../src/setting.js";
+
+type Case<T> = { name: string; text: string; want?: T; error?: boolean };
+const cases: { tokens: Case<string>[]; addresses: Case<string[]>[] } = JSON.parse(
+  readFileSync(new URL("../../../../internal/setting/settingtest/cases.json", import.meta.url), "utf8"),
+);
+const token = cases.tokens[0]?.want as string;
+
+const dir = mkdtempSync(join(tmpdir(), "hawser-"));
+const file = join(dir, "token");
+const contexts = join(dir, "hawser/contexts.json");
+mkdirSync(join(dir, "hawser"));
+process.env.XDG_CONFIG_HOME = dir;
+
+const server = createServer((request, response) => {
+  response.writeHead(200, { "Content-Type": "application/json" }).end(JSON.stringify(request.headers.authorization));
+});
+await once(server.listen(0, "127.0.0.1"), "listening");
+const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+
+beforeEach(() => {
+  for (const name of ["URL", "ENDPOINTS", "TOKEN", "TOKEN_FILE", "CONTEXT"]) delete process.env[`HAWSER_${name}`];
+});
+
+after(() => {
+  server.close();
+  server.closeAllConnections();
+  rmSync(dir, { recursive: true });
+});
+
+const shown = (value: unknown) => inspect(value, { depth: null, showHidden: true });
+
+function assertRefused(options: HawserOptions): void {
+  assert.throws(
+    () => new Hawser(options),
+    (error) => error instanceof HawserError && error.code === "invalid" && !shown(error).includes("SECRET"),
+  );
+}
+
+for (const { name, text, want, error } of cases.tokens) {
+  test(`token: ${name}`, async () => {
+    const check = async (options: HawserOptions) => {
+      if (error) return assertRefused(options);
+      const hawser = new Hawser(options);
+      assert.equal((await hawser.call("GET", "cluster")).json(), `Bearer ${want}`);
+      assert.doesNotMatch(shown(hawser), /SECRET/);
+    };
+    await check({ url, token: text });
+    writeFileSync(contexts, JSON.stringify({ contexts: { c: { url, token_file: file } } }), { mode: 0o600 });
+    process.env.HAWSER_TOKEN_FILE = `"${file}"\r\n`;
+    const wide = () => Buffer.from(`\uFEFF${text}`, "utf16le");
+    for (const data of [text, `\uFEFF${text}`, wide(), wide().swap16()]) {
+      writeFileSync(file, data);
+      for (const options of [{ url, tokenFile: file }, { context: "c" }, { url }]) await check(options);
+    }
+    rmSync(file);
+    process.env.HAWSER_TOKEN = text;
+    process.env.HAWSER_URL = `\uFEFF"${url}" # local\r\n`;
+    await check({});
+  });
+}
+
+for (const { name, text, want } of cases.addresses) {
+  test(`addresses: ${name}`, () => {
+    process.env.HAWSER_URL = text;
+    for (const options of [{ url: text }, {}]) {
+      if (want) assert.doesNotMatch(shown(new Hawser(options)), /SECRET/);
+      else assertRefused(options);
+    }
+    for (const given of want ? [text, setting("HAWSER_URL") as string] : []) {
+      assert.deepEqual(parseAddresses(given).replace(/http:|\//g, ""), want?.join());
+    }
+  });
+}
+
+test("other errors quote no secret", () => {
+  assertRefused({ url, tokenFile: token });
+  assertRefused({ url, tlsClientCert: contexts, tlsClientKey: "-----BEGIN PRIVATE KEY-----\nSECRET" });
+  for (const data of ["", "# only a comment\n", Buffer.from(`${token}\xe9`, "latin1"), token.repeat(1000)]) {
+    writeFileSync(file, data);
+    assertRefused({ url, tokenFile: file });
+  }
+  writeFileSync(contexts, '{"url": SECRET}', { mode: 0o600 });
+  assertRefused({ context: "c" });
+});
