@@ -7,14 +7,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net/url"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/go-logr/logr"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
@@ -22,6 +21,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/internal/setting"
 )
 
 const (
@@ -31,15 +31,13 @@ const (
 	tracesPath = "/v1/traces"
 	// complainAgain is how long errors of the collector are not repeated in the log.
 	complainAgain = time.Minute
-	// maxSpans bounds the spans that may wait for the collector. Their queue is allocated at the start.
-	maxSpans = 1 << 24
 )
 
 // checkTraceTo returns an error unless address is that of a collector, or empty.
 func checkTraceTo(address string) error {
 	u, err := url.Parse(address)
 	if address != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		return usageErrorf("--%s %q: is not the address of a collector, such as http://127.0.0.1:4318", flagTraceTo, address)
+		return usageErrorf("--%s is not the address of a collector, such as http://127.0.0.1:4318", flagTraceTo) // the value may contain a key
 	}
 	return nil
 }
@@ -47,7 +45,7 @@ func checkTraceTo(address string) error {
 // collectorURLs returns where traces go, by --trace-to or else by the variables of OpenTelemetry; none
 // for nowhere. The second URL is for a collector that does not know the first.
 func collectorURLs(traceTo string, getenv func(string) string) ([]string, error) {
-	said := func(name string) string { return strings.TrimSpace(getenv("OTEL_" + name)) }
+	said := func(name string) string { return setting.Clean(getenv("OTEL_" + name)) }
 	base := traceTo
 	if traceTo == "" {
 		exact, exporters := said("EXPORTER_OTLP_TRACES_ENDPOINT"), strings.ToLower(cmp.Or(said("TRACES_EXPORTER"), "otlp"))
@@ -65,7 +63,7 @@ func collectorURLs(traceTo string, getenv func(string) string) ([]string, error)
 	}
 	u, err := url.Parse(base)
 	if err != nil {
-		return nil, err
+		return nil, checkTraceTo(base)
 	}
 	path := strings.TrimSuffix(u.Path, "/")
 	if traceTo != "" && strings.HasSuffix(path, tracesPath) {
@@ -110,12 +108,9 @@ func (e exporters) Shutdown(ctx context.Context) error {
 // called. A collector that is away costs those traces, and nothing else.
 func openTraces(ctx context.Context, traceTo string, getenv func(string) string, cfg *cluster.Config) (end func(), err error) {
 	urls, err := collectorURLs(traceTo, getenv)
-	if len(urls) > 0 && traceTo == "" {
-		err = checkVariables(getenv)
-	}
 	end = func() {}
-	if len(urls) > 0 && err == nil {
-		end, err = exportTraces(ctx, urls, cfg)
+	if len(urls) > 0 {
+		end, err = exportTraces(ctx, urls, traceTo != "", getenv, cfg)
 	}
 	if err != nil && traceTo == "" { // the variables may be meant for other programs
 		cfg.Logger.Warn("the node sends no traces", "error", err)
@@ -124,29 +119,26 @@ func openTraces(ctx context.Context, traceTo string, getenv func(string) string,
 	return end, err
 }
 
-// checkVariables refuses values with which OpenTelemetry would panic, or which it would print with a secret in them.
-func checkVariables(getenv func(string) string) error {
-	for _, name := range []string{"OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE"} {
-		if n, err := strconv.Atoi(getenv(name)); err == nil && (n < 0 || n > maxSpans) {
-			return fmt.Errorf("%s is %d; 0 to %d are possible", name, n, maxSpans)
-		}
+// exportTraces gives cfg a provider that sends traces to the first of urls that accepts them, until end
+// is called. An invalid OTEL_ variable is an error, or only a warning if isRequired is true.
+func exportTraces(ctx context.Context, urls []string, isRequired bool, getenv func(string) string, cfg *cluster.Config) (end func(), err error) {
+	address, err := url.Parse(urls[0])
+	if err != nil {
+		return nil, checkTraceTo(urls[0])
 	}
-	for _, name := range []string{"OTEL_EXPORTER_OTLP_HEADERS", "OTEL_EXPORTER_OTLP_TRACES_HEADERS"} {
-		for header := range strings.SplitSeq(getenv(name), ",") {
-			_, value, isPair := strings.Cut(header, "=")
-			if _, err := url.PathUnescape(value); err != nil || !isPair && strings.TrimSpace(header) != "" {
-				return fmt.Errorf("%s is not a list of name=value with percent-encoded values", name)
-			}
+	config, err := newCollectorConfig(address, getenv)
+	if err != nil {
+		if !isRequired {
+			return nil, err
 		}
+		cfg.Logger.Warn("the node ignores invalid settings for traces", "error", err)
 	}
-	return nil
-}
-
-// exportTraces gives cfg a provider that sends traces to the first of urls that takes them, until end is called.
-func exportTraces(ctx context.Context, urls []string, cfg *cluster.Config) (end func(), err error) {
+	otel.SetLogger(logr.Discard()) // it would print invalid values
+	otel.SetErrorHandler(&complainer{log: cfg.Logger.With("component", "traces"), redact: config.redact})
 	all := make(exporters, len(urls))
 	for i, u := range urls {
-		if all[i], err = otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(u)); err != nil {
+		all[i], err = otlptracehttp.New(ctx, otlptracehttp.WithEndpointURL(u), otlptracehttp.WithHeaders(config.headers), otlptracehttp.WithHTTPClient(config.client))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -156,9 +148,8 @@ func exportTraces(ctx context.Context, urls []string, cfg *cluster.Config) (end 
 	if err != nil {
 		return nil, err
 	}
-	otel.SetErrorHandler(&complainer{log: cfg.Logger.With("component", "traces")})
 	provider := sdktrace.NewTracerProvider(
-		sdktrace.WithBatcher(all),
+		sdktrace.WithBatcher(all, config.batch...),
 		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.NeverSample())), // the caller decides
 		sdktrace.WithResource(named))
 	cfg.Traces = provider
@@ -171,7 +162,8 @@ func exportTraces(ctx context.Context, urls []string, cfg *cluster.Config) (end 
 
 // complainer logs errors of the collector, one a minute.
 type complainer struct {
-	log *slog.Logger
+	log    *slog.Logger
+	redact func(string) string
 
 	mu   sync.Mutex
 	last time.Time // when it did so
@@ -183,6 +175,6 @@ func (c *complainer) Handle(err error) {
 	defer c.mu.Unlock()
 	if time.Since(c.last) >= complainAgain {
 		c.last = time.Now()
-		c.log.Warn("traces are lost", "error", err)
+		c.log.Warn("traces are lost", "error", c.redact(err.Error()))
 	}
 }

@@ -237,8 +237,8 @@ func TestOpenTraces_StartsDespiteOddVariables(t *testing.T) {
 
 func TestTraceTo_Refuses(t *testing.T) {
 	t.Parallel()
-	for _, address := range []string{"collector:4318", "ftp://collector", "http://", "%"} {
-		if err := checkTraceTo(address); err == nil || !strings.Contains(err.Error(), "http://127.0.0.1:4318") {
+	for _, address := range []string{"collector:4318", "ftp://collector", "http://", "%", "me:SECRET@collector:4318", "https://me:SECRET%@collector"} {
+		if err := checkTraceTo(address); err == nil || !strings.Contains(err.Error(), "http://127.0.0.1:4318") || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%q: %v", address, err)
 		}
 	}
