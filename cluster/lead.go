@@ -15,6 +15,7 @@ func (c *core) startJobs() {
 	n := c.node
 	c.janitor = &janitor.Janitor{Garbage: n.machine.Garbage, Level: func() uint32 { return c.upgrade().due() }, Full: c.storageFull.Load, Pacer: &n.machine.Disk().Pacer}
 	c.signals.Tokens, c.signals.Pacer, c.webhook.File = n.guard.Ending, &n.machine.Disk().Pacer, n.cfg.WebhookFile
+	c.signals.Waits = c.health
 	c.jobs = lead.Start(lead.Config{
 		Await: c.proposer.AwaitTerm, Submit: c.proposer.Submit, View: n.machine.View, Now: c.now, Logger: n.log,
 	}, lead.Jobs{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/signal"
+	"github.com/hawserdb/hawser/fsm/table"
 )
 
 // signalMetrics count the signals. Every node has them, so an election does not interrupt an alert.
@@ -41,6 +42,7 @@ func (m signalMetrics) Collect(metrics chan<- prometheus.Metric) {
 	if err != nil {
 		return // the engine stops the node by itself
 	}
+	level := max(view.State.Level, table.Level3)
 	counts, err := signal.Count(view.Tx())
 	if errors.Join(err, view.Close()) != nil {
 		return
@@ -48,7 +50,7 @@ func (m signalMetrics) Collect(metrics chan<- prometheus.Metric) {
 	for _, v := range signalValues {
 		byName := map[string]uint64{}
 		for kind, n := range v.read(counts) {
-			if kind != 0 {
+			if kind != 0 && signal.Kind(kind).Level() <= level { // a kind that is not checked yet must not read as 0
 				byName[signal.Kind(kind).String()] += n
 			}
 		}

@@ -151,3 +151,43 @@ func TestSignals_TokenThatEnds(t *testing.T) {
 		c.Eventually("its successor ends the signal", open(0))
 	})
 }
+
+// Claim: an owner that waits for a service raises one signal with the reason. The signal outlasts an
+// election without a second event, and ends with the next step.
+func TestSignals_ServiceWait(t *testing.T) {
+	simtest.Run(t, func(t *testing.T) {
+		c := simtest.StartCluster(t, 3)
+		var reporter client.Reporter
+		if _, err := c.Client().Agent("support").Claim(t.Context(), client.TTL(time.Minute), client.Reports(&reporter)); err != nil {
+			t.Fatal(err)
+		}
+		node := (c.Leader() + 1) % 3
+		// report sends a report each second, and then checks the counts of open and of all signals.
+		report := func(r hawser.HealthReport, seconds, open, begun int) {
+			t.Helper()
+			for range seconds {
+				reporter.Set(r)
+				time.Sleep(time.Second)
+			}
+			page := string(metricsOf(t, c.Node(node), ""))
+			for metric, n := range map[string]int{"open": open, "begun_total": begun} {
+				if line := fmt.Sprintf("hawser_signals_%s{name=\"service-unavailable\"} %d\n", metric, n); !strings.Contains(page, line) {
+					t.Fatalf("after %+v the metrics lack %s", r, line)
+				}
+			}
+		}
+		noCredit := hawser.HealthReport{Waiting: true, WaitsFor: "429: insufficient_quota"}
+		report(hawser.HealthReport{Waiting: true, WaitsFor: "a message"}, 35, 0, 0)
+		report(noCredit, 25, 0, 0)
+		report(noCredit, 10, 1, 1)
+		h, err := c.Client().Agent("support").Health(t.Context())
+		if err != nil || len(h) != 1 || h[0].State != hawser.HealthDegrading || !strings.Contains(strings.Join(h[0].Reasons, ";"), "service-unavailable") {
+			t.Errorf("health: %+v, %v", h, err)
+		}
+		c.KillLeader()
+		for range 45 {
+			report(noCredit, 1, 1, 1)
+		}
+		report(hawser.HealthReport{Steps: 1}, 5, 0, 1)
+	})
+}

@@ -13,36 +13,54 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// MaySignal returns the agents that may need a signal. It reads limit agents, and after all agents
-// limit inboxes. The first call begins at nil, and the next call at next, which is nil at the end.
+// MaySignal returns the agents that may need a signal. It reads limit keys of one family: first the
+// agents with a version, then the agents without a version, then the inboxes. The first call begins at nil, and the next call at next, which is nil at the end.
 func (v *View) MaySignal(from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
 	if from == nil {
 		from = []byte{table.PrefixAgent}
 	}
-	if from[0] == table.PrefixInbox {
-		return v.withInbox(from, limit)
+	for _, family := range []byte{table.PrefixAgent, table.PrefixTomb} {
+		if from[0] != family {
+			continue
+		}
+		more, next, err := v.maySignalIn(from, limit)
+		if found = append(found, more...); err != nil || next != nil {
+			return found, next, err
+		}
+		if from = []byte{table.PrefixTomb}; family == table.PrefixTomb {
+			from = []byte{table.PrefixInbox}
+		}
 	}
+	more, next, err := v.withInbox(from, limit)
+	return append(found, more...), next, err
+}
+
+// maySignalIn is the part of MaySignal that reads the records of agents in the family of from.
+func (v *View) maySignalIn(from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
 	w := newWaits(v)
-	err = w.tx.Scan(from, []byte{table.PrefixAgent + 1}, func(key, value []byte) (bool, error) {
+	err = w.tx.Scan(from, []byte{from[0] + 1}, func(key, value []byte) (bool, error) {
 		id, ok := table.SplitAgentKey(key)
 		rec, err := table.Parse[table.AgentRecord](value)
 		if !ok || err != nil {
 			return false, table.DamagedKey("agent", id, 0)
 		}
+		if limit--; limit == 0 {
+			next = append(bytes.Clone(key), 0)
+		}
+		hasEffect, err := w.journals.HasAsking(rec)
+		if hasEffect {
+			found = append(found, id)
+		}
+		if err != nil || rec.Live == 0 {
+			return next == nil, err
+		}
 		head, err := table.ReadVersion(&w.versions, &w.key, id, rec.Live)
 		if head != nil && maySignal(id.Name, head.Labels) {
 			found = append(found, signal.Subject(id))
 		}
-		if limit--; limit == 0 {
-			next = append(bytes.Clone(key), 0)
-		}
 		return next == nil, err
 	})
-	if err = errors.Join(err, w.close()); err != nil || next != nil {
-		return found, next, err
-	}
-	more, next, err := v.withInbox([]byte{table.PrefixInbox}, limit)
-	return append(found, more...), next, err
+	return found, next, errors.Join(err, w.close())
 }
 
 func maySignal(name string, labels signal.Labels) bool {

@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"errors"
 	"strings"
-	"time"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
@@ -24,43 +23,27 @@ const (
 	scanWaiting = 5000
 	// waitingEach is how many of a kind an agent is listed with.
 	waitingEach = 10
-	// Questions stand among other messages: so many of an inbox, with so many bytes, and of all inboxes
-	// together are looked at for them.
+	// The search for questions reads inboxMessages and inboxBytes of an inbox. A page ends after allMessages.
 	inboxMessages, inboxBytes, allMessages = 1000, 1 << 20, 10_000
-	// mayRun is for how long an effect that was begun without a claim may still run.
-	mayRun = time.Minute
 )
 
 // Waiting lists what waits for a person at the agents of a namespace below a prefix, in the order of their
 // names: of those after the name after, at most limit and then the rest of the last agent. It looks
-// at 5,000 agents at most. The next call goes on after last, which is empty when these were all.
+// at 5,000 agents at most, including agents without a version. The next call goes on after last, which is empty when these were all.
 func (v *View) Waiting(namespace, prefix, after string, limit int) (found []hawser.Waiting, last string, err error) {
 	s, err := table.Select(namespace, prefix)
 	if err != nil {
 		return nil, "", err
 	}
 	w := newWaits(v)
-	looked := 0
-	key := func(name string) []byte {
-		return table.AgentKey(nil, table.PrefixAgent, hawser.AgentID{Namespace: namespace, Name: name})
-	}
-	err = s.Each(after, key, func(lower, upper []byte) error {
-		if last != "" {
-			return nil
+	scanned := 0
+	err = v.eachName(s, after, func(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool) (bool, error) {
+		more, err := w.of(id, rec, isSupervised)
+		found = append(found, more...)
+		if scanned++; scanned == scanWaiting || len(found) >= limit || w.messages <= 0 {
+			last = id.Name
 		}
-		return w.tx.Scan(lower, upper, func(key, value []byte) (bool, error) {
-			id, ok := table.SplitAgentKey(key)
-			rec, err := table.Parse[table.AgentRecord](value)
-			if !ok || err != nil {
-				return false, table.DamagedKey("agent", id, 0)
-			}
-			more, err := w.of(id, rec)
-			found = append(found, more...)
-			if looked++; looked == scanWaiting || len(found) >= limit {
-				last = id.Name
-			}
-			return last == "", err
-		})
+		return last == "", err
 	})
 	if err = errors.Join(err, w.close()); err != nil {
 		return nil, "", err
@@ -75,7 +58,6 @@ type waits struct {
 	key      []byte
 	versions forward
 	boxes    forward // of agents with an inbox
-	kept     forward // records of supervised agents
 	claims   claim.Claims
 	journals effect.Journals
 	inboxes  inbox.Inboxes
@@ -89,7 +71,7 @@ func newWaits(v *View) *waits {
 	claims := claim.Claims{Tx: tx}
 	reads := forward{Snapshot: v.Snap}
 	return &waits{
-		v: v, tx: tx, versions: reads, boxes: reads, kept: reads,
+		v: v, tx: tx, versions: reads, boxes: reads,
 		claims: claims, journals: effect.Journals{Claims: claims}, inboxes: inbox.Inboxes{Tx: tx}, txns: commit.Of(tx),
 		messages: allMessages,
 	}
@@ -97,7 +79,7 @@ func newWaits(v *View) *waits {
 
 // close returns the first error of the reads.
 func (w *waits) close() error {
-	return errors.Join(w.versions.Close(), w.boxes.Close(), w.kept.Close())
+	return errors.Join(w.versions.Close(), w.boxes.Close())
 }
 
 // forward reads keys of one family that come in their order. It knows the next one that is there, so that those
@@ -134,7 +116,7 @@ func (f *forward) Close() error {
 }
 
 // of returns what waits at an agent.
-func (w *waits) of(id hawser.AgentID, rec *table.AgentRecord) (found []hawser.Waiting, err error) {
+func (w *waits) of(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool) (found []hawser.Waiting, err error) {
 	owner, err := w.claims.Owner(&table.Agent{ID: id, AgentRecord: *rec})
 	if err != nil {
 		return nil, err
@@ -148,11 +130,14 @@ func (w *waits) of(id hawser.AgentID, rec *table.AgentRecord) (found []hawser.Wa
 	if err != nil {
 		return nil, err
 	}
-	kept, err := w.quarantine(id)
-	if err != nil {
-		return nil, err
+	found = append(found, asks...)
+	if isSupervised {
+		kept, err := w.quarantine(id)
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, kept...)
 	}
-	found = append(append(found, asks...), kept...)
 	if owner != nil {
 		return found, nil
 	}
@@ -171,14 +156,10 @@ func (w *waits) of(id hawser.AgentID, rec *table.AgentRecord) (found []hawser.Wa
 	return append(found, questions...), err
 }
 
-// effects are those that somebody has begun who cannot be running them any more.
+// effects returns the effects with an unknown outcome.
 func (w *waits) effects(id hawser.AgentID, owner *claim.Holder) (found []hawser.Waiting, err error) {
-	open, err := w.journals.Open(id, waitingEach)
-	for _, e := range open {
-		runs := owner != nil && e.Epoch == owner.Number || e.Epoch == 0 && table.Unix(w.tx.State.Time).Sub(e.BegunAt) < mayRun
-		if e.Policy != hawser.OnUnknownAsk || runs {
-			continue
-		}
+	unknown, _, err := w.journals.Unknown(id, owner, table.Unix(w.tx.State.Time), waitingEach)
+	for _, e := range unknown {
 		found = append(found, hawser.Waiting{
 			Kind: hawser.WaitingEffect, Agent: id, ID: e.ID, Since: e.BegunAt, Text: e.Description, Key: e.Key, Instance: e.Instance,
 		})
@@ -210,10 +191,6 @@ func (w *waits) asks(id hawser.AgentID, number uint64) ([]hawser.Waiting, error)
 // quarantine tells if nobody is to run an agent.
 func (w *waits) quarantine(id hawser.AgentID) ([]hawser.Waiting, error) {
 	record := hawser.AgentID{Namespace: id.Namespace, Name: signal.Records + id.Name}
-	w.key = table.AgentKey(w.key[:0], table.PrefixAgent, record)
-	if _, known, err := w.kept.Get(w.key); err != nil || !known {
-		return nil, err
-	}
 	version, err := w.v.Version(record, 0)
 	if err != nil || !signal.Labels(version.Labels).IsQuarantine() {
 		return nil, err
@@ -227,7 +204,7 @@ func (w *waits) questions(id hawser.AgentID) (found []hawser.Waiting, err error)
 	if _, known, err := w.boxes.Get(w.key); err != nil || !known {
 		return nil, err
 	}
-	page, err := w.inboxes.List(id, 0, max(waitingEach, min(inboxMessages, w.messages)), inboxBytes)
+	page, err := w.inboxes.List(id, 0, inboxMessages, inboxBytes)
 	w.messages -= len(page.Messages)
 	for _, m := range page.Messages {
 		if m.Labels[hawser.LabelAnswerTo] == "" || len(found) == waitingEach {

@@ -5,10 +5,13 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/inbox"
 )
 
@@ -32,6 +35,70 @@ func TestView_WaitingBehindMessages(t *testing.T) {
 		found, last, err := v.Waiting("default", "", "", 100)
 		if err != nil || last != "" || len(found) != waitingEach || found[0].Number != before+1 || found[0].Text != fmt.Sprintf("message %d", before) {
 			t.Errorf("%d found, up to %q: %+v, %v", len(found), last, found, err)
+		}
+	})
+}
+
+// Claim: agents without a version are listed among the others, by name, for every prefix and page size.
+// Their namespaces are listed too, and an unresolved effect is never pruned.
+func TestView_WaitingWithoutVersion(t *testing.T) {
+	d := newDriver(t)
+	d.now = int64(1e18)
+	lease, session := hawser.LeaseID{1}, hawser.SessionID{1}
+	d.must(&claim.OpenLease{Lease: lease, Instance: "w", TTL: time.Minute})
+	d.must(&inbox.OpenSession{Namespace: "default", Session: session, Deadline: d.now + int64(time.Minute)})
+	begin := func(id hawser.AgentID, policy hawser.EffectPolicy) {
+		fence := d.must(&claim.Acquire{Resource: hawser.Resource{Kind: hawser.ResourceClaim, Name: id}, Lease: lease}).Grant.Token
+		for i := range waitingEach { // they must not hide the next effect
+			d.must(&effect.BeginEffect{Agent: id, ID: fmt.Sprint("read", i), Policy: hawser.OnUnknownRetry, Fence: fence})
+		}
+		d.must(&effect.BeginEffect{Agent: id, ID: "pay", Policy: policy, Fence: fence})
+	}
+	d.save(inDefault("crew/b"))
+	d.save(inDefault("crew/healthy"))
+	for _, name := range []string{"crew", "crew/a", "crew/b", "crewman"} {
+		begin(inDefault(name), hawser.OnUnknownAsk)
+	}
+	begin(inDefault("crew/asked"), hawser.OnUnknownSkip)
+	begin(hawser.AgentID{Namespace: "a-shop", Name: "buyer"}, hawser.OnUnknownAsk)
+	d.must(&inbox.SendMessage{
+		Agent: inDefault("crew/asked"), ID: hawser.MessageID{Session: session, Sequence: 1}, Payload: []byte("Buy?"), Labels: map[string]string{hawser.LabelAnswerTo: "x"},
+	})
+	list := func(prefix string, limit int) (all []string) {
+		d.view(func(v *View) {
+			for after, more := "", true; more; more = after != "" {
+				found, last, err := v.Waiting("default", prefix, after, limit)
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, w := range found {
+					all = append(all, w.Agent.Name+" "+w.Kind.String())
+				}
+				after = last
+			}
+		})
+		return all
+	}
+	if found := list("", 100); len(found) > 0 {
+		t.Errorf("while the agents have an owner: %q", found)
+	}
+	d.must(&claim.EndLease{Lease: lease})
+	all := []string{"crew effect", "crew/a effect", "crew/asked message", "crew/b effect", "crewman effect"}
+	for prefix, want := range map[string][]string{"": all, "crew": all[:4], "crew/": all[1:4], "crew/a": all[1:2]} {
+		for _, limit := range []int{1, 2, 100} {
+			if found := list(prefix, limit); !slices.Equal(found, want) {
+				t.Errorf("prefix %q, limit %d: %q, want %q", prefix, limit, found, want)
+			}
+		}
+	}
+	d.view(func(v *View) {
+		for limit, want := range map[int][]string{1: {"a-shop"}, 9: {"a-shop", "default"}} {
+			if found, err := v.Namespaces("", limit); err != nil || !slices.Equal(found, want) {
+				t.Errorf("namespaces %q, %v; want %q", found, err, want)
+			}
+		}
+		if tombs, err := v.Tombs(time.Unix(0, 2e18), 0); err != nil || !slices.Equal(tombs, []hawser.AgentID{inDefault("crew/asked")}) {
+			t.Errorf("to be pruned: %v, %v", tombs, err)
 		}
 	})
 }

@@ -56,6 +56,7 @@ type entry struct {
 	toldAt time.Time
 	// tried is the time of the last attempt to take the agent from it.
 	tried time.Time
+	wait  serviceWait
 	// size is its part of table.used.
 	size int
 }
@@ -68,6 +69,8 @@ type table struct {
 	// changed are owners whose states the log does not know yet, in the order in which
 	// they became so.
 	changed []instance
+	// waiting contains the agents whose owners wait for a service. LongWaits removes stale entries.
+	waiting map[hawser.AgentID]bool
 	// used is what all takes, keep how many results are kept of each, refused how many
 	// reports were not taken.
 	used, keep int
@@ -81,7 +84,9 @@ type instance struct {
 }
 
 func newTable(term uint64) *table {
-	return &table{term: term, agents: map[hawser.AgentID][]*entry{}, leases: map[hawser.LeaseID][]hawser.AgentID{}, keep: maxKept}
+	return &table{
+		term: term, agents: map[hawser.AgentID][]*entry{}, leases: map[hawser.LeaseID][]hawser.AgentID{}, waiting: map[hawser.AgentID]bool{}, keep: maxKept,
+	}
 }
 
 func (t *table) find(agent hawser.AgentID, lease hawser.LeaseID) *entry {
@@ -103,9 +108,14 @@ func (t *table) note(r *Report, token uint64, now time.Time) {
 			return
 		}
 	}
+	if e.token != 0 {
+		if e.wait.update(&r.HealthReport, now); !e.wait.since.IsZero() {
+			t.waiting[r.Agent] = true
+		}
+	}
 	e.take(r, now)
 	if t.used > budget && t.keep == minKept {
-		e.report.Metrics, e.report.LastOdd, e.report.WaitsFor = nil, "", ""
+		e.report.Metrics, e.report.LastOdd, e.report.WaitsFor, e.wait.reason = nil, "", "", ""
 	}
 	e.judge.Keep(t.keep)
 	t.resize(e)
@@ -148,7 +158,7 @@ func (t *table) add(r *Report, token uint64) *entry {
 
 // resize counts again what an entry takes.
 func (t *table) resize(e *entry) {
-	size := entrySize + e.judge.Size() + len(e.report.Problem) + len(e.report.LastOdd) + len(e.report.WaitsFor)
+	size := entrySize + e.judge.Size() + len(e.report.Problem) + len(e.report.LastOdd) + len(e.report.WaitsFor) + len(e.wait.reason)
 	for _, m := range e.report.Metrics {
 		size += 24 + len(m.Name)
 	}
@@ -249,7 +259,7 @@ func (t *table) fit() {
 // granted notes that an instance owns its agent from now on.
 func (t *table) granted(agent hawser.AgentID, lease hawser.LeaseID, token uint64) {
 	if e := t.find(agent, lease); e != nil {
-		e.token, e.known = token, false
+		e.token, e.known, e.wait = token, false, serviceWait{}
 	}
 }
 

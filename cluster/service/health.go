@@ -15,6 +15,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/health"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/metric"
+	"github.com/hawserdb/hawser/fsm/signal"
+	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/wire"
 )
 
@@ -222,10 +224,29 @@ func (b *Backend) named(list []hawser.InstanceHealth) ([]*hawserv1.InstanceHealt
 		}
 		if ok {
 			list[i].Instance = l.Instance
+			if err := markServiceWait(view, &list[i]); err != nil {
+				return nil, err
+			}
 			out = append(out, wire.InstanceHealthToProto(list[i]))
 		}
 	}
 	return out, nil
+}
+
+// markServiceWait shows the open signal of an owner that waits for a service: the owner is at best
+// degrading, and a reason starts with the name of the signal. The doctor and the console match that name.
+func markServiceWait(view *fsm.View, h *hawser.InstanceHealth) error {
+	if h.Token == 0 || h.Report.WaitsFor == "" {
+		return nil
+	}
+	open, err := signal.Of(view.Tx(), h.Agent)
+	for _, s := range open {
+		if s.Kind == signal.ServiceWait {
+			h.State = h.State.Worse(hawser.HealthDegrading)
+			h.Reasons = append(slices.Clip(h.Reasons), s.Kind.String()+" since "+table.Unix(s.Since).UTC().Format(time.RFC3339))
+		}
+	}
+	return err
 }
 
 // Note implements hawserv1.HealthServer.

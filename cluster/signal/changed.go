@@ -49,10 +49,14 @@ func matters(e *hawser.Event, mayAsk bool) bool {
 		return mayAsk || strings.HasPrefix(e.Name.Name, signal.Runs) || strings.HasPrefix(e.Name.Name, signal.Records)
 	case hawser.EventMessageSent:
 		return mayAsk
-	case hawser.EventClaimGranted, hawser.EventClaimEnded:
+	case hawser.EventClaimGranted:
 		return strings.HasPrefix(e.Name.Name, signal.Runs)
+	case hawser.EventEffectBegun:
+		return e.Token == 0 // no end of a claim will follow
+	case hawser.EventClaimEnded, hawser.EventEffectResolved, hawser.EventAgentDeleted:
+		return true
 	}
-	return e.Kind == hawser.EventAgentDeleted
+	return false
 }
 
 func (f *Finder) note(id hawser.AgentID) {

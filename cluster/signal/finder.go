@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// perTick is how many agents each of the three reasons brings to a look in one second.
+	// perTick is how many agents each reason brings to a look in one second.
 	perTick = 5000
 	// mostAgents bounds the agents that have changed, and also those that need another look.
 	mostAgents = 100_000
@@ -31,10 +31,12 @@ const (
 	mostWorkflows = 10_000
 )
 
-// Finder begins and ends signals. Set Tokens before its first use.
+// Finder begins and ends signals. Set Tokens and Waits before its first use.
 type Finder struct {
 	// Tokens returns the tokens that end and have no successor.
 	Tokens func() []condition.Token
+	// Waits reports the owners that wait for a service.
+	Waits Waits
 	// Pacer is the node's; nil for no rests.
 	Pacer *pacer.Pacer
 
@@ -50,6 +52,7 @@ type term struct {
 	sweep   sweep
 	later   map[hawser.AgentID]time.Time // agents, and when to look at them again
 	missing map[string]*absence          // by the lock of the workflow
+	stalled map[hawser.AgentID]bool      // agents with a long wait for a service, as of their last check
 }
 
 // absence is a workflow without a worker. Only one of its runs gets the signal.
@@ -65,7 +68,7 @@ func (f *Finder) Run(ctx context.Context, t lead.Term) {
 	loop.Every(ctx, time.Second, func() {
 		if err := s.tick(ctx); err != nil {
 			t.Logger.DebugContext(ctx, "signals were not updated; the next sweep finds them", "error", err)
-			s.sweep.next = time.Time{}
+			s.sweep.next, s.stalled = time.Time{}, nil
 		}
 	})
 }
@@ -114,7 +117,7 @@ func (s *term) look(ctx context.Context, v *fsm.View, changed []hawser.AgentID) 
 	sets.add(open, s.endingTokens(now))
 	maps.DeleteFunc(s.missing, func(_ string, a *absence) bool { return now.Sub(a.last) > 2*signal.Poll })
 	seen := map[hawser.AgentID]bool{signal.Cluster: true}
-	for _, id := range slices.Concat(changed, s.due(now), swept) {
+	for _, id := range slices.Concat(changed, s.changedWaits(v.State.Level), s.due(now), swept) {
 		if err := ctx.Err(); err != nil { // thousands of full inboxes take seconds
 			return nil, err
 		}
@@ -125,6 +128,9 @@ func (s *term) look(ctx context.Context, v *fsm.View, changed []hawser.AgentID) 
 		found, err := signal.Find(tx, id, now)
 		if err != nil {
 			return nil, err
+		}
+		if v.State.Level >= signal.ServiceWait.Level() {
+			s.addServiceWait(id, &found, now)
 		}
 		s.lookAgain(id, found.Again, now)
 		if found.Lock != "" && !s.speaksFor(id, &found, now) {

@@ -36,6 +36,7 @@ type leader struct {
 	index  uint64
 	now    time.Time
 	tokens []condition.Token
+	waits  waits
 	finder Finder
 	term   *term
 	heads  map[string]uint64
@@ -53,6 +54,8 @@ func newLeader(tb testing.TB, level uint32) *leader {
 	tb.Cleanup(func() { _ = m.Close() })
 	l := &leader{t: tb, m: m, now: time.Unix(1_800_000_000, 0), heads: map[string]uint64{}, fences: map[string]uint64{}}
 	l.finder.Tokens = func() []condition.Token { return l.tokens }
+	l.waits = waits{}
+	l.finder.Waits = l.waits
 	l.apply(&fsm.LeaderStart{Term: 1, Node: "n1", ClusterID: [16]byte{1}, Generation: 1}, &fsm.RaiseLevel{Level: level})
 	l.elect()
 	return l
@@ -279,7 +282,7 @@ func TestFinder_Hangs(t *testing.T) {
 }
 
 // Claim: a workflow without a worker has one signal, however many runs are due. Runs that wait for
-// a busy worker, runs that sleep, and runs of commit bc06c10a have none.
+// a busy worker, runs that sleep, and runs of 0.1.0 have none.
 func TestFinder_MissingWorkers(t *testing.T) {
 	const text = ` worker-missing: no worker knows the workflow "shop/main:order", so its runs wait`
 	l := newLeader(t, table.Level3)
@@ -366,6 +369,20 @@ func BenchmarkSweep(b *testing.B) {
 // Claim: the nodes name the lock of a workflow as the Python package does.
 func TestWorkersLock(t *testing.T) {
 	if got := (signal.Labels{"workflow": "shop/main:ü b%"}).WorkersLock(); got != "runs/workflows/shop%2Fmain:%C3%BC%20b%" {
+		t.Error(got)
+	}
+}
+
+// Claim: a person sees the name of a workflow without the version of the run's format, and the lock keeps it.
+func TestWorkflowName(t *testing.T) {
+	for label, want := range map[string]string{
+		"v3:jobs:order": "jobs:order", "v12::order": "order", "v3:order": "v3:order", "v3:v2:order": "v2:order", "vx:a:b": "vx:a:b", ":order": "order", "order": "order",
+	} {
+		if got := (signal.Labels{"workflow": label}).Workflow(); got != want {
+			t.Errorf("%q is shown as %q, want %q", label, got, want)
+		}
+	}
+	if got := (signal.Labels{"workflow": "v3:jobs:order"}).WorkersLock(); got != "runs/workflows/v3:jobs:order" {
 		t.Error(got)
 	}
 }

@@ -27,6 +27,7 @@ const (
 type sweep struct {
 	next       time.Time // when the next sweep begins, if this one has ended by then
 	generation uint64
+	level      uint32
 	// from is where the sweep resumes: among the signals while inSignals is set, and then among the agents.
 	from                []byte
 	inSignals, inAgents bool
@@ -34,8 +35,8 @@ type sweep struct {
 
 // step returns the next agents that have or may need a signal.
 func (s *sweep) step(ctx context.Context, v *fsm.View, now time.Time, p *pacer.Pacer) (ids []hawser.AgentID, err error) {
-	if v.State.Generation != s.generation || !s.inAgents && !now.Before(s.next) { // a restore emits no events
-		*s = sweep{next: now.Add(sweepEvery), generation: v.State.Generation, inSignals: true, inAgents: true}
+	if v.State.Generation != s.generation || v.State.Level != s.level || !s.inAgents && !now.Before(s.next) { // a restore and an upgrade emit no events
+		*s = sweep{next: now.Add(sweepEvery), generation: v.State.Generation, level: v.State.Level, inSignals: true, inAgents: true}
 	}
 	if s.inSignals {
 		ids, s.from, err = signal.Agents(v.Tx(), s.from, perTick)

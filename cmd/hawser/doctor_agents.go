@@ -20,6 +20,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
+	"github.com/hawserdb/hawser/cluster/health"
 	"github.com/hawserdb/hawser/fsm/signal"
 )
 
@@ -34,6 +35,8 @@ const (
 	manySaves     = 20
 	savesWindow   = time.Second
 	countedAgents = 100_000
+	// healthSamples is the number of healthy owners in a namespace for which the leader must have a report.
+	healthSamples = 3
 	// largestRun is the size of the largest run that is read for its steps.
 	largestRun = 1 << 20
 )
@@ -137,7 +140,9 @@ func (s *survey) lookAtHealth(ctx context.Context, conn *client.Client) error {
 		case h.Token == 0:
 		case h.State == hawser.HealthUnhealthy:
 			s.tell(s.about("agent-unhealthy", h.Agent, whyText(h)))
-		case waits != "" && !slices.Contains([]string{"a message", "an answer", "a transaction"}, waits):
+		case slices.ContainsFunc(h.Reasons, func(r string) bool { return strings.HasPrefix(r, signal.ServiceWait.String()) }):
+			s.tell(s.about(signal.ServiceWait.String(), h.Agent, fmt.Sprintf("its owner %s cannot finish a step, and waits for: %s", h.Instance, waits)))
+		case health.IsServiceWait(waits):
 			s.tell(s.about("agent-stalled", h.Agent, fmt.Sprintf("its owner %s waits: %s", h.Instance, waits)))
 		case !h.Report.Waiting && h.Idle > agentSilence:
 			v, err := conn.Agent(h.Agent.Name).ShowVersion(ctx, 0)
@@ -167,7 +172,7 @@ func (s *survey) lookAtOwners(ctx context.Context, conn *client.Client) error {
 
 // lookAtClaims judges owners that report nothing, by their saves.
 func (s *survey) lookAtClaims(ctx context.Context, conn *client.Client, ofRuns bool) error {
-	prefix := ""
+	prefix, samples := "", healthSamples
 	if ofRuns {
 		prefix = strings.TrimSuffix(signal.Runs, "/")
 	}
@@ -178,12 +183,20 @@ func (s *survey) lookAtClaims(ctx context.Context, conn *client.Client, ofRuns b
 		if strings.HasPrefix(h.Resource.Name.Name, signal.Runs) != ofRuns {
 			continue
 		}
-		if len(h.Holders) > 0 && h.Holders[0].Health == hawser.HealthUnhealthy {
-			if err := s.checkRecordedUnhealthy(ctx, conn, h.Resource.Name, h.Holders[0]); err != nil {
+		if len(h.Holders) == 0 {
+			continue
+		}
+		if state := h.Holders[0].Health; state == hawser.HealthUnhealthy || state != hawser.HealthUnknown && samples > 0 {
+			hasReport, err := s.checkRecordedHealth(ctx, conn, h.Resource.Name, h.Holders[0])
+			if err != nil {
 				return err
 			}
+			if samples--; !hasReport && samples >= 0 {
+				samples = 0
+				s.miss(isWarning, "the health of "+h.Resource.Name.String()+" and maybe others", errors.New("the leader has no report yet, as after an election"))
+			}
 		}
-		if len(h.Holders) == 0 || h.Holders[0].Health != hawser.HealthUnknown || s.now.Sub(h.Holders[0].Since) < runSilence {
+		if h.Holders[0].Health != hawser.HealthUnknown || s.now.Sub(h.Holders[0].Since) < runSilence {
 			continue
 		}
 		var newest []hawser.Version
@@ -201,14 +214,18 @@ func (s *survey) lookAtClaims(ctx context.Context, conn *client.Client, ofRuns b
 	return nil
 }
 
-// checkRecordedUnhealthy reports an owner that the log records as unhealthy and that the leader has not
-// evaluated yet, as after an election. lookAtHealth reports the evaluated owners.
-func (s *survey) checkRecordedUnhealthy(ctx context.Context, conn *client.Client, id hawser.AgentID, owner hawser.Holder) error {
+// checkRecordedHealth covers the time after an election, in which lookAtHealth sees no result for an
+// owner that reports its health. It reports whether the leader has a report of the owner.
+func (s *survey) checkRecordedHealth(ctx context.Context, conn *client.Client, id hawser.AgentID, owner hawser.Holder) (bool, error) {
 	instances, err := conn.Agent(id.Name).Health(ctx)
-	if err == nil && !slices.ContainsFunc(instances, func(h hawser.InstanceHealth) bool { return h.Token != 0 && h.State != hawser.HealthUnknown }) {
+	if err != nil {
+		return false, err
+	}
+	at := slices.IndexFunc(instances, func(h hawser.InstanceHealth) bool { return h.Token != 0 })
+	if owner.Health == hawser.HealthUnhealthy && (at < 0 || instances[at].State == hawser.HealthUnknown) {
 		s.tell(s.about("agent-unhealthy", id, fmt.Sprintf("its owner %s was last recorded as unhealthy, and the leader has no newer result", owner.Instance)))
 	}
-	return err
+	return at >= 0, nil
 }
 
 // judgeOwner judges an owner by the newest versions of its agent.
@@ -300,7 +317,12 @@ func (s *survey) lookAtWaiting(ctx context.Context, conn *client.Client) error {
 		if err != nil {
 			return err
 		}
-		if w.Kind != hawser.WaitingQuarantine {
+		switch w.Kind { //nolint:exhaustive // the other kinds share a finding
+		case hawser.WaitingQuarantine: // lookAtRecords reports it
+		case hawser.WaitingEffect:
+			problem := fmt.Sprintf("effect %q began %s ago, and its outcome is unknown: %s", w.ID, spanText(max(s.now.Sub(w.Since), 0)), w.Text)
+			s.tell(s.about(signal.UnknownEffect.String(), w.Agent, strings.TrimSuffix(problem, ": ")))
+		default:
 			problem := fmt.Sprintf("its %s has waited for a person for %s: %s", w.Kind, spanText(max(s.now.Sub(w.Since), 0)), cmp.Or(w.Text, w.ID))
 			s.tell(s.about("agent-waits", w.Agent, strings.TrimSuffix(problem, ": ")))
 		}

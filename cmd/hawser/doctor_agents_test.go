@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -89,6 +90,46 @@ func TestDoctor_QuarantineAndTokens(t *testing.T) {
 	as("token", "revoke", "worker", "--token-file", admin)
 	if e = awaitDoctor(t, c, []string{"rights-missing"}, "--token-file", worker); !strings.Contains(e.Findings[0].Problem, "revoked") {
 		t.Errorf("with a token that was revoked: %+v", e.Findings[0])
+	}
+}
+
+// Claim: an unknown effect is a problem, also if its agent has no version and is alone in its namespace.
+func TestDoctor_UnknownEffectWithoutVersion(t *testing.T) {
+	long.Medium(t)
+	t.Parallel()
+	c := hawsertest.StartCluster(t, 1)
+	claim, err := c.Client().Agent("buyer").Claim(t.Context(), client.TTL(time.Minute))
+	noError(t, err)
+	_, err = claim.Effect(t.Context(), "pay", hawser.OnUnknownAsk, func(context.Context, string) ([]byte, error) {
+		awaitDoctor(t, c, nil) // the effect is in flight
+		return nil, errors.New("connection lost")
+	})
+	if err == nil {
+		t.Fatal("the effect has succeeded")
+	}
+	noError(t, claim.Release(t.Context()))
+	if e := awaitDoctor(t, c, []string{"effect-unknown default/buyer"}); e.Findings[0].Severity != isWarning {
+		t.Errorf("%+v", e.Findings[0])
+	}
+	if got := command(t, nil, "effect", "resolve", "buyer", "pay", "--done", "--reason", "paid", "--endpoints", c.Endpoint(0)); got.code != codeOK {
+		t.Fatalf("%+v", got)
+	}
+	awaitDoctor(t, c, nil)
+}
+
+// Claim: an owner that the log records as unhealthy is named while the leader has no report of it.
+func TestSurvey_RecordedHealth(t *testing.T) {
+	t.Parallel()
+	conn := hawsertest.StartCluster(t, 1).Client()
+	s := &survey{counts: map[[2]string]int{}}
+	for _, state := range []hawser.HealthState{hawser.HealthHealthy, hawser.HealthUnhealthy} {
+		hasReport, err := s.checkRecordedHealth(t.Context(), conn, hawser.AgentID{Namespace: "default", Name: state.String()}, hawser.Holder{Health: state})
+		if hasReport || err != nil {
+			t.Errorf("%v: %v, %v", state, hasReport, err)
+		}
+	}
+	if found := s.findings(); len(found) != 1 || found[0].About != "default/unhealthy" {
+		t.Errorf("%+v", found)
 	}
 }
 

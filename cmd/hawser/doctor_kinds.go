@@ -77,6 +77,18 @@ var ailments = []condition.Kind{
 		Do:      "hawser agent decisions AGENT\nhawser agent unquarantine AGENT --reason TEXT   # when the cause is gone", More: "troubleshooting.md#agents-stand-still",
 	},
 	{
+		Name: "effect-unknown", Help: "A process stopped during an effect that must not run twice, so the outcome of the effect is unknown.",
+		Follows: "The agent cannot continue until a person checks the other system and resolves the effect.",
+		Do: "hawser agent waiting AGENT   # names the effect\n" +
+			"hawser effect resolve AGENT EFFECT --done --reason TEXT   # if it happened; otherwise use --retry",
+		More: "troubleshooting.md#what-waits-for-a-person",
+	},
+	{
+		Name: "service-unavailable", Help: "The owner of an agent has waited for a service for 30 s, and has not finished a step since.",
+		Follows: "The owner retries indefinitely. Some causes need a person, such as an account without credit.",
+		Do:      "hawser agent health AGENT   # shows the latest error", More: "troubleshooting.md#agents-stand-still",
+	},
+	{
 		Name: "worker-missing", Help: "A durable run has been due for 30 s, and no worker knows its workflow.",
 		Follows: "All runs of the workflow wait. Its workers have ended, or the workflow has another name in them.",
 		Do:      "python -m hawserdb.durable work MODULE   # the module of the workflow\nhawser lock list   # workers hold runs/workflows/NAME for each workflow that they know",
@@ -97,7 +109,7 @@ var hints = []condition.Kind{
 		Do:      "hawser agent claims AGENT   # names the process: look at its log", More: "troubleshooting.md#agents-stand-still",
 	},
 	{
-		Name: "agent-waits", Help: "A question, an effect or a transaction waits for a person.",
+		Name: "agent-waits", Help: "A question or a transaction waits for a person.",
 		Follows: "The work goes on only when a person has settled it.",
 		Do:      "hawser agent waiting AGENT", More: "troubleshooting.md#what-waits-for-a-person",
 	},

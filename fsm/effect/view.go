@@ -7,8 +7,10 @@ import (
 	"encoding/binary"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -37,26 +39,57 @@ func (c Journals) Unsaved(a *table.AgentRecord) (bool, error) {
 	return err == nil && (j.open > 0 || j.last > a.Live), err
 }
 
-// Open lists the effects of an agent's own journal that are open, the oldest first and at most limit.
-func (c Journals) Open(agent hawser.AgentID, limit int) ([]hawser.Effect, error) {
-	links, err := c.seenFrom(agent, 0)
-	if err != nil || len(links) == 0 || links[0].open == 0 {
-		return nil, err
+// mayRun is how long an effect that began without a claim counts as in flight.
+const mayRun = time.Minute
+
+// Unknown returns the oldest limit effects of an agent's own journal that a person must resolve: they
+// are open, have the policy ask, and are not in flight. An effect is in flight while owner, which may be
+// nil, holds the claim that began it. next is when an effect without a claim stops counting as in
+// flight, or zero.
+func (c Journals) Unknown(agent hawser.AgentID, owner *claim.Holder, now time.Time, limit int) (found []hawser.Effect, next time.Time, err error) {
+	a, err := c.Agent(agent)
+	if err != nil {
+		return nil, next, err
 	}
-	var found []hawser.Effect
-	open := append(journalKey(links[0].number), journalOpen)
-	err = c.Scan(open, table.KeyAfter(open), func(_, value []byte) (bool, error) {
+	err = c.eachAsking(a.Journal, func(id string, e *effectRecord) bool {
+		switch end := table.Unix(e.begun).Add(mayRun); {
+		case owner != nil && e.epoch == owner.Number:
+		case e.epoch != 0 || !now.Before(end):
+			found = append(found, e.info(agent, id, false))
+		case next.IsZero() || end.Before(next):
+			next = end
+		}
+		return len(found) < limit
+	})
+	return found, next, err
+}
+
+// HasAsking reports whether an agent's own journal has an open effect with the policy ask.
+func (c Journals) HasAsking(a *table.AgentRecord) (found bool, err error) {
+	err = c.eachAsking(a.Journal, func(string, *effectRecord) bool {
+		found = true
+		return false
+	})
+	return found, err
+}
+
+// eachAsking calls yield for the open effects with the policy ask, the oldest first. journal may be 0.
+func (c Journals) eachAsking(journal uint64, yield func(id string, e *effectRecord) bool) error {
+	if journal == 0 {
+		return nil
+	}
+	if j, err := c.journal(journal); err != nil || j.open == 0 {
+		return err
+	}
+	open := append(journalKey(journal), journalOpen)
+	return c.Scan(open, table.KeyAfter(open), func(_, value []byte) (bool, error) {
 		id := string(value)
-		e, err := c.indexed(links[0].number, id)
+		e, err := c.indexed(journal, id)
 		if err != nil {
 			return false, err
 		}
-		if e.state == hawser.EffectOpen {
-			found = append(found, e.info(agent, id, false))
-		}
-		return len(found) < limit, nil
+		return e.state != hawser.EffectOpen || e.policy != hawser.OnUnknownAsk || yield(id, e), nil
 	})
-	return found, err
 }
 
 // Effect describes an effect of an agent, with its result. The error matches hawser.ErrNotFound if

@@ -13,9 +13,46 @@ import (
 
 // Namespaces lists the namespaces that have agents, by name: those after the given one, ""
 // for the first, and at most limit of them (0 for hawser.DefaultPage, never more than
-// hawser.MaxPage).
+// hawser.MaxPage). An agent without a version counts if it has a claim, messages, effects or transactions.
 func (v *View) Namespaces(after string, limit int) ([]string, error) {
-	return v.namespaces(table.PrefixAgent, after, limit)
+	all, err := v.namespaces(table.PrefixAgent, after, limit)
+	if err != nil {
+		return nil, err
+	}
+	for limit = table.Page(limit); ; {
+		if after, err = v.namespaceAfter(table.PrefixTomb, after); err != nil {
+			return nil, err
+		}
+		at, isListed := slices.BinarySearch(all, after)
+		if after == "" || at >= limit {
+			return all[:min(len(all), limit)], nil
+		}
+		if isListed {
+			continue
+		}
+		isUsed, err := v.hasVersionless(after)
+		if err != nil {
+			return nil, err
+		}
+		if isUsed {
+			all = slices.Insert(all, at, after)
+		}
+	}
+}
+
+// hasVersionless reports whether a namespace has an agent that has no version and is in use.
+func (v *View) hasVersionless(namespace string) (found bool, err error) {
+	c, first := Of(v.Tx()), table.AgentKey(nil, table.PrefixTomb, hawser.AgentID{Namespace: namespace})
+	err = v.scan(first, table.KeyAfter(first), func(key, value []byte) (bool, error) {
+		id, ok := table.SplitAgentKey(key)
+		rec, err := table.Parse[table.AgentRecord](value)
+		if !ok || err != nil {
+			return false, table.DamagedKey("agent", id, 0)
+		}
+		found, err = c.isNeeded(id, rec)
+		return !found, err
+	})
+	return found, err
 }
 
 // StoringNamespaces is [View.Namespaces], but also lists a namespace that has only deleted agents that can

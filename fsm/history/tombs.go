@@ -106,13 +106,15 @@ func (v *View) floor(namespace string) (table.FloorRecord, error) {
 // Tombs lists agents that were deleted before a moment of the cluster's clock
 // and whose versions are reclaimed, at most limit (0 for hawser.DefaultPage,
 // never more than hawser.MaxPage). It may look at all deleted agents. The
-// leader proposes [PruneTombs] for them, 512 at a time.
+// leader proposes [PruneTombs] for them, 512 at a time. It omits an agent with an unresolved effect,
+// which would otherwise be forgotten and run again.
 func (v *View) Tombs(before time.Time, limit int) ([]hawser.AgentID, error) {
 	it, err := v.Snap.Iter([]byte{table.PrefixTomb}, []byte{table.PrefixTomb + 1})
 	if err != nil {
 		return nil, err
 	}
 	limit = table.Page(limit)
+	journals := Of(v.Tx()).Journals
 	var ids []hawser.AgentID
 	for err == nil && len(ids) < limit && it.Next() {
 		var rec table.AgentRecord
@@ -120,7 +122,10 @@ func (v *View) Tombs(before time.Time, limit int) ([]hawser.AgentID, error) {
 		if err = table.Decode(it.Value(), &rec); err != nil || !ok || rec.Live != 0 {
 			err = table.DamagedKey("agent", id, 0)
 		} else if rec.Removable(before.UnixNano()) {
-			ids = append(ids, id)
+			var isUnknown bool
+			if isUnknown, err = journals.HasAsking(&rec); !isUnknown {
+				ids = append(ids, id)
+			}
 		}
 	}
 	if err := errors.Join(err, it.Close()); err != nil {

@@ -38,7 +38,11 @@ func (v *View) agent(id hawser.AgentID) (table.AgentRecord, error) {
 	}
 	rec, err := v.known(id)
 	if err == nil && rec.Head == 0 {
-		err = table.NotFound("agent", id, "there is no such agent")
+		msg := "there is no such agent"
+		if rec.Journal != 0 {
+			msg += ` with a version, but it has begun effects: "hawser effect list" shows them`
+		}
+		err = table.NotFound("agent", id, msg)
 	}
 	return rec, err
 }

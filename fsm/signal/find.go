@@ -12,6 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/table"
 )
@@ -23,6 +24,8 @@ const (
 	mostBetween = 100
 	// So many messages of an inbox, with so many bytes, are searched for questions.
 	inboxMessages, inboxBytes = 1000, 1 << 20
+	// maxUnknownEffects is the max number of signals for the effects of one agent.
+	maxUnknownEffects = 10
 	// unquoted stands in the place of a question's text.
 	unquoted = "a question waits for an answer"
 )
@@ -33,6 +36,8 @@ type Found struct {
 	Open, Due []Signal
 	// Lock is the lock that no worker holds, if a signal of kind [NoWorker] is due.
 	Lock string
+	// Owner holds the agent's claim, and is nil if no process does.
+	Owner *claim.Holder
 	// Again is when the agent needs another look, zero for never.
 	Again time.Time
 }
@@ -51,7 +56,8 @@ func Find(tx *table.Tx, id hawser.AgentID, now time.Time) (found Found, err erro
 	if err != nil {
 		return Found{}, err
 	}
-	for _, look := range []func(*table.VersionRecord, *claim.Holder) error{f.question, f.messages, f.run, f.quarantine} {
+	f.Owner = owner
+	for _, look := range []func(*table.VersionRecord, *claim.Holder) error{f.question, f.messages, f.run, f.quarantine, f.effects} {
 		if err := look(head, owner); err != nil {
 			return Found{}, err
 		}
@@ -163,6 +169,22 @@ func (f *finder) messages(_ *table.VersionRecord, owner *claim.Holder) error {
 		if owner == nil || slices.ContainsFunc(f.Open, func(s Signal) bool { return s.Kind == Message && s.Number == m.Number }) {
 			f.add(Message, m.Number, strings.TrimSuffix(asker+" asks: "+FirstLine(m.Payload), ": "))
 		}
+	}
+	return err
+}
+
+// effects finds the effects with an unknown outcome. The text omits their descriptions, because events outlast a purge.
+func (f *finder) effects(_ *table.VersionRecord, owner *claim.Holder) error {
+	if f.claims.State.Level < UnknownEffect.Level() {
+		return nil
+	}
+	unknown, next, err := effect.Journals{Claims: f.claims}.Unknown(f.id, owner, f.now, maxUnknownEffects)
+	if !next.IsZero() {
+		f.lookAgain(next)
+	}
+	for _, e := range unknown {
+		f.lookAgain(f.now.Add(Poll)) // the leader does not follow the commands that finish effects
+		f.add(UnknownEffect, uint64(e.Revision), fmt.Sprintf("effect %q has an unknown outcome, and must be resolved", e.ID))
 	}
 	return err
 }

@@ -6,6 +6,7 @@ package signal
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -59,11 +60,20 @@ func (l Labels) Due() (time.Time, bool) {
 	return time.Unix(int64(math.Ceil(seconds)), 0), true
 }
 
-// Workflow returns the name of a run's workflow, as people write it.
-func (l Labels) Workflow() string { return strings.TrimPrefix(l["workflow"], ":") }
+// formatPrefix matches the version of a run's format at the start of the label "workflow".
+var formatPrefix = regexp.MustCompile(`^v[0-9]+:`)
+
+// Workflow returns the name of a run's workflow for display: MODULE:FUNCTION, without a prefix such as "v3:".
+func (l Labels) Workflow() string {
+	name := l["workflow"]
+	if rest := name[len(formatPrefix.FindString(name)):]; strings.Contains(rest, ":") {
+		name = rest
+	}
+	return strings.TrimPrefix(name, ":")
+}
 
 // WorkersLock returns the name of the lock that all workers of a run's workflow share. It returns ""
-// for a run of commit bc06c10a, whose workers hold no such lock.
+// for a run of 0.1.0, whose workers hold no such lock.
 func (l Labels) WorkersLock() string {
 	workflow := l["workflow"]
 	if !strings.Contains(workflow, ":") {

@@ -41,6 +41,15 @@ func (s *Set) Fields(f *table.Fields) {
 // Len returns the number of changes.
 func (s *Set) Len() int { return len(s.Begin) + len(s.End) + len(s.Sent) }
 
+// FieldLevel returns [table.Level4] if the command contains a kind of that level, and otherwise 0.
+func (s *Set) FieldLevel() uint32 {
+	isNew := func(k Key) bool { return k.Kind >= kindCount && k.Kind < kindEnd }
+	if slices.ContainsFunc(s.End, isNew) || slices.ContainsFunc(s.Sent, isNew) || slices.ContainsFunc(s.Begin, func(b Signal) bool { return isNew(b.Key) }) {
+		return table.Level4
+	}
+	return 0
+}
+
 func (s *Set) isValid() bool {
 	return s.Len() <= MaxSet &&
 		!slices.ContainsFunc(slices.Concat(s.End, s.Sent), func(k Key) bool { return !k.isValid() }) &&
@@ -49,7 +58,7 @@ func (s *Set) isValid() bool {
 
 // Apply implements the command. Only a signal that begins makes a revision.
 func (s *Set) Apply(tx *table.Tx) (table.Result, error) {
-	if !s.isValid() {
+	if !s.isValid() || s.FieldLevel() > tx.State.Level {
 		return tx.Refuse(table.Invalid("set signals", fmt.Sprintf("a signal is not valid, or there are more than %d", MaxSet)))
 	}
 	c, err := Count(tx)
@@ -99,7 +108,7 @@ func (c *Counts) begin(tx *table.Tx, s Signal) error {
 		return nil // a revision would keep archives out of a cluster that was never used
 	}
 	event := hawser.Event{Kind: hawser.EventSignal, Name: s.Agent, Reason: s.reason()}
-	if s.Kind != Quarantine && s.Kind != Token {
+	if s.Kind <= NoWorker { // the number is that of a version or a message
 		event.Number = s.Number
 	}
 	tx.Revise()
@@ -110,7 +119,7 @@ func (c *Counts) begin(tx *table.Tx, s Signal) error {
 // reason is what the event of a signal says. It quotes no question and no message, because events outlast a purge.
 func (s *Signal) reason() string {
 	text := s.Text
-	switch s.Kind { //nolint:exhaustive // the other kinds quote only names
+	switch s.Kind { //nolint:exhaustive // the other kinds quote only names and errors
 	case Question:
 		text = unquoted
 	case Message:

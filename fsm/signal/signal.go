@@ -22,17 +22,33 @@ const (
 	NoWorker                   // the newest version of a run
 	Quarantine                 // the first version of the supervisor's record that says so
 	Token                      // the token's end in unix nanoseconds
-	kindCount
+	kindCount                  // ends the kinds of [table.Level3]
 )
 
-// names are those of the doctor's findings. Events store them, so they are frozen at [table.Level3].
-var names = [kindCount]string{
+// The kinds of [table.Level4].
+const (
+	UnknownEffect = kindCount + iota // the revision at which the effect began
+	ServiceWait                      // the epoch of the owner's claim
+	kindEnd
+)
+
+// Level returns the feature level that introduced the kind.
+func (k Kind) Level() uint32 {
+	if k >= kindCount {
+		return table.Level4
+	}
+	return table.Level3
+}
+
+// names are those of the doctor's findings. Events store them, so they are frozen at the level of their kind.
+var names = [kindEnd]string{
 	Question: "agent-waits", Message: "agent-waits", Hang: "run-stalled", NoWorker: "worker-missing", Quarantine: "agent-quarantined", Token: "token-ends",
+	UnknownEffect: "effect-unknown", ServiceWait: "service-unavailable",
 }
 
 // String returns the name that people see. Questions and messages have the same name.
 func (k Kind) String() string {
-	if k >= kindCount {
+	if k >= kindEnd {
 		return "unknown"
 	}
 	return names[k]
@@ -59,7 +75,7 @@ func (k *Key) Fields(f *table.Fields) {
 }
 
 func (k *Key) isValid() bool {
-	return k.Kind > 0 && k.Kind < kindCount && (table.ValidAgent(k.Agent) || k.Agent == Cluster)
+	return k.Kind > 0 && k.Kind < kindEnd && (table.ValidAgent(k.Agent) || k.Agent == Cluster)
 }
 
 // A signal is stored in one of two families: unsent until the webhook has taken it, and then sent.
@@ -95,7 +111,7 @@ func (s *Signal) Fields(f *table.Fields) {
 
 // Counts sums up the signals by their kinds.
 type Counts struct {
-	Open, Begun [kindCount]uint64
+	Open, Begun [kindEnd]uint64
 	// Unsent is how many open signals the webhook has not taken.
 	Unsent uint64
 	serial uint64
@@ -107,6 +123,12 @@ func (c *Counts) Fields(f *table.Fields) {
 	f.Uint(&c.Unsent, &c.serial)
 	for k := Question; k < kindCount; k++ {
 		f.Uint(&c.Open[k], &c.Begun[k])
+	}
+	// The record keeps its form of level 3 until a signal of level 4 has begun.
+	hasLevel4 := func() bool { return c.Begun[UnknownEffect]+c.Begun[ServiceWait] > 0 }
+	if f.More(hasLevel4()) {
+		f.Uint(&c.Open[UnknownEffect], &c.Begun[UnknownEffect], &c.Open[ServiceWait], &c.Begun[ServiceWait])
+		f.Check(hasLevel4())
 	}
 }
 

@@ -259,6 +259,31 @@ tests:
         alertname: HawserStandstill
         exp_alerts: []
 
+  - name: an unknown effect and an unavailable service each raise an alert
+    interval: 1m
+    input_series:
+      - series: 'hawser_signals_open{job="hawser",instance="a:7480",name="effect-unknown"}'
+        values: '0 1 0'
+      - series: 'hawser_signals_open{job="hawser",instance="a:7480",name="service-unavailable"}'
+        values: '0 0 3'
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: HawserStandstill
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "hawser", name: "effect-unknown"}
+            exp_annotations:
+              summary: 'Runs or agents stand still: effect-unknown'
+              description: 'Run "hawser doctor".'
+              runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserstandstill'
+      - eval_time: 2m
+        alertname: HawserStandstill
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "hawser", name: "service-unavailable"}
+            exp_annotations:
+              summary: 'Runs or agents stand still: service-unavailable'
+              description: 'Run "hawser doctor".'
+              runbook_url: 'https://github.com/hawserdb/hawser/blob/main/docs/alerts.md#hawserstandstill'
+
   - name: a question is told while it is new and open
     interval: 1m
     input_series:

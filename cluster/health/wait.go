@@ -1,0 +1,115 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser"
+)
+
+// LongWait is how long an owner must wait for a service before the wait raises a signal.
+const LongWait = 30 * time.Second
+
+// IsServiceWait reports whether [hawser.HealthReport.WaitsFor] describes a failure of another system.
+// The clients of all languages use the same words for the waits that are part of an agent's work.
+func IsServiceWait(waitsFor string) bool {
+	return !slices.Contains([]string{"", "a message", "an answer", "a transaction"}, waitsFor) && !strings.HasPrefix(waitsFor, "the resolution of ")
+}
+
+// WaitState is what the leader knows about an owner's wait for a service.
+type WaitState uint8
+
+const (
+	// WaitUndecided means that the leader has too few reports, as after an election. A signal neither begins nor ends.
+	WaitUndecided WaitState = iota
+	// WaitNone means that the owner has continued since any wait that an earlier check or leader saw.
+	WaitNone
+	// WaitLong means that the owner has waited for at least [LongWait].
+	WaitLong
+)
+
+// serviceWait follows the reports of one owner.
+type serviceWait struct {
+	// since is the time of the first report of the current wait, zero if there is none.
+	since time.Time
+	// last is the time of the newest report of the wait, or of the owner's first report.
+	last   time.Time
+	reason string
+	steps  uint64
+	// isShown is set if the newest report showed the wait, and isLong if the wait was already long at that report.
+	isShown, isLong bool
+	// hasContinued is set once a report has shown that the owner is not stuck.
+	hasContinued bool
+}
+
+// update records a report. A step that is retried may wait for a message or an answer before it fails
+// again, and such a report hides the failure. It therefore ends a wait only after [LongWait].
+func (w *serviceWait) update(r *hawser.HealthReport, now time.Time) {
+	if w.last.IsZero() {
+		w.last, w.steps = now, r.Steps
+	}
+	isWaiting := IsServiceWait(r.WaitsFor)
+	if r.Steps != w.steps || r.WaitsFor == "" || !isWaiting && now.Sub(w.last) >= LongWait {
+		*w = serviceWait{last: now, steps: r.Steps, hasContinued: true}
+	}
+	w.isLong = w.state(now) == WaitLong
+	if w.isShown = isWaiting; isWaiting {
+		if w.last, w.reason = now, r.WaitsFor; w.since.IsZero() {
+			w.since = now
+		}
+	}
+}
+
+func (w *serviceWait) state(now time.Time) WaitState {
+	switch {
+	case w.isLong || w.isShown && now.Sub(w.since) >= LongWait:
+		return WaitLong
+	case w.hasContinued:
+		return WaitNone
+	}
+	return WaitUndecided
+}
+
+// ownerWait returns the wait of an agent's owner, which is zero if the owner has not reported.
+func (t *table) ownerWait(agent hawser.AgentID) serviceWait {
+	for _, e := range t.agents[agent] {
+		if e.token != 0 {
+			return e.wait
+		}
+	}
+	return serviceWait{}
+}
+
+// ServiceWait returns the state of the owner's wait for a service, and the newest reason for the wait.
+func (m *Manager) ServiceWait(agent hawser.AgentID) (state WaitState, reason string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.table == nil {
+		return WaitUndecided, ""
+	}
+	w := m.table.ownerWait(agent)
+	return w.state(time.Now()), w.reason
+}
+
+// LongWaits returns the agents in the state [WaitLong]. It reads only the owners that wait for a service.
+func (m *Manager) LongWaits() map[hawser.AgentID]bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.table == nil {
+		return nil
+	}
+	long, now := map[hawser.AgentID]bool{}, time.Now()
+	for agent := range m.table.waiting {
+		switch w := m.table.ownerWait(agent); {
+		case w.since.IsZero():
+			delete(m.table.waiting, agent)
+		case w.state(now) == WaitLong:
+			long[agent] = true
+		}
+	}
+	return long
+}
