@@ -82,6 +82,44 @@ test("the namespace that fills the disk is seen", async () => {
   assert.deepEqual(faults, []);
 });
 
+// Claim: an unknown effect of an agent without a version shows on the agent's screen, which leads to its form.
+test("an effect in the first step is seen", async () => {
+  const lease = randomBytes(16).toString("hex");
+  await hawser.call("PUT", `leases/${lease}`, { query: { namespace: undefined, ttl_ms: "60000", instance: "host-3" } });
+  const { fence } = (await hawser.call("POST", "claims/first/buyer", { query: { lease } })).json() as { fence: string };
+  await hawser.call("POST", "effects/first/buyer", { query: { id: "pay", policy: "ask" }, headers: { "Hawser-Fence": fence } });
+  await hawser.call("DELETE", `leases/${lease}`, { query: { namespace: undefined } });
+  const { page } = await openConsole(browser, hawser.url, "#/agent/first/buyer");
+  await page.getByRole("link", { name: "One thing waits for your answer" }).click();
+  await page.getByRole("heading", { name: "Nobody knows whether first/buyer did pay" }).waitFor();
+  await call("POST", "resolve/first/buyer", { id: "pay", state: "done", reason: "paid" });
+  await page.getByRole("heading", { name: "Nothing waits for you." }).waitFor();
+});
+
+// Claim: the first screen names an agent that waits for a service, and claims nothing while a node has not reported.
+test("a wait for a service and a silent node are not healthy", async () => {
+  const { page } = await openConsole(browser, hawser.url);
+  const calm = page.getByText("Nothing needs you.");
+  await calm.waitFor();
+  await page.route(/\/v1\/cluster$/, async (route) => {
+    const json = await (await route.fetch()).json();
+    await route.fulfill({
+      json: { ...json, notes: ["n2 did not report its status to this node, so its conditions are unknown"] },
+    });
+  });
+  await calm.waitFor({ state: "detached" });
+  const owner = {
+    agent: "support",
+    role: "owner",
+    state: "degrading",
+    reasons: ["service-unavailable since"],
+    waits_for: "no credit",
+  };
+  await page.route(/\/v1\/health\?/, (route) => route.fulfill({ json: { instances: [owner], owners: {} } }));
+  await page.reload();
+  await page.getByRole("heading", { name: "support waits for a service: no credit" }).waitFor();
+});
+
 // Claim: on a phone nothing is wider than the screen.
 test("the first screen fits a phone", async () => {
   const { page } = await openConsole(browser, hawser.url, "", { viewport: { width: 360, height: 740 }, colorScheme: "dark" });

@@ -12,11 +12,12 @@ import type { Past } from "../moments";
 import { Odd, useOdd } from "../odd";
 import { Ago, Failure, Lasting, Name, Pending, Way } from "../parts";
 import { change, go, here, href, type Place } from "../route";
-import { capital, clock, count, digits } from "../text";
+import { capital, clock, count, digits, things } from "../text";
 import { Timeline, useColumns } from "../timeline";
 import { useEvents, useLoad } from "../use";
 import { type Chosen, VersionView } from "../version";
 import { versionAt } from "../versions";
+import { useWaiting } from "../waiting";
 
 const lately = 3; // moments
 const longest = 80; // characters of a name in large letters
@@ -77,6 +78,7 @@ export function AgentScreen({ place }: { place: Place }) {
       <>
         <Title name={name} />
         <Pending error={agent.error} />
+        {agent.error && <Blocked namespace={namespace} name={name} />}
       </>
     );
   }
@@ -116,6 +118,7 @@ export function AgentScreen({ place }: { place: Place }) {
           </>
         )}
       </p>
+      {!agent.data.version && <Blocked namespace={namespace} name={name} />}
       <Inbox messages={inbox.data?.messages ?? []} />
       <Odd found={odd.data} />
       {isWhole ? <Failure error={agent.error ?? shown.error} /> : <Pending error={agent.error ?? shown.error} />}
@@ -299,4 +302,19 @@ async function around(
   const times = { namespace, limit: 1000, since: versions[0]?.created_at, until };
   const { effects } = await ask<{ effects: Effect[] }>(path("effects", name), { query: times, signal });
   return { versions, effects };
+}
+
+/** Links to what waits for a person at an agent that has no version, and so no timeline for its effects. */
+function Blocked({ namespace, name }: { namespace: string | undefined; name: string }) {
+  const { known } = useWaiting(namespace, name, 5000);
+  const waiting = known?.all.filter((one) => one.agent === name).length ?? 0;
+  if (waiting === 0) return null;
+  return (
+    <p>
+      <a href={href("waiting", name)}>
+        {things(waiting, true)} {waiting === 1 ? "waits" : "wait"} for your answer
+      </a>
+      .
+    </p>
+  );
 }

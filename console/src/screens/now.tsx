@@ -19,6 +19,8 @@ import { type Known, useWaiting } from "../waiting";
 const mostAgents = 20; // that are unhealthy and listed one by one
 const mostNames = 5; // of agents that one process has lost
 const day = 86_400_000; // ms
+const stalledReason = "service-unavailable"; // starts a reason of an owner whose wait for a service is a signal
+const noStatusNote = "did not report its status"; // in a node's note about another member
 const lagging = 1000; // entries of the log that a node may be behind without a word
 
 /** The first screen. */
@@ -26,7 +28,7 @@ export function Now({ place }: { place: Place }) {
   const namespace = place.query.ns;
   const cluster = useLoad((signal) => ask<Cluster>("cluster", { signal }), [], 2000);
   const health = useLoad(
-    (signal) => ask<HealthAnswer>("health", { query: { namespace, state: "unhealthy" }, signal }),
+    (signal) => ask<HealthAnswer>("health", { query: { namespace, state: "unhealthy,degrading" }, signal }),
     [namespace],
     10_000,
   );
@@ -39,11 +41,18 @@ export function Now({ place }: { place: Place }) {
   if (!cluster.data) return <Pending error={cluster.error} />;
 
   const left = orphans(past.data?.moments ?? []).filter((moment) => moment.namespace === (namespace ?? "default"));
-  const troubles = [...conditions(cluster.data), ...unhealthy(health.data?.instances ?? [], namespace), ...abandoned(left)];
+  const owned = (health.data?.instances ?? []).filter((instance) => instance.role === "owner");
+  const troubles = [
+    ...conditions(cluster.data),
+    ...unhealthy(owned, namespace),
+    ...stalled(owned, namespace),
+    ...abandoned(left),
+  ];
   const needs = [...troubles, ...waits(waiting.known)];
   const total = troubles.length + (waiting.known?.all.length ?? 0);
   const isWhole = waiting.known?.lookedTo === undefined;
-  const isKnown = seesAll && waiting.known && isWhole && !health.error && !waiting.error; // a role may not show all that needs somebody
+  const isLoaded = waiting.known && health.data && !cluster.error && !health.error && !waiting.error;
+  const isKnown = seesAll && isLoaded && isWhole && isFullyReported(cluster.data); // a role may not show all that needs somebody
   const owners = Object.values(health.data?.owners ?? {}).reduce((sum, n) => sum + n, 0);
   return (
     <>
@@ -72,6 +81,11 @@ export function Now({ place }: { place: Place }) {
       <Namespaces current={namespace} />
     </>
   );
+}
+
+/** Reports whether the status contains the conditions of every member. */
+function isFullyReported({ ready, members, notes }: Cluster): boolean {
+  return ready && members.every((member) => member.liveness === "alive") && !notes.some((note) => note.includes(noStatusNote));
 }
 
 function lastDay(signal: AbortSignal) {
@@ -204,7 +218,7 @@ function conditions(cluster: Cluster): Need[] {
 }
 
 function unhealthy(instances: readonly Health[], namespace: string | undefined): Need[] {
-  const owners = instances.filter((instance) => instance.role === "owner");
+  const owners = instances.filter((instance) => instance.state === "unhealthy");
   const needs: Need[] = owners.slice(0, mostAgents).map((owner) => ({
     id: `agent ${owner.agent}`,
     cause: (
@@ -219,6 +233,31 @@ function unhealthy(instances: readonly Health[], namespace: string | undefined):
     needs.push({
       id: "more agents",
       cause: `${digits(owners.length - mostAgents)} more agents are unhealthy`,
+      commands: [command("hawser", "agent", "health", ...about(namespace))],
+    });
+  }
+  return needs;
+}
+
+/** Returns the agents that have waited long for a service. */
+function stalled(instances: readonly Health[], namespace: string | undefined): Need[] {
+  const owners = instances.filter(
+    ({ state, reasons }) => state !== "unhealthy" && reasons.some((r) => r.startsWith(stalledReason)),
+  );
+  const needs: Need[] = owners.slice(0, mostAgents).map((owner) => ({
+    id: `service of ${owner.agent}`,
+    cause: (
+      <>
+        <AgentLink name={owner.agent} /> waits for a service: <Name>{owner.waits_for ?? ""}</Name>
+      </>
+    ),
+    follows: "The agent retries until the service works. Some causes need a person, such as an account without credit.",
+    commands: [command("hawser", "agent", "health", ...about(namespace, owner.agent))],
+  }));
+  if (owners.length > mostAgents) {
+    needs.push({
+      id: "more services",
+      cause: `${digits(owners.length - mostAgents)} more agents wait for a service`,
       commands: [command("hawser", "agent", "health", ...about(namespace))],
     });
   }
