@@ -39,6 +39,7 @@ from .errors import Invalid
 FORMAT = 3  # the first format of runs that ignores instructions, and stops at a change that cannot be recorded
 ATTRIBUTION_BUDGET = 0.1  # seconds that a step spends on snapshots that tell its changes from those of parallel steps
 SETTLE_ITERATIONS = 20  # of the event loop, in which a framework calls its hooks for a step that has returned
+CANCEL_TIMEOUT = 1.0  # seconds that a cancelled caller waits for its call to end, so that the changes are reverted first
 DEFAULT_POLICY = Policy()
 
 Change = dict[str, Any]
@@ -239,23 +240,38 @@ class TrackedStep:
     ) -> Any:
         """Run the step in a coroutine workflow, and return its result."""
 
+        loop = asyncio.get_running_loop()
+        calling: list[asyncio.Future[None]] = []  # one for the current attempt, unless it has failed
+
         async def attempt(*args: Any) -> Any:
             self._begin()
+            calling[:] = [ended := loop.create_future()]
             try:
                 result = await self._attributed(function(*args))
-            except asyncio.CancelledError:  # a replay does not see the changes of a cancelled step
-                for tracker in self._running():
-                    tracker.revert(self)
+                if (previous := self._take_turn()) and not previous.done():
+                    await asyncio.shield(asyncio.wrap_future(previous))
+            except BaseException as error:
+                calling.clear()
+                if isinstance(error, asyncio.CancelledError) and not self._has_returned:
+                    for tracker in self._running():
+                        tracker.revert(self)  # a replay does not see the changes of a cancelled step
+                elif self._has_returned and not isinstance(error, Exception):
+                    self._leave()
                 raise
-            if (previous := self._take_turn()) and not previous.done():
-                await asyncio.shield(asyncio.wrap_future(previous))
+            finally:
+                ended.set_result(None)
             return result
 
-        loop = asyncio.get_running_loop()
         try:
             return await self._run._step(key, attempt if self._trackers else function, args, self._tracking(policy))
+        except asyncio.CancelledError:
+            if calling and not self._execution.closed.done():
+                await asyncio.wait(calling, timeout=CANCEL_TIMEOUT)
+            raise
         finally:
-            self._leave()
+            self._has_returned = True
+            if not calling:  # else the call outlives its caller, and its changes are still saved with its outcome
+                self._leave()
             self._end_turn(loop, SETTLE_ITERATIONS if self._contexts.saving and not loop.is_closed() else 0)
 
     def suspend(self) -> None:
@@ -333,7 +349,6 @@ class TrackedStep:
             self._turn.set_result(None)
 
     def _leave(self) -> None:
-        self._has_returned = True
         self._observe(None)  # a step without an outcome may have made changes, which a parallel step saves
         for tracker in self._running():
             tracker.leave(self)

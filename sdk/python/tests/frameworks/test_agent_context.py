@@ -27,10 +27,11 @@ from openai.types.responses import ResponseCustomToolCall
 from pydantic_ai.capabilities import AbstractCapability, Hooks, ProcessHistory, durable_operation
 from pydantic_ai.models.test import TestModel
 from scripted_agents import FRAMEWORKS, langchain_agent, openai_agent, pydantic_agent, workflow_of
+from wait import until
 
 from hawserdb import Invalid, durable
 from hawserdb.durable.policy import Policy
-from hawserdb.durable.run import Stopped
+from hawserdb.durable.run import Stopped, current
 from hawserdb.openai import run_agent, run_agent_streamed
 from hawserdb.pydantic_ai import HawserDurability
 
@@ -220,6 +221,51 @@ def test_a_person_decides_about_a_change_that_may_be_made_twice(hawser, framewor
     question = f"{'deps' if framework == 'pydantic_ai' else 'context'}.total may have been changed twice, because tool 'slow'"
     assert finish(hawser, workflow, (question, answer), GOOD, run=run).total == total
     assert calls == ["slow", "slow"]
+
+
+@pytest.mark.parametrize("framework", ["openai", "pydantic_ai", "langchain"])
+def test_a_tool_that_ends_after_the_run_has_stopped_keeps_its_changes(hawser, framework):
+    async def choose(cart):
+        while not calls:
+            await asyncio.sleep(0.005)
+        await current.get().ask("Which rope?")
+
+    async def slow(cart):
+        calls.append("slow")
+        await asyncio.wrap_future(current.get().sync._execution.closed)
+        await asyncio.sleep(0.1)  # the framework cancels the caller
+        cart.total -= 40
+
+    workflow = workflow_of(framework, Cart, [[choose, slow], [charge]])
+    assert finish(hawser, workflow, ("Which", "any"), ALLOW, GOOD).total == 60
+    assert calls == ["slow", 60]
+
+
+@pytest.mark.parametrize("framework", ["openai", "langchain"])
+def test_a_cancelled_tool_leaves_no_changes(hawser, framework):
+    async def hang(cart):
+        discount(cart)
+        try:
+            await asyncio.Event().wait()
+        finally:
+            cart.total -= 1
+
+    @durable.workflow
+    async def work(run):
+        cart = Cart()
+        if framework == "openai":
+            task = asyncio.ensure_future(run_agent(run, openai_agent([[hang]]), "Go!", context=cart))
+        else:
+            task = asyncio.ensure_future(langchain_agent(run, [[hang]]).ainvoke({"messages": ["Go!"]}, context=cart))
+        await run.step("wait", until, lambda: calls)
+        task.cancel()
+        await asyncio.wait([task])
+        await run.step("settle", asyncio.sleep, 0.1)
+        calls.append(cart.total)
+        await run.ask("Good?")
+
+    finish(hawser, work, GOOD)
+    assert calls == ["discount", 100, 100]
 
 
 def test_openai_hooks_run_again_and_count_once(hawser):
