@@ -242,6 +242,7 @@ class TrackedStep:
 
         loop = asyncio.get_running_loop()
         calling: list[asyncio.Future[None]] = []  # one for the current attempt, unless it has failed
+        is_cancelled = False
 
         async def attempt(*args: Any) -> Any:
             self._begin()
@@ -252,7 +253,7 @@ class TrackedStep:
                     await asyncio.shield(asyncio.wrap_future(previous))
             except BaseException as error:
                 calling.clear()
-                if isinstance(error, asyncio.CancelledError) and not self._has_returned:
+                if is_cancelled and not isinstance(error, Exception) and not self._has_returned:
                     for tracker in self._running():
                         tracker.revert(self)  # a replay does not see the changes of a cancelled step
                 elif self._has_returned and not isinstance(error, Exception):
@@ -266,6 +267,7 @@ class TrackedStep:
             return await self._run._step(key, attempt if self._trackers else function, args, self._tracking(policy))
         except asyncio.CancelledError:
             if calling and not self._execution.closed.done():
+                is_cancelled = True
                 await asyncio.wait(calling, timeout=CANCEL_TIMEOUT)
             raise
         finally:

@@ -241,7 +241,7 @@ def test_a_tool_that_ends_after_the_run_has_stopped_keeps_its_changes(hawser, fr
     assert calls == ["slow", 60]
 
 
-@pytest.mark.parametrize("framework", ["openai", "langchain"])
+@pytest.mark.parametrize("framework", ["openai", "pydantic_ai", "langchain"])
 def test_a_cancelled_tool_leaves_no_changes(hawser, framework):
     async def hang(cart):
         discount(cart)
@@ -255,6 +255,8 @@ def test_a_cancelled_tool_leaves_no_changes(hawser, framework):
         cart = Cart()
         if framework == "openai":
             task = asyncio.ensure_future(run_agent(run, openai_agent([[hang]]), "Go!", context=cart))
+        elif framework == "pydantic_ai":
+            task = asyncio.ensure_future(pydantic_agent([[hang]]).run("Go!", deps=cart, capabilities=[HawserDurability(run)]))
         else:
             task = asyncio.ensure_future(langchain_agent(run, [[hang]]).ainvoke({"messages": ["Go!"]}, context=cart))
         await run.step("wait", until, lambda: calls)

@@ -74,8 +74,8 @@ class Steps:
     ) -> tuple[dict[str, Any], bool]:
         """Return the result of a step, and whether it comes from the record without a call.
 
-        A step ends when its agent is cancelled, and ``ctx.cancel()`` is recorded as its outcome. If only the
-        caller is cancelled, a tool still runs to its end, so that it is not called twice.
+        A step ends when its agent is cancelled, and ``ctx.cancel()`` is recorded as its outcome. If the
+        caller is cancelled because the run stops, a tool still runs to its end, so that it is not called twice.
         """
         working: list[Any] = []  # the task of the call, once it has begun
         is_given_up = False
