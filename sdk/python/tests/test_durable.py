@@ -258,5 +258,5 @@ def test_the_guide_runs(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch,
         finally:
             worker.kill()
     assert mine.load()["result"] == "parcel 17"
-    assert told == ["run 'order-17' of orders:order is done\n", '"parcel 17"\n', "order-17\torder\tdone\t\n"]
+    assert told == ["run 'order-17' of orders:order is done\n", '"parcel 17"\n', "order-17\torder\tdone\t\n", "", ""]
     assert (durable.status("order-18").state, durable.status("order-18").reason) == ("cancelled", "mistake")

@@ -11,51 +11,24 @@ import datetime
 import math
 import pathlib
 import re
-import secrets
 import threading
 import time
-from collections.abc import Iterator
 from typing import Any
 
 import pytest
 from outside import working
+from runs import advance, idle_in
 from wait import until
 
-from hawserdb import Hawser, Invalid, NotFound, durable, testing
+from hawserdb import Hawser, Invalid, NotFound, durable
 from hawserdb.calls import in_thread
 from hawserdb.durable import execution, inspection
 from hawserdb.durable.__main__ import work
 from hawserdb.durable.backlog import Backlog
 from hawserdb.durable.journal import labels_of
-from hawserdb.durable.run import Stopped
 from hawserdb.durable.worker import Worker
 
 DAY = datetime.timedelta(1)
-
-
-@pytest.fixture
-def db(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
-    """A namespace without runs, which is also the default."""
-    monkeypatch.setenv("HAWSER_URL", hawser.url)
-    monkeypatch.setenv("HAWSER_NAMESPACE", f"waits-{secrets.token_hex(4)}")
-    with Hawser() as client:
-        yield client
-
-
-def rests(run: str, state: str) -> durable.RunStatus:
-    """Wait until a run is in a state, without a process."""
-    until(lambda: (found := durable.status(run)).state == state and not found.owner)
-    return durable.status(run)
-
-
-def advance(db: Hawser, workflow: Any, run: str, days: float) -> Any:
-    """Continue a run once, so many days from now. Return its result, or its status."""
-    workflow.start(run)
-    try:
-        with db.agent(f"runs/{run}").claim(ttl=60) as own:
-            return workflow._continue(own, lambda found: found.clock.skip_to(found.clock() + days * 86400))
-    except Stopped:
-        return durable.status(run)
 
 
 def test_a_sleep_ends_at_the_time_that_was_first_recorded(db: Hawser) -> None:
@@ -296,7 +269,7 @@ def test_result_tells_why_there_is_none(db: Any) -> None:
             order.result("a", timeout=120)
         assert durable.status("a").state == "failed"
         durable.answer("a", "again")
-        rests("a", "waiting")
+        idle_in("a", "waiting")
         with pytest.raises(TimeoutError, match=r"is waiting\s+Ship\? \(yes, no\)"):
             durable.result("a", timeout=0)
         durable.cancel("a", reason="a mistake")
@@ -367,7 +340,7 @@ def test_the_id_of_a_deleted_run_is_free(db: Any) -> None:
     db.agent("runs/never begun").delete()
     with working(db, echo):
         echo.start("a", 1)
-        rests("a", "done")
+        idle_in("a", "done")
         with pytest.raises(Invalid, match="is done"):
             durable.cancel("a")
         db.agent("runs/a").delete()

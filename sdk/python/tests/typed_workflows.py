@@ -23,6 +23,7 @@ async def ship(number: int) -> float:
 @durable.workflow
 def order(run: durable.Run, number: int, note: str = "", *, gift: bool = False) -> str:
     run.step("wrong", pay, note)  # type: ignore[arg-type]
+    assert_type(run.step("pay", pay, number, currency="USD"), str)
     return assert_type(run.step("pay", pay, number, retries=3), str)
 
 
@@ -38,7 +39,27 @@ def report(run: durable.Run, day: datetime.datetime) -> None:
     pass
 
 
-order.start("a", 17)
+@durable.step(retries=3)
+async def search(topic: str, *, limit: int = 5) -> list[str]:
+    return [topic] * limit
+
+
+@durable.workflow
+async def research(run: durable.AsyncRun, topic: str) -> list[str]:
+    await search(topic, limit="3")  # type: ignore[arg-type]
+    assert_type(await run.step("pay", pay, 17, currency="USD"), str)
+    assert_type(await run.step("ship", ship, number=17), float)
+    return assert_type(await search(topic, limit=3), list[str])
+
+
+async def application() -> None:
+    handle = await research.start_async("a", "ropes")
+    assert_type(await handle.result(), list[str])
+    assert_type(await research.run_async("a", "ropes"), list[str])
+    await research.start_async("a", 17)  # type: ignore[call-overload]
+
+
+assert_type(order.start("a", 17).result(), str)
 order.start("a", number=17, gift=True)
 order.start("a", 17, hawser=Hawser())
 order.start("a", "17")  # type: ignore[call-overload]

@@ -20,7 +20,7 @@ import threading
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
-from .execution import Execution, inside
+from .execution import Execution, inside, setting
 from .shared_loop import BaseLoop, SharedLoop, Tenant, current_tenant
 
 T = TypeVar("T")
@@ -37,12 +37,13 @@ def run_on_default_loop(execution: Execution, workflow: Callable[[], Coroutine[A
     The main thread has a loop of its own, because scripts rely on Ctrl-C and on objects that are bound to that thread.
     """
     tenant = Tenant(execution.journal.workflow_name, execution.id)
-    if threading.current_thread() is threading.main_thread():
-        return _run_on_main_thread(_as_tenant(tenant, workflow))
-    with _creating:
-        loop = _shared_loop(os.getpid())
-    with loop.hosting(tenant) as execution.lag:
-        return _submit(loop, lambda: _as_tenant(tenant, workflow))
+    with setting(current_tenant, tenant):
+        if threading.current_thread() is threading.main_thread():
+            return _run_on_main_thread(_as_tenant(tenant, workflow))
+        with _creating:
+            loop = _shared_loop(os.getpid())
+        with loop.hosting(tenant) as execution.lag:
+            return _submit(loop, lambda: _as_tenant(tenant, workflow))
 
 
 def run_on_new_loop(_: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
@@ -88,11 +89,10 @@ def _track_tenants(loop: asyncio.AbstractEventLoop) -> None:
 
 async def _as_tenant(tenant: Tenant, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Await a workflow, and then cancel the tasks that it left behind, as ``asyncio.run`` does."""
-    current_tenant.set(tenant)
     try:
         return await workflow()
     finally:
-        if tasks := [task for task in tenant.tasks if task.cancel()]:
+        if tasks := [task for task in tenant.tasks if task is not asyncio.current_task() and task.cancel()]:
             await asyncio.gather(*tasks, return_exceptions=True)
         tenant.close()
 

@@ -1,0 +1,39 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Fixtures and functions for tests of durable runs."""
+
+from __future__ import annotations
+
+import contextlib
+import secrets
+from collections.abc import Iterator
+
+import pytest
+from wait import until
+
+from hawserdb import Hawser, durable, testing
+from hawserdb.durable.run import Stopped
+
+
+@pytest.fixture
+def db(hawser: testing.Server, monkeypatch: pytest.MonkeyPatch) -> Iterator[Hawser]:
+    """A namespace without runs, which is also the default of this process and its children."""
+    monkeypatch.setenv("HAWSER_URL", hawser.url)
+    monkeypatch.setenv("HAWSER_NAMESPACE", f"runs-{secrets.token_hex(4)}")
+    with Hawser() as client:
+        yield client
+
+
+def advance(db, workflow, run, days=0, args=()):
+    """Continue a run once, some days from now. Return its result, or its status if it stops."""
+    workflow.start(run, *args)
+    with contextlib.suppress(Stopped), db.agent(f"runs/{run}").claim(ttl=60) as own:
+        return workflow._continue(own, lambda found: found.clock.skip_to(found.clock() + days * 86400))
+    return durable.status(run)
+
+
+def idle_in(run, state):
+    """Wait until a run is in a state and has no owner, and return its status."""
+    until(lambda: (found := durable.status(run)).state == state and not found.owner)
+    return durable.status(run)

@@ -1,0 +1,195 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Workers that are stopped, and workers with old code."""
+
+from __future__ import annotations
+
+import contextlib
+import dataclasses
+import functools
+import os
+import signal
+
+import pytest
+from outside import command, output, python, working
+from runs import idle_in
+from wait import until
+
+from hawserdb import durable
+
+JOBS = """
+import asyncio, itertools, multiprocessing, os, subprocess, time
+from hawserdb import durable
+
+def note(text):
+    print(text, file=open("calls", "a"))
+
+def wait():
+    while not os.path.exists("go"):
+        time.sleep(0.02)
+
+@durable.workflow
+async def order(run):
+    client = {"open": True}
+
+    async def pay():
+        note("began")
+        await asyncio.to_thread(wait)
+        await run.step("receipt", note, "paid")
+        assert client["open"]
+
+    async def poll():
+        for number in itertools.count():
+            if await run.step(f"poll {number}", os.path.exists, "go"):
+                return
+
+    try:
+        await asyncio.gather(run.step("pay", pay), poll())
+    finally:
+        client["open"] = False
+    await run.step("ship", note, "shipped")
+
+@durable.workflow
+def video(run):
+    try:
+        run.step("convert", subprocess.check_call, ["sh", "-c", "test -e go && exit; echo $$ >calls; exec sleep 120"])
+    except subprocess.CalledProcessError:
+        return "rejected"
+    return "published"
+
+@durable.workflow
+async def stuck(run):
+    await run.step("wait", lambda: note("began") or wait())
+
+@durable.workflow
+def idle(run):
+    note("began")
+    wait()
+
+def spin():
+    return sum(itertools.repeat(1, 10**13))
+
+@durable.workflow
+def parse(run):
+    def guarded():
+        with multiprocessing.get_context("fork").Pool(1) as pool:
+            try:
+                pool.apply_async(spin).get(timeout=0.5)
+            except multiprocessing.TimeoutError:
+                return "too slow"
+    return run.step("parse", guarded)
+"""
+
+
+class Jobs:
+    def __init__(self, folder):
+        self.folder = folder
+        (folder / "jobs.py").write_text(JOBS)
+        (folder / "calls").touch()
+
+    def start(self, workflow):
+        output(python("-c", f"import jobs; jobs.{workflow}.start('a')", folder=self.folder))
+
+    def calls(self):
+        return (self.folder / "calls").read_text().split()
+
+    def allow(self):
+        (self.folder / "go").touch()
+
+    @contextlib.contextmanager
+    def worker(self, *flags):
+        with command("work", "jobs", "--ttl", "60", *flags, folder=self.folder) as process:
+            try:
+                yield process
+            finally:
+                process.kill()
+
+
+@pytest.fixture
+def jobs(db, tmp_path):
+    return Jobs(tmp_path)
+
+
+def test_a_stopped_worker_records_its_running_steps_and_begins_no_others(jobs, capfd):
+    jobs.start("order")
+    with jobs.worker() as worker:
+        until(jobs.calls)
+        worker.terminate()
+        until(lambda: "takes no new runs" in capfd.readouterr().err)
+        jobs.allow()
+        assert worker.wait(120) == 0
+    status = durable.status("a")
+    assert (status.state, status.owner, status.steps, jobs.calls()) == ("open", "", {}, ["began", "paid"])
+    with jobs.worker():
+        durable.result("a", timeout=120)
+    assert jobs.calls() == ["began", "paid", "shipped"]
+
+
+def test_a_failure_that_the_shutdown_causes_is_no_outcome(jobs):
+    jobs.start("video")
+    with jobs.worker() as worker:
+        until(jobs.calls)
+        worker.terminate()
+        os.kill(int(jobs.calls()[0]), signal.SIGTERM)  # as systemd signals every process of a service
+        assert worker.wait(120) == 0
+    jobs.allow()
+    with jobs.worker():
+        assert durable.result("a", timeout=120) == "published"
+
+
+@pytest.mark.parametrize(("workflow", "grace"), [("stuck", "0.2"), ("idle", "3600")])
+def test_a_stopped_worker_releases_a_run_that_does_not_end(db, jobs, workflow, grace):
+    jobs.start(workflow)
+    with jobs.worker("--grace", grace) as worker:
+        until(jobs.calls)
+        worker.terminate()
+        assert worker.wait(120) == 0
+    assert (durable.status("a").state, durable.status("a").owner, db.agent("runs/a").load()["starts"]) == ("open", "", 0)
+
+
+def test_a_step_can_terminate_the_children_that_it_forks(jobs):
+    jobs.start("parse")
+    with jobs.worker():
+        assert durable.result("a", timeout=120) == "too slow"
+
+
+def traced(function):
+    @functools.wraps(function)
+    def wrapper(*args, **kwargs):
+        return function(*args, **kwargs)
+
+    return wrapper
+
+
+@pytest.mark.parametrize("decorate", [lambda function: function, traced], ids=["plain", "wrapped"])
+def test_an_old_worker_leaves_a_run_with_a_new_argument(db, caplog, decorate):
+    old = durable.workflow(name="sale")(decorate(lambda run, number: "old"))
+    new = durable.workflow(name="sale")(decorate(lambda run, number, coupon=None: "new"))
+    with working(db, old):
+        handle = new.start("a", 1, coupon="SPRING")
+        until(lambda: "run 'a' is left to workers with other code" in caplog.text)
+        assert old.start("b", 2).result(timeout=120) == "old"
+        assert (idle_in("a", "open").questions, db.agent("runs/a").show().head) == ({}, 1)
+        with working(db, new):
+            assert handle.result(timeout=120) == "new"
+    assert caplog.text.count("is left to workers with other code") == 1
+
+
+@dataclasses.dataclass
+class Order:
+    number: int
+
+
+def test_an_old_worker_leaves_a_run_whose_argument_has_a_new_field(db, caplog):
+    sale = durable.workflow(name="sale")(lambda run, order: "ignored the coupon")
+    sale.start("a", Order(1))
+    agent = db.agent("runs/a")
+    state = agent.load()
+    state["input"][0]["coupon"] = "SPRING"
+    for entry in state["input_types"]:
+        entry[3:] = [[*names, "coupon"] for names in entry[3:]]
+    agent.save(state, labels=agent.show().version.labels)
+    with working(db, sale):
+        until(lambda: "run 'a' is left to workers with other code" in caplog.text or durable.status("a").state != "open")
+    assert durable.status("a").state == "open"
