@@ -21,7 +21,6 @@ import (
 	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/retryafter"
 	"github.com/hawserdb/hawser/internal/setting"
-	"github.com/hawserdb/hawser/internal/textfile"
 )
 
 // postTimeout bounds one request.
@@ -47,7 +46,7 @@ func readURL(file string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("the file of --webhook-file cannot be read: %w", err)
 	}
-	address := setting.Text(string(textfile.Plain(text)))
+	address := setting.Clean(string(text))
 	if u, err := url.Parse(address); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return "", fmt.Errorf("--webhook-file %s: the file must hold one URL that begins with https:// or http://", file)
 	}

@@ -166,6 +166,9 @@ func (p *program) contextList() *cli.Command {
 			t := newTable("CONTEXT", "IN USE", "ENDPOINTS", "HTTP", "NAMESPACE", "TOKEN")
 			for _, name := range f.Names() {
 				said := f.Contexts[name]
+				for key, value := range said {
+					said[key] = setting.Redact(value)
+				}
 				inUse := ""
 				if name == f.Use {
 					inUse = "yes"

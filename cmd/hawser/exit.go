@@ -13,6 +13,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/setting"
 )
 
 // Exit codes. Scripts depend on them.
@@ -80,7 +81,7 @@ func (p *program) report(err error) int {
 		return code
 	}
 	err = withTLSCause(err)
-	say(p.stderr, "hawser: %s\n", escapeLines(err.Error()))
+	say(p.stderr, "hawser: %s\n", escapeLines(setting.Redact(err.Error())))
 	if advice := adviceFor(err); advice != "" {
 		say(p.stderr, "%s\n", escapeLines(advice))
 	}

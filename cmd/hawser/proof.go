@@ -25,6 +25,9 @@ const (
 // maxTokenLine bounds what is read from stdin for a token.
 const maxTokenLine = 16 << 10
 
+// maxCommentLines bounds the comments before a token on stdin.
+const maxCommentLines = 100
+
 // proof is a token or a file that has it. A token never stands on a command line, which
 // others on the machine can read.
 type proof struct{ token, file string }
@@ -36,14 +39,17 @@ func proofOf(c *cli.Context) (proof, error) {
 	file := c.String(flagTokenFile)
 	if file != "-" {
 		if token, _ := c.App.Metadata[tokenOfEnvironment].(string); token != "" {
-			return proof{token: token}, nil
+			return proof{token: setting.Clean(token)}, nil
 		}
 		return proof{file: setting.InHome(file)}, nil
 	}
 	token, _ := c.App.Metadata[tokenOfStdin].(string)
 	if token == "" {
 		line, err := readLine(c.App.Reader)
-		if token = setting.Text(strings.TrimPrefix(line, "\ufeff")); token == "" {
+		for n := 0; n < maxCommentLines && err == nil && setting.Clean(line) == "" && strings.ContainsAny(line, "#;"); n++ {
+			line, err = readLine(c.App.Reader)
+		}
+		if token = setting.Clean(line); token == "" {
 			return proof{}, usageErrorf("--%s -: stdin has no token in its first line (%v)", flagTokenFile, err)
 		}
 		if c.App.Metadata == nil {

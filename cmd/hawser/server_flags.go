@@ -141,15 +141,23 @@ func logConfig(logger *slog.Logger, cfg cluster.Config) {
 	logger.Info("effective configuration",
 		"data_dir", cfg.DataDir, "name", cfg.Name,
 		"client_addr", cfg.ClientAddr, "peer_addr", cfg.PeerAddr, "gossip_addr", cfg.GossipAddr, "http_addr", cfg.HTTPAddr,
-		"advertise_host", cfg.AdvertiseHost, "cluster_secret_file", cfg.SecretFile,
+		"advertise_host", cfg.AdvertiseHost, "cluster_secret_file", loggedPath(cfg.SecretFile),
 		"bootstrap_expect", cfg.BootstrapExpect, "await_archive", cfg.AwaitArchive, "join", cfg.Join,
 		"voters", cmp.Or(cfg.Voters, max(cluster.DefaultVoters, cfg.BootstrapExpect)),
 		"log_store", cfg.LogStore, "min_free_disk", cfg.MinFreeDisk, "hold_upgrade", hold,
-		"tls_cert", cfg.TLSCert, "tls_key", cfg.TLSKey,
+		"tls_cert", cfg.TLSCert, "tls_key", loggedPath(cfg.TLSKey),
 		"tls_client_ca", cfg.TLSClientCA, "tls_client_required", cfg.TLSClientRequired, "insecure", cfg.Insecure,
 		"backup_to", backupTo, "backup_every", cfg.Backup.Every, "backup_keep", cfg.Backup.Keep,
-		"admin_token_file", cfg.AdminTokenFile, "open_probes", cfg.OpenProbes, "webhook_file", cfg.WebhookFile,
-		"encryption_key_file", cfg.EncryptionKeyFile, "has_encryption_key_command", cfg.EncryptionKeyCommand != "", "version", cfg.Version)
+		"admin_token_file", loggedPath(cfg.AdminTokenFile), "open_probes", cfg.OpenProbes, "webhook_file", cfg.WebhookFile,
+		"encryption_key_file", loggedPath(cfg.EncryptionKeyFile), "has_encryption_key_command", cfg.EncryptionKeyCommand != "", "version", cfg.Version)
+}
+
+// loggedPath returns path, unless it is a secret that was given in place of a file name.
+func loggedPath(path string) string {
+	if setting.CheckPath(path) != nil {
+		return setting.Hidden
+	}
+	return path
 }
 
 // nodeName returns the name of a node for what is given, which may be the name of its host:

@@ -75,6 +75,12 @@ func CheckPath(path string) error {
 	return errors.New("the file name looks like a secret, and no such file exists; write the secret to a file, and give the name of that file")
 }
 
+// secretInText matches a token, a generated secret, a private key, and the user and password of a URL.
+var secretInText = regexp.MustCompile(`hwt_\w{16,}|hawser-secret-1:[\w-]+|(?s:-----BEGIN [A-Z ]*PRIVATE KEY-----.*)|(://)[^\s/@]+(@)`)
+
+// Redact returns text with every recognizable secret replaced by [Hidden].
+func Redact(text string) string { return secretInText.ReplaceAllString(text, "${1}"+Hidden+"${2}") }
+
 // MayHoldSecret reports whether an address contains a user, a query or a token, so that no error may quote it.
 func MayHoldSecret(address string) bool {
 	return strings.ContainsAny(address, "@?") || secretForm.MatchString(address)
