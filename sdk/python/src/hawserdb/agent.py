@@ -70,10 +70,11 @@ class _Lost:
 
 
 class Agent:
-    """One line of work on an agent. It saves on top of what it has loaded or saved last.
+    """A handle that loads and saves the state of one agent. Get it from :meth:`Hawser.agent`.
 
-    A handle that has loaded nothing can only create the agent. Use a handle in one thread at a
-    time; two handles for one agent notice each other with :class:`Conflict`.
+    Each save builds on the version that the handle last loaded or saved. A handle that has loaded
+    nothing can only create the agent. Use a handle in one thread at a time. Two handles for one
+    agent detect each other's saves with :class:`Conflict`.
     """
 
     _poll = LONG_POLL
@@ -112,17 +113,28 @@ class Agent:
         consume: Iterable[Message] = (),
         send: Iterable[tuple[str, Any]] = (),
     ) -> Version:
-        """Save a state as the next version, and return that.
-
-        Dicts, lists, dataclasses and pydantic models are kept as JSON, bytes as they are.
-        Somebody else's save since the last load raises :class:`Conflict`, unless ``overwrite``
-        is set.
-
-        ``consume`` are messages that leave the agent's inbox with the save, ``send`` names other
-        agents and the messages that they get. All of it happens, or nothing.
+        """Save a state as the next version. The save, ``consume`` and ``send`` are one atomic change.
 
         >>> agent.save({"step": 1}, labels={"model": "small"}).number
         1
+
+        Args:
+            state: The state. Dicts, lists, dataclasses and pydantic models are stored as JSON, and bytes unchanged.
+            labels: Labels for the version.
+            schema: The name of the state's format.
+            overwrite: Save even if another writer has saved since the last load.
+            consume: Messages to remove from the agent's inbox.
+            send: Messages to send, as pairs of an agent's name and a payload.
+
+        Returns:
+            The new version.
+
+        Raises:
+            Conflict: Another writer has saved since the last load, and ``overwrite`` is not set.
+            Fenced: Another process owns the agent.
+            Invalid: The state cannot be stored as JSON.
+            TooLarge: The state or a message exceeds its limit.
+            OutcomeUnknown: The response was lost, and the state may have been saved.
         """
         data, content_type = _state.encode(state)
         messages = Messages([m.number for m in consume], [(to, _state.encode(payload)[0], {}) for to, payload in send])
@@ -249,16 +261,28 @@ class Agent:
     def load(
         self, *, version: int | None = None, label: Mapping[str, str] | None = None, default: Any = MISSING, as_: Any = None
     ) -> Any:
-        """Return the newest state. The next save goes on top of it.
+        """Load the newest state, on which the next save builds.
 
-        ``version`` or ``label`` name an older one, and leave the handle where it is. ``default``
-        is returned if there is no agent. ``as_`` is a dataclass or a pydantic model; ``bytes``
-        returns the state as it is stored.
+        With ``version`` or ``label``, load an older state and leave the handle's position unchanged.
 
         >>> state = agent.load(default={"step": 0})
         >>> state["step"] += 1
         >>> agent.save(state).number
         1
+
+        Args:
+            version: The number of the version to load.
+            label: Labels that the version must have.
+            default: The value to return if the agent does not exist.
+            as_: A dataclass or a pydantic model to convert the state to. ``bytes`` returns the state as it is stored.
+
+        Returns:
+            The state, or ``default``.
+
+        Raises:
+            NotFound: There is no such agent or version, and no ``default`` is given.
+            VersionGone: The version was removed.
+            Corrupt: The state does not match its checksum.
         """
         try:
             return self._load(lambda state, kind: _state.decode(state, kind, as_), version=version, label=label)
@@ -301,18 +325,39 @@ class Agent:
         return state
 
     def show(self) -> AgentInfo:
-        """Return what the cluster knows of the agent, such as its owner."""
+        """Describe the agent.
+
+        Returns:
+            The cluster's information about the agent, such as its owner.
+
+        Raises:
+            NotFound: The agent does not exist.
+        """
         return AgentInfo.of(self._db.call("GET", "agents/" + self.name).json())
 
     def versions(self, *, limit: int | None = None, label: Mapping[str, str] | None = None) -> Iterator[Version]:
-        """Yield the versions, newest first, up to ``limit``."""
+        """List the versions of the agent.
+
+        Args:
+            limit: The maximum number of versions.
+            label: Labels that the versions must have.
+
+        Yields:
+            The versions, newest first.
+        """
         query = {"label": [f"{key}={value}" for key, value in (label or {}).items()]}
         return map(Version.of, self._db._pages("versions/" + self.name, "versions", query, limit))
 
     def delete(self, *, purge: bool = False) -> None:
-        """Delete the agent with all of its versions, unless somebody has saved since the last load.
+        """Delete the agent with all of its versions. :meth:`Agent.undelete` can restore it for 7 days.
 
-        :meth:`Agent.undelete` brings it back for 7 days, unless you set ``purge``. That also works for a deleted agent.
+        Args:
+            purge: Delete the agent permanently. This also works for an agent that is already deleted.
+
+        Raises:
+            Conflict: Another writer has saved since the last load.
+            NotFound: The agent does not exist.
+            Fenced: Another process owns the agent.
         """
         if self.head == 0:
             with contextlib.suppress(*[NotFound] if purge else []):
@@ -325,22 +370,45 @@ class Agent:
         self.head, self._seen = 0, None
 
     def undelete(self) -> Version:
-        """Bring back an agent that was deleted within 7 days, and return its newest version. Load it before you save."""
+        """Restore an agent that was deleted within the last 7 days. Load it before you save.
+
+        Returns:
+            The newest version of the agent.
+
+        Raises:
+            NotFound: There is no deleted agent to restore.
+        """
         return Version.of(self._db.call("POST", "undelete/" + self.name, write=True).json())
 
     def unclaim(self, reason: str) -> None:
-        """Take the agent from its owner, and let everybody write until the next claim."""
+        """Take the agent from its owner, and allow anyone to write until the next claim.
+
+        Args:
+            reason: Why the claim is ended.
+        """
         body, headers = json.dumps({"reason": reason}).encode(), {"Hawser-Instance": self._db.instance}
         self._db.call("POST", "open/" + self.name, headers=headers, body=body, write=True)
 
     def rollback(self, version: int) -> Version:
-        """Make an earlier version the newest again, by a new version. Nothing is lost.
+        """Save the state of an earlier version as a new version. No version is lost.
 
         >>> first, second = agent.save({"step": 1}), agent.save({"step": 2})
         >>> agent.rollback(1).number
         3
         >>> agent.load()
         {'step': 1}
+
+        Args:
+            version: The number of the earlier version.
+
+        Returns:
+            The new version.
+
+        Raises:
+            NotFound: There is no such agent or version.
+            VersionGone: The version was removed.
+            Conflict: Another writer has saved since the last load.
+            Fenced: Another process owns the agent.
         """
         if self.head == 0:
             found = self.show()
@@ -349,11 +417,22 @@ class Agent:
         return self._made(self._write("POST", body, {"Hawser-Instance": self._db.instance}, path="rollback/"))
 
     def fork(self, name: str, *, version: int | None = None) -> Agent:
-        """Make another agent of this one, or of an earlier version, and return a handle to it.
+        """Create a new agent from a version of this agent.
 
         >>> first, second = agent.save({"step": 1}), agent.save({"step": 2})
         >>> agent.fork("writer/what-if", version=1).load()
         {'step': 1}
+
+        Args:
+            name: The name of the new agent.
+            version: The number of the version; by default the newest.
+
+        Returns:
+            A handle for the new agent.
+
+        Raises:
+            NotFound: There is no such agent or version.
+            VersionGone: The version was removed.
         """
         new = self._db.agent(name)
         body = json.dumps({"from": {"agent": self.name, "version": version or 0}}).encode()
@@ -362,41 +441,81 @@ class Agent:
         return new
 
     def pin(self, version: int, *, pinned: bool = True) -> None:
-        """Keep a version whatever retention says, or no longer."""
+        """Pin a version, so that retention does not remove it.
+
+        Args:
+            version: The number of the version.
+            pinned: False removes the pin.
+
+        Raises:
+            NotFound: There is no such agent or version.
+        """
         self._db.call("POST", "pin/" + self.name, body=json.dumps({"version": version, "pinned": pinned}).encode())
 
     def remove(self, *versions: int) -> None:
-        """Remove versions for good: all of them or none.
+        """Remove versions permanently: all of them or none.
 
-        The newest version, pinned ones and those in cuts stay: naming one raises an error with
-        the code ``"refused"``. Versions that are gone already are no error.
+        Args:
+            *versions: The numbers of the versions. Versions that are already gone are ignored.
+
+        Raises:
+            HawserError: With the code ``"refused"``, if a version is the newest, is pinned or is in a cut.
         """
         self._db.call("POST", "remove/" + self.name, body=json.dumps({"versions": versions}).encode())
 
     def diff(self, old: int, new: int) -> Diff:
-        """Compare two versions. 0 is the newest.
+        """Compare two versions.
 
         >>> first, second = agent.save({"step": 1}), agent.save({"step": 2})
         >>> agent.diff(1, 0).changes
         [Change(kind='changed', path='/step', old='1', new='2')]
+
+        Args:
+            old: The number of the first version; 0 is the newest.
+            new: The number of the second version; 0 is the newest.
+
+        Returns:
+            The changes from ``old`` to ``new``.
+
+        Raises:
+            NotFound: There is no such agent or version.
+            VersionGone: One of the versions was removed.
         """
         return Diff.of(self._db.call("GET", "diff/" + self.name, query={"from": old, "to": new}).json())
 
     def send(self, payload: Any, *, labels: Mapping[str, str] | None = None) -> int:
-        """Send the agent a message, and return its number. It waits in the inbox until a save consumes it."""
+        """Send a message to the agent. The message stays in the inbox until a save consumes it.
+
+        Args:
+            payload: The content of the message.
+            labels: Labels for the message.
+
+        Returns:
+            The number of the message in the inbox.
+
+        Raises:
+            NotFound: The agent does not exist.
+            TooLarge: The message exceeds its limit.
+        """
         return self._db._sender.send(self.name, payload, labels)
 
     def receive(self, *, timeout: float | None = None) -> Message | None:
-        """Wait for the agent's next message; None when the time is over.
+        """Wait for the agent's next message.
 
-        A message stays in the inbox until a save consumes it: in a step :meth:`Turn.receive` does
-        that. A new handle begins again with the oldest.
+        A message stays in the inbox until a save consumes it; in a step, :meth:`Turn.receive` arranges
+        that. A new handle starts again with the oldest message.
 
         >>> version = agent.save({"topics": []})
         >>> number = agent.send("ropes")
         >>> message = agent.receive()
         >>> agent.save({"topics": [message.json()]}, consume=[message]).number
         2
+
+        Args:
+            timeout: The seconds to wait; by default there is no limit.
+
+        Returns:
+            The message, or None after the timeout.
         """
         message = self._next_message(timeout)
         if message:
@@ -520,11 +639,15 @@ class Agent:
         result: Any = None,
         force: bool = False,
     ) -> None:
-        """Record what became of an effect that has raised :class:`EffectUnknown`. ``reason`` says how you found out.
+        """Record the outcome of an effect that has raised :class:`EffectUnknown`.
 
-        ``"done"``: it happened, and :meth:`Agent.effect` returns ``result``. ``"retry"``: it did not happen, and the
-        next attempt calls. ``"failed"``: it did not happen and must not. ``force`` is for an effect whose process
-        still owns the agent.
+        Args:
+            id: The id of the effect.
+            state: ``"done"`` if the effect happened. ``"retry"`` if it did not happen and the next attempt should
+                make the call. ``"failed"`` if it did not happen and must not happen.
+            reason: How you found out the outcome.
+            result: The result that :meth:`Agent.effect` returns after ``"done"``.
+            force: Resolve the effect even though its process still owns the agent.
         """
         body = {"id": id, "state": state, "reason": reason, "force": force, **resolution_of(state, result)}
         self._db.call("POST", "resolve/" + self.name, body=json.dumps(body).encode(), write=True)
@@ -535,16 +658,25 @@ class Agent:
         return {current} if current else set()
 
     def observe(self, /, **metrics: float) -> str:
-        """Have the cluster judge metrics by the agent's earlier ones. Return what is odd, or "" for nothing.
+        """Report metrics, which the cluster compares with the agent's earlier metrics to detect anomalies.
 
-        The cluster keeps the newest 500 sets of metrics, and judges from the 51st on.
-        ``hawser agent anomalies`` and the console show an odd set for an hour. If the cluster is
-        away, full or too old, the set is dropped.
+        The cluster keeps the newest 500 sets of metrics, and evaluates them from the 51st on.
+        ``hawser agent anomalies`` and the console show an anomalous set for an hour. If the cluster is
+        unavailable, full or too old, the set is dropped.
 
         >>> for n in range(50):
         ...     odd = agent.observe(latency=200 + n % 9, tokens=900 + n)
         >>> agent.observe(latency=4000, tokens=925)
         'latency is 4000, its median 204'
+
+        Args:
+            **metrics: The value of each metric.
+
+        Returns:
+            A description of the anomaly, or ``""`` if there is none.
+
+        Raises:
+            Invalid: A value is not a finite number.
         """
         for name, value in metrics.items():
             if not isinstance(value, SupportsFloat) or not math.isfinite(value):
@@ -560,23 +692,31 @@ class Agent:
 
     @contextlib.contextmanager
     def claim(self, *, ttl: float = TTL, timeout: float | None = None, priority: int = 0) -> Iterator[Owned]:
-        """Own the agent for the time of a block, in one process at a time.
+        """Own the agent during a ``with`` block. No other process can write to it in that time.
 
         >>> with agent.claim() as own:
         ...     state = own.load(default={"step": 0})
         ...     own.save({"step": state["step"] + 1}).number
         1
 
-        Nobody else can write meanwhile. When this process dies, is suspended or is cut off for
-        ``ttl`` seconds, the next one gets the agent, and writes of this one raise
-        :class:`OwnershipLost`. ``timeout`` bounds the wait, which then ends with :class:`Busy`.
+        Args:
+            ttl: The seconds for which this process may be dead, suspended or disconnected before the next one gets the agent.
+            timeout: The seconds to wait for the agent; by default there is no limit.
+            priority: Waiting processes with a higher priority get the agent first.
+
+        Yields:
+            A handle whose writes raise :class:`OwnershipLost` once the claim is lost.
+
+        Raises:
+            Busy: The agent did not become free within ``timeout``.
+            Invalid: ``ttl`` is out of range.
         """
         with held(Hold(self._db, "claims", self.name, ttl, {"priority": priority}), timeout) as hold:
             yield Owned(self._db, hold)
 
 
 class Owned(Agent):
-    """A handle to an agent that this process owns. It begins at the newest version."""
+    """A handle for an agent that this process owns, from :meth:`Agent.claim`. It starts at the newest version."""
 
     def __init__(self, db: Hawser, hold: Hold) -> None:
         super().__init__(db, hold.name)
@@ -594,7 +734,11 @@ class Owned(Agent):
         return last_save if number == self.head else self.head
 
     def check(self) -> None:
-        """Raise :class:`OwnershipLost` if the agent may belong to somebody else by now."""
+        """Check that this process still owns the agent.
+
+        Raises:
+            OwnershipLost: Another process may own the agent by now.
+        """
         self.hold.check()
 
     def _fence(self) -> dict[str, str]:

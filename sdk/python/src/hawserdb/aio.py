@@ -193,11 +193,11 @@ class AsyncAgent:
     observe = _awaited(Agent.observe)
 
     async def fork(self, name: str, *, version: int | None = None) -> AsyncAgent:
-        """Make another agent of this one, or of an earlier version, and return a handle to it."""
+        """Create a new agent from a version of this agent. See :meth:`Agent.fork` for parameters, result and errors."""
         return AsyncAgent(await _call(functools.partial(self.sync.fork, name, version=version)))
 
     async def receive(self, *, timeout: float | None = None) -> Message | None:
-        """Wait for the agent's next message. See :meth:`Agent.receive`."""
+        """Wait for the agent's next message. See :meth:`Agent.receive` for parameters and result."""
         stopped = threading.Event()
         message = await _wait(functools.partial(self.sync._next_message, timeout, stopped.is_set), stopped.set, leave=True)
         if message:
@@ -286,7 +286,7 @@ class AsyncAgent:
 
 
 class AsyncOwned(AsyncAgent):
-    """An agent that this process owns."""
+    """An :class:`Owned` whose methods are awaited, from :meth:`AsyncAgent.claim`."""
 
     sync: Owned
 
@@ -296,12 +296,12 @@ class AsyncOwned(AsyncAgent):
         return self.sync.hold
 
     def check(self) -> None:
-        """Raise :class:`OwnershipLost` if the agent may belong to somebody else by now."""
+        """Check that this process still owns the agent. See :meth:`Owned.check` for errors."""
         self.sync.check()
 
 
 class AsyncTurn(Generic[S]):
-    """What a step works with. Use it until the step returns."""
+    """The argument of a step of :meth:`AsyncHawser.run`; see :class:`Turn`. It is valid until the step returns."""
 
     def __init__(self, turn: Turn[S]) -> None:
         self.sync = turn
@@ -347,7 +347,7 @@ class AsyncTurn(Generic[S]):
                 return await _wait(change, stopped.set, leave=True)
 
     async def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
-        """Begin a transaction in which this agent may take part. See :meth:`Turn.transact`."""
+        """Start a transaction in which this agent may take part. See :meth:`Turn.transact`."""
         async with self._aside(is_operand=False):
             with self.sync._waiting("a transaction"):
                 return await _wait(lambda: self.sync.agent._db.transact(payloads, timeout=timeout), lambda: None, leave=True)
@@ -406,16 +406,16 @@ class AsyncTurn(Generic[S]):
         as_: Any = None,
         **kwargs: Any,
     ) -> Any:
-        """Make a call to the outside once for all repetitions of the step. See :meth:`Turn.effect`."""
+        """Make an external call once for all repetitions of the step. See :meth:`Turn.effect`."""
         with self.sync._effect():
             return await self.agent.effect(id, call, *args, on_unknown=on_unknown, key_as=key_as, as_=as_, **kwargs)
 
     def check(self) -> None:
-        """Raise :class:`OwnershipLost` if the agent may run elsewhere by now."""
+        """Check that this process still owns the agent. See :meth:`Turn.check` for errors."""
         self.sync.check()
 
     async def receive(self, *, timeout: float | None = None) -> Message | None:
-        """Wait for the agent's next message, which the save after this step consumes."""
+        """Wait for the agent's next message, which the save after this step consumes. See :meth:`Turn.receive`."""
         async with self._aside():
             with self.sync._waiting("a message"):
                 message = await self.agent.receive(timeout=timeout)
@@ -424,14 +424,14 @@ class AsyncTurn(Generic[S]):
         return message
 
     async def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
-        """Ask another agent, and wait for its answer; None when the time is over. See :meth:`Turn.ask`."""
+        """Send a question to another agent, and wait for the answer. See :meth:`Turn.ask` for parameters, result and errors."""
         stopped = threading.Event()
         ask = functools.partial(self.sync._questions.ask, agent, question, timeout, stopped.is_set)
         with self.sync._waiting("an answer"):
             return await _wait(ask, stopped.set, leave=True)
 
     async def save(self) -> None:
-        """Save the state in the middle of the step. If the step fails later, it is done again from here."""
+        """Save the state in the middle of the step. See :meth:`Turn.save` for details and errors."""
         await self._resume()
         await _wait(self.sync.save, lambda: None)  # a cancelled step must not run again while its save goes on
 
@@ -475,11 +475,11 @@ class AsyncTransaction:
         self.sync = sync
 
     async def load(self, name: str) -> Any:
-        """Return the state of an agent, None if there is none. What you change in it is saved."""
+        """Load the state of an agent; changes to it are saved. See :meth:`Transaction.load` for parameters and result."""
         return await _call(self.sync.__getitem__, name)
 
     async def save(self, name: str, state: Any) -> None:
-        """Save another state of an agent at the end of the block."""
+        """Save a state at the end of the block. See :meth:`Transaction.save` for parameters."""
         await _call(self.sync.__setitem__, name, state)
 
 
@@ -518,7 +518,7 @@ class AsyncHawser:
         self.close()
 
     def close(self) -> None:
-        """Close the connections that are kept."""
+        """Close the idle connections."""
         self.sync.close()
 
     @property
@@ -528,13 +528,13 @@ class AsyncHawser:
 
     @property
     def instance(self) -> str:
-        """The name of this process for others, such as in lists of owners."""
+        """The name that identifies this process to others, for example in lists of owners."""
         return self.sync.instance
 
     call = _awaited(Hawser.call)
 
     def agent(self, name: str) -> AsyncAgent:
-        """Return a new handle for an agent, which need not exist."""
+        """Return a new handle for an agent, which need not exist. See :meth:`Hawser.agent` for parameters and errors."""
         return AsyncAgent(self.sync.agent(name))
 
     agents = _iterated(Hawser.agents)
@@ -589,11 +589,11 @@ class AsyncHawser:
         return AsyncService(self.sync.service(name, **policy))
 
     def watch(self, prefix: str = "", *, kinds: Sequence[str] = (), after: str | None = None) -> AsyncWatch:
-        """Yield what happens, for ``async for``. See :meth:`Hawser.watch`."""
+        """Watch the events of agents and locks, with ``async for``. See :meth:`Hawser.watch` for parameters."""
         return AsyncWatch(functools.partial(self.sync.watch, prefix, kinds=kinds, after=after))
 
     async def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
-        """Ask an agent, and wait for its answer; None when the time is over. See :meth:`Hawser.ask`."""
+        """Send a question to an agent, and wait for the answer. See :meth:`Hawser.ask` for parameters and result."""
         stopped = threading.Event()
         async with AsyncAgent(self.sync._asker()).claim(ttl=ASKER_TTL) as own:
             questions = Questions(own.sync)

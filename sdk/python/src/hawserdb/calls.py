@@ -40,7 +40,7 @@ BUGS = (TypeError, NameError, AttributeError, ImportError, AssertionError, NotIm
 
 
 class CallPolicy:
-    """A decorator for the functions that call one target, plain or async: retries, a breaker, a timeout and limits.
+    """A decorator that adds retries, a circuit breaker, a timeout and limits to the plain or async functions that call one target.
 
     >>> @CallPolicy("model", idempotent=True)
     ... def ask(question):
@@ -48,15 +48,24 @@ class CallPolicy:
     >>> ask("What is a hawser?")
     'a rope'
 
-    A failed call is made up to ``attempts`` times if it is ``idempotent``, or if the target says that
-    nothing happened (408, 425, 429). The first ``pause`` is about a second, the longest three times that.
-    An attempt fails after ``timeout`` seconds: a coroutine is cancelled, and a plain function is left
-    behind on its thread. With ``timeout=None`` a plain function runs on the caller's thread. At most
-    ``concurrent`` attempts run at a time, and ``per_second`` begin; the others wait.
+    If the target keeps failing, a decorated function raises :class:`CallFailed`, after which :meth:`Hawser.run`
+    repeats the step. Permanent errors are raised unchanged: :class:`NotDone`, a status such as 401, a bug
+    such as a ``TypeError``, and an error whose attribute ``transient`` is False.
 
-    Trouble of the target ends in :class:`CallFailed`, after which :meth:`Hawser.run` repeats the step.
-    Permanent errors are raised as they are: :class:`NotDone`, a status such as 401, a bug such as a
-    ``TypeError``, and an error whose attribute ``transient`` is False.
+    Args:
+        target: The name of the called service.
+        idempotent: Whether a failed call may be repeated. Other calls are repeated only if the target reports
+            that nothing happened (408, 425, 429).
+        attempts: The maximum number of attempts per call.
+        pause: The approximate seconds before the first retry. The longest pause is three times as long.
+        timeout: The seconds after which an attempt fails. A coroutine is then cancelled, and a plain function
+            is abandoned on its thread. With None, a plain function runs on the caller's thread.
+        concurrent: The maximum number of attempts at a time. Further attempts wait.
+        per_second: The maximum number of attempts that start per second. Further attempts wait.
+
+    Raises:
+        TypeError: ``target`` is not a name, as in ``@CallPolicy`` without arguments.
+        Invalid: An option is out of range.
     """
 
     def __init__(

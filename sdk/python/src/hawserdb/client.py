@@ -40,16 +40,21 @@ ASKER_TTL = 30.0  # seconds that a program may stand still without losing its an
 
 
 class Hawser:
-    """A cluster. It is for all threads of a process, and works on after a fork.
+    """A client of a Hawser cluster. All threads of a process can share it, and it keeps working after a fork.
 
-    ``url`` has the addresses of nodes, separated by commas; the default is ``$HAWSER_URL``, or
-    the node on this machine. ``timeout`` is the time of one call with all its repetitions;
-    time in which a state is being sent or received does not count.
+    Token and certificate files are read again when they change. Credentials that you omit come from
+    ``$HAWSER_TOKEN``, ``$HAWSER_TOKEN_FILE``, ``$HAWSER_TLS_CA`` and so on, or from a context.
 
-    ``token``, or the one in ``token_file``, proves who calls, as does a certificate. ``tls_ca`` has
-    the certificates to trust for https. Files are read again when they change. What is not given
-    comes from ``$HAWSER_TOKEN``, ``$HAWSER_TOKEN_FILE``, ``$HAWSER_TLS_CA`` and so on, or from a
-    ``context`` of the command ``hawser context``.
+    Args:
+        url: The addresses of nodes, separated by commas. The default is ``$HAWSER_URL``, or the node on this machine.
+        namespace: The namespace of all calls.
+        token: The token that authenticates the caller.
+        timeout: The seconds for one call, including its retries. Time spent sending or receiving a state does not count.
+        token_file: A file that contains the token.
+        tls_ca: A file with the certificates to trust for https.
+        tls_client_cert: A file with a client certificate that authenticates the caller.
+        tls_client_key: A file with the key of that certificate.
+        context: The name of a context of the command ``hawser context``.
     """
 
     def __init__(
@@ -90,12 +95,12 @@ class Hawser:
         self.close()
 
     def close(self) -> None:
-        """Close the connections that are kept. The client can be used again."""
+        """Close the idle connections. The client can be used again."""
         self._transport.close()
 
     @property
     def instance(self) -> str:
-        """The name of this process for others, such as in lists of owners."""
+        """The name that identifies this process to others, for example in lists of owners."""
         given = os.environ.get("HAWSER_INSTANCE")
         if given:
             return given
@@ -103,8 +108,21 @@ class Hawser:
             self._pid, self._instance = os.getpid(), f"{socket.gethostname()}-{os.getpid()}-{secrets.token_hex(4)}"
         return self._instance
 
-    def call(self, method: str, path: str, *, query: Mapping[str, Any] | None = None, **more: Any) -> Answer:
-        """Call a route of the HTTP API within the namespace, for what this package has no method for."""
+    def call(self, /, method: str, path: str, *, query: Mapping[str, Any] | None = None, **more: Any) -> Answer:
+        """Call a route of the HTTP API within the namespace. Use it for routes that have no method in this package.
+
+        Args:
+            method: The HTTP method.
+            path: The route, such as ``agents/writer``.
+            query: The query parameters.
+            **more: Further options of the request, such as ``headers`` and ``body``.
+
+        Returns:
+            The node's response.
+
+        Raises:
+            HawserError: The node returned an error, or no node responded in time.
+        """
         return self._transport.call(method, path, query={"namespace": self.namespace, **(query or {})}, **more)
 
     def _pages(self, path: str, key: str, query: Mapping[str, Any], limit: int | None) -> Iterator[Any]:
@@ -122,11 +140,29 @@ class Hawser:
                 return
 
     def agent(self, name: str) -> Agent:
-        """Return a new handle for an agent, which need not exist."""
+        """Return a new handle for an agent, without contacting the cluster.
+
+        Args:
+            name: The name of the agent, which need not exist.
+
+        Returns:
+            A handle that has loaded nothing yet.
+
+        Raises:
+            TypeError: ``name`` is not a string.
+        """
         return Agent(self, name)
 
     def agents(self, prefix: str = "", *, limit: int | None = None) -> Iterator[AgentInfo]:
-        """Yield the agents below a prefix, by name."""
+        """List the agents below a prefix.
+
+        Args:
+            prefix: The first segments of their names; by default all agents are listed.
+            limit: The maximum number of agents.
+
+        Yields:
+            Information about each agent, in the order of the names.
+        """
         return map(AgentInfo.of, self._pages("agents", "agents", {"prefix": prefix}, limit))
 
     def set_retention(
@@ -142,10 +178,26 @@ class Hawser:
         expire_after: datetime.timedelta | None = None,
         dry_run: bool = False,
     ) -> int:
-        """Set which versions of the agents below a prefix are kept, and return how many versions that removes.
+        """Set which versions of the agents below a prefix are kept.
 
-        The rules are those of ``hawser retention set``. A version stays if any rule keeps it. ``expire_after``
-        deletes agents that nobody has changed for that time. ``dry_run`` changes nothing.
+        The rules are those of ``hawser retention set``. A version stays if any rule keeps it.
+
+        Args:
+            prefix: The first segments of the agents' names.
+            keep_last: The number of newest versions to keep.
+            keep_within: Keep the versions of this period.
+            keep_hourly: The number of hours for which to keep one version each.
+            keep_daily: The number of days for which to keep one version each.
+            keep_weekly: The number of weeks for which to keep one version each.
+            keep_all: Keep every version. It excludes the other ``keep_`` arguments.
+            expire_after: Delete agents that nobody has changed for this time.
+            dry_run: Only count the versions, and change nothing.
+
+        Returns:
+            The number of versions that the rules remove.
+
+        Raises:
+            Invalid: Both or neither of ``keep_all`` and a rule are given, or a period is not a ``timedelta``.
         """
         counts = {"keep_last": keep_last, "keep_hourly": keep_hourly, "keep_daily": keep_daily, "keep_weekly": keep_weekly}
         if keep_all == any([*counts.values(), keep_within]):
@@ -158,23 +210,35 @@ class Hawser:
         return int(self.call("PUT", "retention", query=query, body=body).json()["versions"])
 
     def remove_retention(self, prefix: str = "") -> None:
-        """Remove the rules of a prefix, so that those of the next shorter prefix count."""
+        """Remove the retention rules of a prefix, so that the rules of the next shorter prefix apply.
+
+        Args:
+            prefix: The prefix that was given to :meth:`Hawser.set_retention`.
+        """
         self.call("DELETE", "retention", query={"prefix": prefix}, write=True)
 
     def save_all(self, states: Mapping[Agent, Any]) -> list[Version]:
-        """Save several agents at once, each on top of what its handle has loaded, or none.
-
-        All differences together may have 192 KiB.
+        """Save several agents atomically, each on top of the version that its handle has loaded.
 
         >>> alice, bob = hawser.agent("alice"), hawser.agent("bob")
         >>> [version.number for version in hawser.save_all({alice: {"balance": 100}, bob: {"balance": 0}})]
         [1, 1]
+
+        Args:
+            states: The new state for each handle. All differences together are limited to 192 KiB.
+
+        Returns:
+            The new versions.
+
+        Raises:
+            Conflict: Another writer has saved one of the agents since it was loaded. Nothing is saved.
+            TooLarge: The differences exceed the limit.
         """
         return save_all(self, [Saving(agent, *_state.encode(state)) for agent, state in states.items()])
 
     @contextmanager
     def transaction(self) -> Iterator[Transaction]:
-        """Change several agents together or not at all.
+        """Change several agents atomically in a ``with`` block. If the block raises an exception, nothing is changed.
 
         >>> with hawser.transaction() as t:
         ...     t["alice"], t["bob"] = {"balance": 100}, {"balance": 0}
@@ -184,22 +248,31 @@ class Hawser:
         >>> hawser.agent("bob").load()
         {'balance': 30}
 
-        If somebody else has saved one of them meanwhile, the end of the block raises
-        :class:`Conflict` and nothing is changed. If the block fails, nothing is changed either.
+        Yields:
+            The states of the agents, by name. They are saved at the end of the block.
+
+        Raises:
+            Conflict: Another writer has saved one of the agents in the meantime. Nothing is changed.
         """
         transaction = Transaction(self)
         yield transaction
         transaction._commit()
 
     def watch(self, prefix: str = "", *, kinds: Sequence[str] = (), after: str | None = None) -> Watch:
-        """Yield what happens to agents and locks below a prefix, from now on or ``after`` a cursor.
-
-        Close it, or use it in a ``with`` block.
+        """Watch the events of agents and locks below a prefix.
 
         >>> with hawser.watch("crew", kinds=["VERSION_SAVED"]) as events:
         ...     version = hawser.agent("crew/new").save({"step": 1})
         ...     next(events).name
         'crew/new'
+
+        Args:
+            prefix: The first segments of their names.
+            kinds: The kinds of events to report, such as ``"VERSION_SAVED"``; by default all.
+            after: The cursor after which to continue. By default the watch starts now.
+
+        Returns:
+            An iterator of events. Close it, or use it in a ``with`` block.
         """
         return Watch(self, prefix, list(kinds), after)
 
@@ -269,12 +342,23 @@ class Hawser:
         return Runner(self, name, step, start, ttl, once, step_limit, transient, schema, migrations or {}, **options).run()
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
-        """Ask the owners of agents to change them together, and return the new versions by agent.
+        """Ask the owners of agents to change them atomically.
 
-        Each owner gets its payload in ``prepare`` of :meth:`Hawser.run`, in any language, and votes.
-        A no, or a vote that is missing after ``timeout`` seconds, raises :class:`Aborted` and changes
-        nothing. After :class:`OutcomeUnknown` the states of the agents tell what happened. A step
-        uses :meth:`Turn.transact`.
+        Each owner, in any language, gets its payload in ``prepare`` of :meth:`Hawser.run` and votes.
+        In a step, use :meth:`Turn.transact` instead.
+
+        Args:
+            payloads: The payload for each agent, by name.
+            timeout: The seconds to wait for the votes.
+
+        Returns:
+            The number of each agent's new version, by name.
+
+        Raises:
+            Aborted: An owner voted no, or did not vote in time. Nothing is changed.
+            OutcomeUnknown: The transaction may have committed. The states of the agents show whether it did.
+            NotFound: One of the agents does not exist.
+            Invalid: ``timeout`` is out of range.
         """
         return transact(self, payloads, timeout)
 
@@ -289,15 +373,26 @@ class Hawser:
         check: Callable[[], object] | None = None,
         ttl: float = TTL,
     ) -> Iterator[None]:
-        """Be an instance of a service for the time of a block, under the name of :meth:`Hawser.instance`.
+        """Register this process as an instance of a service during a ``with`` block.
+
+        The instance is named by :meth:`Hawser.instance`, and registers again automatically after an outage.
+        ``load`` and ``check`` are called once per second on a background thread.
 
         >>> with hawser.register("search", "10.0.0.7:8080"):
         ...     hawser.service("search").call(lambda instance: "asked " + instance.address)
         'asked 10.0.0.7:8080'
 
-        ``load`` says how busy the instance is. While ``check`` raises or returns False, callers go
-        to other instances. Both are called once a second on a thread of the package. The instance
-        registers again by itself after an outage.
+        Args:
+            service: The name of the service.
+            address: The address at which callers reach this instance.
+            labels: Labels that callers can read.
+            load: Returns how busy the instance is.
+            check: A health check. While it raises or returns False, callers use other instances.
+            ttl: The seconds after the death of this process until the registration expires.
+
+        Raises:
+            TypeError: ``address`` or a label is not a string, or ``check`` is a coroutine function.
+            Invalid: The address is empty, or the address or the labels are too long.
         """
         registration = Registration(self, service, address, labels or {}, load, check, ttl)
         try:
@@ -307,7 +402,18 @@ class Hawser:
             registration.stop()
 
     def service(self, name: str, **policy: Any) -> Service:
-        """Return a caller of a service's instances. Keep it. The keywords are those of :class:`CallPolicy`."""
+        """Return a client that calls the instances of a service.
+
+        Args:
+            name: The name of the service.
+            **policy: The options of :class:`CallPolicy`.
+
+        Returns:
+            The client. Create it once and reuse it.
+
+        Raises:
+            Invalid: An option is out of range.
+        """
         return Service(self, name, CallPolicy(name, **policy))
 
     def _name_of(self, agent: str) -> str:
@@ -319,9 +425,17 @@ class Hawser:
         return self.agent(f"questions/{secrets.token_hex(16)}")
 
     def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
-        """Ask an agent, and wait for its answer; None when the time is over.
+        """Send a question to an agent from an ordinary program, and wait for the answer.
 
-        This is for programs. The answer is lost with this process; :meth:`Turn.ask` finds it again.
+        The answer is lost if this process dies. In a step, use :meth:`Turn.ask`, which finds the answer again.
+
+        Args:
+            agent: The name of the agent to ask.
+            question: The payload of the question.
+            timeout: The seconds to wait; by default there is no limit.
+
+        Returns:
+            The answer, or None after the timeout.
         """
         with self._asker().claim(ttl=ASKER_TTL) as own:
             questions = Questions(own)
@@ -331,14 +445,24 @@ class Hawser:
                 questions.close()
 
     def lock(self, name: str, *, ttl: float = TTL, timeout: float | None = None, capacity: int = 1) -> AbstractContextManager[Hold]:
-        """Hold a lock for the time of a block: one process at a time, or ``capacity`` of them.
-
-        When this process dies the next one gets it after ``ttl`` seconds. ``timeout`` bounds the
-        wait, which then ends with :class:`Busy`.
+        """Hold a lock during a ``with`` block.
 
         >>> with hawser.lock("report"):
         ...     print("nobody else writes the report")
         nobody else writes the report
+
+        Args:
+            name: The name of the lock.
+            ttl: The seconds after the death of this process until the next process gets the lock.
+            timeout: The seconds to wait for the lock; by default there is no limit.
+            capacity: The number of processes that may hold the lock at a time.
+
+        Returns:
+            A context manager that yields the :class:`Hold`.
+
+        Raises:
+            Busy: The lock did not become free within ``timeout``.
+            Invalid: ``ttl`` is out of range.
         """
         return held(Hold(self, "locks", name, ttl, {"capacity": capacity}), timeout)
 

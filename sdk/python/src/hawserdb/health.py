@@ -31,12 +31,18 @@ STUCK = 5.0  # seconds that a step may need to notice the loss of its claim
 
 @dataclass(frozen=True)
 class Check:
-    """A check of this process with its settings, for the ``checks`` of :meth:`Hawser.run`.
+    """A health check of this process with its settings, for ``checks`` of :meth:`Hawser.run`.
 
-    ``function`` fails by raising an exception, by returning False, or by taking longer than
-    ``timeout`` seconds. It measures by returning a number or a dict of numbers. It runs every
-    ``interval`` seconds. A check with ``ready_only`` moves no agent and fails only ``/ready``:
-    use it for other services.
+    Args:
+        function: The check. It fails by raising an exception, returning False or timing out. It reports
+            measurements by returning a number or a dict of numbers.
+        interval: The seconds between two calls.
+        timeout: The seconds that one call may take.
+        ready_only: Whether a failure affects only ``/ready`` and moves no agent. Use it for checks of other services.
+
+    Raises:
+        TypeError: ``function`` is not callable.
+        ValueError: ``interval`` or ``timeout`` is not above 0.
     """
 
     function: Callable[[], object]
@@ -202,11 +208,15 @@ _running: set[Vitals] = set()
 
 
 def probe(path: str) -> tuple[int, list[dict[str, Any]]]:
-    """Return the HTTP status of a probe and how the agents of this process do, for a web server of your own.
+    """Evaluate a health probe, for use in your own web server.
 
-    ``/health`` is 503 while a step hangs or a check fails. ``/ready`` is also 503 until all checks
-    have passed, and while no agent is run. ``/ready?active=only`` is also 503 while this process
-    owns no agent.
+    Args:
+        path: The probe. ``/health`` is 503 while a step hangs or a check fails. ``/ready`` is also 503 until
+            all checks have passed, and while no agent is being run. ``/ready?active=only`` is also 503 while
+            this process owns no agent.
+
+    Returns:
+        The HTTP status, and the status of each agent of this process.
     """
     agents = [vitals.status() for vitals in list(_running)]
     is_ready = bool(agents) and all(agent["ready"] for agent in agents)
@@ -237,9 +247,16 @@ class _Probes(http.server.BaseHTTPRequestHandler):
 
 
 def serve_probes(address: int | str) -> http.server.HTTPServer:
-    """Answer the requests of :func:`probe` on a thread, until the process ends or you call ``shutdown()``.
+    """Serve the paths of :func:`probe` over HTTP on a background thread.
 
-    ``address`` is ``"host:port"``, or a port for all addresses of the machine, as Kubernetes needs.
+    Args:
+        address: ``"host:port"``, or a port to listen on all addresses of the machine, as Kubernetes requires.
+
+    Returns:
+        The server. It runs until the process ends or you call its ``shutdown()``.
+
+    Raises:
+        OSError: The address cannot be bound.
     """
     host, _, port = str(address).rpartition(":")
     server = http.server.ThreadingHTTPServer((host, int(port)), _Probes)

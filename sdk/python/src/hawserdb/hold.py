@@ -42,7 +42,7 @@ def checked_ttl(ttl: float) -> float:
 
 
 class Hold:
-    """What this process owns: an agent or a lock. It ends with its block, or when it is lost."""
+    """This process's ownership of an agent or a lock. It lasts until its block ends or the ownership is lost."""
 
     def __init__(self, db: Hawser, kind: str, name: str, ttl: float, query: dict[str, Any]) -> None:
         self._db, self._path, self._query = db, f"{kind}/{name}", query
@@ -71,7 +71,11 @@ class Hold:
         self._released = False
 
     def check(self) -> None:
-        """Raise OwnershipLost if this process cannot be sure any more that it is the owner."""
+        """Check that this process is still the owner.
+
+        Raises:
+            OwnershipLost: The ownership may have ended, or belongs to the process from which this one was forked.
+        """
         if self._pid != os.getpid():
             raise OwnershipLost(f"{self.name!r} belongs to the process that this one was forked from")
         self._judge()
@@ -144,9 +148,10 @@ class Hold:
         return report
 
     def progress(self, limit: float | None) -> None:
-        """Renew the ownership for at most so many seconds from now, None for as long as this process lives.
+        """Limit how long the ownership is renewed. The limit also applies while the interpreter is blocked.
 
-        The limit also holds while the interpreter is blocked.
+        Args:
+            limit: The seconds from now, or None to renew for as long as this process lives.
         """
         if self._pid != os.getpid():
             return
@@ -158,7 +163,7 @@ class Hold:
 
     @property
     def left(self) -> float:
-        """Seconds for which the ownership is sure."""
+        """The seconds for which the ownership is still guaranteed."""
         at = now()  # first: if another thread blocks this one here, the renewals of that time count
         covered = self._covered()
         if self._reason or covered == ENDED or self._pid != os.getpid():
@@ -251,7 +256,7 @@ class Hold:
                 self._db._transport.call("DELETE", "leases/" + self.lease, timeout=self.ttl)
 
     def release(self) -> None:
-        """Give back what is owned, or have another thread stop waiting for it."""
+        """Release the agent or the lock. If another thread is still waiting for it, end that wait."""
         self._released = True
         if not (self.lease or self.fence) or self._pid != os.getpid():
             return

@@ -56,7 +56,14 @@ class Message:
         )
 
     def json(self, as_: Any = None) -> Any:
-        """Return what was sent as a dict, list or other value of JSON, or as a dataclass or model."""
+        """Decode the payload as JSON.
+
+        Args:
+            as_: A dataclass or a pydantic model to convert the payload to.
+
+        Returns:
+            A dict, a list or another JSON value, or an instance of ``as_``.
+        """
         return _state.decode(self.payload, _state.JSON, as_)
 
 

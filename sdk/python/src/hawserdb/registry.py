@@ -162,7 +162,7 @@ class Registration:
 
 
 class Service:
-    """Calls the healthy instances of a service. It is for all threads and tasks of a process, and needs no close."""
+    """A client that calls the healthy instances of a service. All threads and tasks can share it, and it needs no closing."""
 
     def __init__(self, db: Hawser, name: str, policy: CallPolicy) -> None:
         self.name = name.removesuffix("/")
@@ -177,13 +177,26 @@ class Service:
         self._times: collections.deque[float] = collections.deque(maxlen=20)
 
     def instances(self) -> list[Instance]:
-        """Return the registered instances, by name. While the cluster is away, the last list stays."""
+        """List the registered instances.
+
+        Returns:
+            The instances, in the order of their names. While the cluster is unavailable, the last known list.
+        """
         return on_thread(self._list(math.inf))
 
     def call(self, function: Callable[[Instance], T], *, key: str | None = None) -> T:
-        """Call a function with an instance, and with another instance if that fails.
+        """Call a function with an instance, and retry with another instance if the call fails.
 
-        The same ``key`` gets the same instance, in all languages. Without a key the less busy of two is chosen.
+        Args:
+            function: Makes the request to the :class:`Instance` that it receives.
+            key: Calls with the same key get the same instance, in all languages. Without a key, the less busy
+                of two instances is chosen.
+
+        Returns:
+            The result of ``function``.
+
+        Raises:
+            CallFailed: No attempt succeeded. Permanent errors are raised unchanged; see :class:`CallPolicy`.
         """
         start = lambda instance: self._policy._start(functools.partial(function, instance))  # noqa: E731
         return cast("T", on_thread(self._policy._work(lambda end: self._attempt(start, key, end))))
@@ -316,11 +329,11 @@ class AsyncService:
         self.name = sync.name
 
     async def instances(self) -> list[Instance]:
-        """Return the registered instances, by name."""
+        """List the registered instances. See :meth:`Service.instances` for the result."""
         return await on_loop(self.sync._list(math.inf))
 
     async def call(self, function: Callable[[Instance], Awaitable[T]], *, key: str | None = None) -> T:
-        """Await a function with an instance, and with another instance if that fails. See :meth:`Service.call`."""
+        """Await a function with an instance, with failover. See :meth:`Service.call` for parameters, result and errors."""
         start = lambda instance: as_task(functools.partial(function, instance))  # noqa: E731
         return cast("T", await on_loop(self.sync._policy._work(lambda end: self.sync._attempt(start, key, end))))
 

@@ -65,7 +65,7 @@ def _generation(seen: str | None) -> int:
 
 
 class Turn(Generic[S]):
-    """What a step works with. Use it until the step returns."""
+    """The argument of a step of :meth:`Hawser.run`: the agent's state, messages and effects. It is valid until the step returns."""
 
     def __init__(
         self, own: Owned, state: S, save: Callable[[Turn[S]], None], limit: float | None, found: Callable[[], None] = lambda: None
@@ -98,7 +98,11 @@ class Turn(Generic[S]):
         self._state = state
 
     def progress(self, limit: float | None = None) -> None:
-        """Say that the step gets on, and may take ``limit`` seconds until it does so again."""
+        """Report that the step is making progress, so that it does not count as hung.
+
+        Args:
+            limit: The seconds that the step may take until it next reports progress.
+        """
         if self._has_failed:
             return
         self._announced = limit or 0
@@ -106,9 +110,15 @@ class Turn(Generic[S]):
         self.agent.hold.progress(limit or self._limit)
 
     def receive(self, *, timeout: float | None = None) -> Message | None:
-        """Wait for the agent's next message; None when the time is over.
+        """Wait for the agent's next message.
 
-        The save after this step consumes it. If the step fails, it gets the message again.
+        The save after this step consumes the message. If the step fails, it receives the message again.
+
+        Args:
+            timeout: The seconds to wait; by default there is no limit.
+
+        Returns:
+            The message, or None after the timeout.
         """
         with self._aside(), self._waiting("a message"):
             message = self.agent.receive(timeout=timeout)
@@ -129,10 +139,16 @@ class Turn(Generic[S]):
             self.progress()
 
     def wait(self, call: Callable[..., Any] | None = None, *args: Any) -> Any:
-        """Let transactions change the state during a long call, and return what the call returns.
+        """Allow transactions to change the state during a long call.
 
-        Without a call, wait until a transaction has changed the state. Nothing of the step is saved.
-        The call must not use the state; read ``turn.state`` again afterwards.
+        The step's own changes are not saved. Read ``turn.state`` again afterwards.
+
+        Args:
+            call: The function to call, which must not use the state. Without it, wait until a transaction has changed the state.
+            *args: The arguments for ``call``.
+
+        Returns:
+            The result of ``call``.
         """
         if call:
             with self._aside():
@@ -142,9 +158,9 @@ class Turn(Generic[S]):
             return voter.await_change(head)
 
     def transact(self, payloads: Mapping[str, Any], *, timeout: float = TIMEOUT) -> dict[str, int]:
-        """Begin a transaction in which this agent may take part. See :meth:`Hawser.transact`.
+        """Start a transaction in which this agent may take part. See :meth:`Hawser.transact` for parameters, result and errors.
 
-        A committed transaction stays if the step fails: let ``prepare`` note it in the state.
+        A committed transaction remains if the step fails, so have ``prepare`` record it in the state.
         """
         with self._aside(is_operand=False), self._waiting("a transaction"):
             return self.agent._db.transact(payloads, timeout=timeout)
@@ -175,26 +191,42 @@ class Turn(Generic[S]):
         self._consumed.append(message.number)
 
     def send(self, agent: str, payload: Any) -> None:
-        """Send another agent a message with the save after this step: both happen or neither.
+        """Send a message to another agent, atomically with the save after this step.
 
-        If the other agent has not started yet, the save waits for it.
+        Args:
+            agent: The name of the recipient. If that agent has not started yet, the save waits for it.
+            payload: The content of the message.
         """
         self._sent.append((agent, _state.encode(payload)[0], {}))
 
     def ask(self, agent: str, question: Any, *, timeout: float | None = None) -> Message | None:
-        """Ask another agent, and wait for its answer; None when the time is over.
+        """Send a question to another agent, and wait for the answer.
 
-        The question is sent once, however often the step is done again, here or by another
-        process: it then waits for the same answer. An answer that comes too late is dropped. If
-        nobody is there to answer, the step is done again after a pause.
+        The question is sent once. A repeated step, in this or another process, waits for the same answer.
+        A late answer is dropped. If no agent is there to answer, the step is repeated after a pause.
+
+        Args:
+            agent: The name of the agent to ask.
+            question: The payload of the question.
+            timeout: The seconds to wait; by default there is no limit.
+
+        Returns:
+            The answer, or None after the timeout.
+
+        Raises:
+            Invalid: The agent asks itself.
         """
         with self._waiting("an answer"):
             return self._questions.ask(agent, question, timeout)
 
     def answer(self, question: Message, payload: Any) -> None:
-        """Answer a question that receive has returned, with the save after this step.
+        """Answer a question, atomically with the save after this step.
 
-        A message that is no question is not answered, nor is one whose asker is gone.
+        Nothing is sent if the message is not a question, or if its sender no longer exists.
+
+        Args:
+            question: A message that :meth:`Turn.receive` returned.
+            payload: The content of the answer.
         """
         if ANSWER_TO in question.labels:
             self._sent.append((question.labels[ANSWER_TO], _state.encode(payload)[0], {ANSWERS: question.id}))
@@ -209,13 +241,21 @@ class Turn(Generic[S]):
         self._questions.close()
 
     def save(self) -> None:
-        """Save the state in the middle of the step. If the step fails later, it is done again from here."""
+        """Save the state in the middle of the step. If the step fails later, it is repeated from this state.
+
+        Raises:
+            OwnershipLost: This process no longer owns the agent.
+        """
         self._resume()
         with self._waiting(""):
             self._save(self)
 
     def check(self) -> None:
-        """Raise OwnershipLost if the agent may run elsewhere by now. Long steps call it."""
+        """Check that this process still owns the agent. Call it during long steps.
+
+        Raises:
+            OwnershipLost: The agent may be running in another process by now.
+        """
         self.agent.check()
 
     @overload
@@ -261,7 +301,7 @@ class Turn(Generic[S]):
         as_: Any = None,
         **kwargs: Any,
     ) -> Any:
-        """Make a call to the outside once for all repetitions of the step. See :meth:`Agent.effect`.
+        """Make an external call once for all repetitions of the step. See :meth:`Agent.effect` for parameters, result and errors.
 
         Unless ``run`` has a ``step_limit``, an effect in flight counts as a hang only after 10 minutes or more.
         """

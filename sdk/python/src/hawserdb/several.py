@@ -126,9 +126,9 @@ def _hashed(parts: Iterator[tuple[Any, bytes]]) -> Iterator[tuple[Any, bytes, st
 
 
 class Transaction(MutableMapping[str, Any]):
-    """The states of agents by name, which are saved together at the end of the block.
+    """The states of agents by name, which are saved atomically at the end of a :meth:`Hawser.transaction` block.
 
-    An agent is loaded when it is first asked for, and None if there is none.
+    Each agent is loaded on first access. The state of an agent that does not exist is None.
     """
 
     def __init__(self, db: Hawser) -> None:
@@ -148,11 +148,23 @@ class Transaction(MutableMapping[str, Any]):
         self._states[name] = state
 
     def load(self, name: str) -> Any:
-        """Return the state of an agent, or None if it does not exist. This is the same as ``t[name]``."""
+        """Load the state of an agent. This is the same as ``t[name]``.
+
+        Args:
+            name: The name of the agent.
+
+        Returns:
+            The state, or None if the agent does not exist. Changes to the state are saved at the end of the block.
+        """
         return self[name]
 
     def save(self, name: str, state: Any) -> None:
-        """Save a state at the end of the block. This is the same as ``t[name] = state``."""
+        """Save a state at the end of the block. This is the same as ``t[name] = state``.
+
+        Args:
+            name: The name of the agent.
+            state: The new state.
+        """
         self[name] = state
 
     def __delitem__(self, name: str) -> None:

@@ -29,7 +29,7 @@ STEP = 10  # between the ports of two nodes
 
 
 class Server(Hawser):
-    """A client of nodes that end with it. ``url`` is where they are."""
+    """A client of a temporary cluster, from :func:`testing.server`. ``url`` contains the addresses of the nodes."""
 
     def __init__(self, url: str, pids: list[int]) -> None:
         super().__init__(url)
@@ -38,7 +38,7 @@ class Server(Hawser):
         """The processes of the nodes."""
 
     def kill_leader(self) -> None:
-        """Kill the node that leads. Of three nodes the other two go on."""
+        """Kill the leader. In a cluster of three nodes, the other two continue."""
         members = self._transport.call("GET", "cluster").json()["members"]
         [leader] = [member["http_address"] for member in members if member["leader"]]
         urls = self.url.split(",")
@@ -47,7 +47,17 @@ class Server(Hawser):
 
 @contextlib.contextmanager
 def server(nodes: int = 1) -> Iterator[Server]:
-    """Start a cluster on free ports of this machine. It ends with the block, and its data with it."""
+    """Run a temporary cluster on free local ports during a ``with`` block. Its data is deleted afterwards.
+
+    Args:
+        nodes: The number of nodes.
+
+    Yields:
+        A client of the cluster.
+
+    Raises:
+        Unavailable: The cluster exited before it was ready.
+    """
     program = binary()
     for _ in range(20):
         base = _free_base(nodes)

@@ -41,14 +41,21 @@ FIRST_LOOK, LAST_LOOK = 0.005, 0.25  # seconds between two looks for a decision
 
 @dataclasses.dataclass(frozen=True)
 class TxnRequest:
-    """What a transaction asks of one agent."""
+    """The request of a transaction to one agent, which ``prepare`` of :meth:`Hawser.run` receives."""
 
     id: str
     """The id of the transaction."""
     payload: bytes
 
     def json(self, as_: Any = None) -> Any:
-        """Return the payload as a dict, list or other value of JSON, or as a dataclass or model."""
+        """Decode the payload as JSON.
+
+        Args:
+            as_: A dataclass or a pydantic model to convert the payload to.
+
+        Returns:
+            A dict, a list or another JSON value, or an instance of ``as_``.
+        """
         return _state.decode(self.payload, _state.JSON, as_)
 
 

@@ -30,7 +30,7 @@ PAUSE = 0.05  # seconds until the next connection
 
 @dataclass(frozen=True)
 class Event:
-    """Something that happened to an agent or a lock."""
+    """A change to an agent or a lock, as a :class:`Watch` reports it."""
 
     kind: str
     """Such as ``"VERSION_SAVED"`` or ``"CLAIM_GRANTED"``."""
@@ -49,7 +49,7 @@ class Event:
 
 
 class Watch:
-    """Yields events until it is closed. It goes on at another node where one has failed."""
+    """An iterator that yields events until it is closed. If a node fails, it continues at another node."""
 
     def __init__(self, db: Hawser, prefix: str, kinds: list[str], after: str | None) -> None:
         self._db, self._after = db, after or ""
@@ -70,7 +70,7 @@ class Watch:
         self.close()
 
     def close(self) -> None:
-        """End the watch, also from another thread."""
+        """End the watch. Any thread may call this."""
         self._closed = True
         self._disconnect()
 
