@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 import re
 import sys
+import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -35,11 +36,15 @@ EXPORTED = (
     "aio",
 )
 APART = {
-    "durable": ("durable/__init__", "durable/workflow", "durable/run", "durable/journal", "durable/steer"),
+    "durable": tuple(
+        f"durable/{name}" for name in ("__init__", "workflow", "decorator", "run", "handle", "inspection", "control", "aio")
+    ),
     "testing": ("testing",),
     "dev": ("dev",),
 }
 BUILT = ("Hawser", "AsyncHawser", "CallPolicy")  # the classes that users make themselves
+
+SECTION = re.compile(r"(Args|Returns|Yields|Raises):\n(.*)", re.DOTALL)
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -74,13 +79,13 @@ def parse(module: str) -> ast.Module:
 
 def exported(module: str = "__init__") -> set[str]:
     """Return the names in ``__all__``."""
-    [names] = [node.value for node in parse(module).body if isinstance(node, ast.Assign)]
+    [names] = [n.value for n in parse(module).body if isinstance(n, ast.Assign) and ast.unparse(n.targets[0]) == "__all__"]
     return set(ast.literal_eval(names))
 
 
 def of_class(node: ast.ClassDef, level: str, module: str) -> Iterator[str]:
     """Yield the parts of the page about a class."""
-    functions = [item for item in node.body if isinstance(item, Function)]
+    functions = [item for item in node.body if isinstance(item, Function) and not is_marked(item, "overload")]
     begin = [f for f in functions if f.name == "__init__"]
     call = "".join(f"`{node.name}{signature(f)}`\n\n" for f in begin if node.name in BUILT)
     yield f"{level} {module}{node.name}\n\n{call}{about(node)}"
@@ -136,7 +141,25 @@ def about(node: ast.Module | ast.ClassDef | Function) -> str:
 def markdown(docstring: str) -> str:
     """Return a docstring with a line for each paragraph, and its examples as programs."""
     parts = docstring.replace("``", "`").split("\n\n")
-    return "\n\n".join(f"```pycon\n{part}\n```" if part.startswith(">>>") else part.replace("\n", " ") for part in parts)
+    return "\n\n".join(map(paragraph, parts))
+
+
+def paragraph(text: str) -> str:
+    """Return one paragraph of a docstring as Markdown. A section such as ``Args:`` becomes a list."""
+    if text.startswith(">>>"):
+        return f"```pycon\n{text}\n```"
+    if not (section := SECTION.fullmatch(text)):
+        return " ".join(line.strip() for line in text.splitlines())
+    title, body = section[1], textwrap.dedent(section[2])
+    if title in ("Returns", "Yields"):
+        return f"**{title}:**\n\n- {paragraph(body)}"
+    items = []
+    for item in re.split(r"\n(?=\S)", body):  # continuation lines are indented
+        name, colon, description = item.partition(": ")
+        if not colon:
+            sys.exit(f"an entry of {title} in a docstring must have the form 'name: description', not {item!r}")
+        items.append(f"- `{name}`: {paragraph(description)}")
+    return f"**{title}:**\n\n" + "\n".join(items)
 
 
 def link(page: str) -> str:

@@ -54,7 +54,8 @@ def test_the_examples_of_the_reference_run(hawser: testing.Server, monkeypatch: 
     monkeypatch.setenv("HAWSER_URL", hawser.url)
     runner = doctest.DocTestRunner()
     examples = []
-    for name in ("client", "agent", "run", "message", "several", "calls", "aio", "testing", "durable", "durable.workflow"):
+    durable = ("durable", "durable.workflow", "durable.decorator")
+    for name in ("client", "agent", "run", "message", "several", "calls", "aio", "testing", *durable):
         examples += [found for found in doctest.DocTestFinder().find(importlib.import_module(f"hawserdb.{name}")) if found.examples]
     assert len(examples) > 12
     for example in examples:
