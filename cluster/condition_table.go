@@ -61,7 +61,7 @@ var conditions = []watched{
 	{condition.Kind{
 		Name: "webhook-fails", After: 10 * time.Second,
 		Help:    "The leader cannot post signals to the URL in its --webhook-file.",
-		Follows: "People do not hear of questions and of agents that stand still. The leader retries at least once a minute.",
+		Follows: "People do not hear of questions and of agents that stand still. The leader retries at least once a minute, unless the receiver asks for a longer wait.",
 		Do:      "hawser server --config /etc/hawser/hawser.yaml --check   # on its machine; a corrected file needs no restart",
 		More:    "alerts.md#webhook",
 	}, true, webhookFails},
