@@ -187,8 +187,6 @@ def test_an_old_worker_leaves_a_run_whose_argument_has_a_new_field(db, caplog):
     agent = db.agent("runs/a")
     state = agent.load()
     state["input"][0]["coupon"] = "SPRING"
-    for entry in state["input_types"]:
-        entry[3:] = [[*names, "coupon"] for names in entry[3:]]
     agent.save(state, labels=agent.show().version.labels)
     with working(db, sale):
         until(lambda: "run 'a' is left to workers with other code" in caplog.text or durable.status("a").state != "open")

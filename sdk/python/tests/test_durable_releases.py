@@ -1,0 +1,136 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Durable runs while the package of 0.2.0 is in use too. That package comes from the repository's history."""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import os
+import pathlib
+import subprocess
+import sys
+import zipfile
+
+import pytest
+from outside import working
+from runs import advance, idle_in
+from wait import until
+
+from hawserdb import durable
+
+COMMIT = "8fa9f673"
+JOBS = """
+import asyncio
+from hawserdb import durable
+
+def note(text):
+    with open(CALLS, "a") as file:
+        print(text, file=file)
+    return text
+
+@durable.workflow(name="child")
+def child(run):
+    return "child"
+
+@durable.workflow(name="order")
+async def order(run):
+    if hasattr(run, "on_cancel"):
+        run.on_cancel("undo", note, "undone")
+    seen = []
+    for number in range(3):
+        seen += await asyncio.gather(*(run.step(f"{side}{number}", note, f"{side}{number}") for side in "ab"))
+        await run.sleep(0.01)
+        await run.step(f"start {number}", child.start, f"child/{run.id}")
+        seen.append(await run.ask("Continue?"))
+    return seen
+"""
+CALLS = ["a0", "a1", "a2", "b0", "b1", "b2"]
+RESULT = ["a0", "b0", "yes", "a1", "b1", "yes", "a2", "b2", "yes"]
+
+
+@pytest.fixture(scope="module")
+def released_package(tmp_path_factory):
+    top, folder = pathlib.Path(__file__).parents[3], tmp_path_factory.mktemp("released")
+    archive = subprocess.run(
+        ["git", "archive", "--format=zip", COMMIT, "sdk/python/src"], cwd=top, capture_output=True, check=False
+    )
+    if archive.returncode:
+        pytest.skip(f"this checkout lacks commit {COMMIT}, which is release 0.2.0")
+    with zipfile.ZipFile(io.BytesIO(archive.stdout)) as files:
+        files.extractall(folder)
+    return folder / "sdk/python/src"
+
+
+class Releases:
+    """One program, in this process and in processes with the package of 0.2.0."""
+
+    def __init__(self, package, folder):
+        self._folder, self._environment = folder, {**os.environ, "PYTHONPATH": str(package)}
+        source = f"CALLS = {str(folder / 'calls')!r}\n{JOBS}"
+        (folder / "jobs.py").write_text(source)
+        exec(source, names := {"__name__": "jobs"})
+        self.order = names["order"]
+
+    def old(self, code):
+        """Run code with the package of 0.2.0, and return what it prints."""
+        command = [sys.executable, "-c", f"import jobs\nfrom hawserdb import durable\n{code}"]
+        ended = subprocess.run(command, cwd=self._folder, env=self._environment, capture_output=True, text=True, check=False)
+        return (ended.stdout + ended.stderr).strip()
+
+    @contextlib.contextmanager
+    def old_worker(self):
+        command = [sys.executable, "-m", "hawserdb.durable", "work", "jobs"]
+        with subprocess.Popen(command, cwd=self._folder, env=self._environment) as process:
+            try:
+                yield
+            finally:
+                process.kill()
+
+    def calls(self):
+        return sorted((self._folder / "calls").read_text().split())
+
+
+@pytest.fixture
+def releases(db, released_package, tmp_path):
+    return Releases(released_package, tmp_path)
+
+
+def test_workers_of_both_releases_take_turns_at_an_old_run_and_old_workers_skip_a_new_run(db, releases):
+    releases.order.start("new")
+    assert releases.old("jobs.order.start('old')") == ""
+    for number in range(3):
+        with working(db, releases.order) if number == 1 else releases.old_worker():
+            idle_in("old", "waiting")
+        if number == 0:
+            assert db.agent("runs/new").show().head == 1
+            durable.cancel("new")
+        durable.answer("old", "yes")
+    assert advance(db, releases.order, "old") == RESULT
+    assert releases.calls() == CALLS
+    assert db.agent("runs/old").show().version.labels["workflow"] == ":order"
+
+
+def test_old_commands_work_with_a_new_run(db, releases):
+    for number in range(3):
+        advance(db, releases.order, "a")
+        if number == 0:
+            assert releases.old("print(durable.status('a').questions); durable.answer('a', 'yes')") == "{'Continue?': []}"
+            head = db.agent("runs/a").show().head
+            assert "there is another run 'a'" in releases.old("jobs.order.run('a')")
+            assert db.agent("runs/a").show().head == head
+        else:
+            durable.answer("a", "yes")
+    assert advance(db, releases.order, "a") == RESULT
+    assert (releases.old("print(durable.result('a'))"), releases.calls()) == (str(RESULT), CALLS)
+
+
+def test_a_new_run_cleans_up_after_an_old_cancel(db, releases):
+    advance(db, releases.order, "a")
+    releases.order.start("never begun")
+    assert releases.old("durable.cancel('a'); durable.cancel('never begun')") == ""
+    with working(db, releases.order):
+        for run in ("a", "never begun"):
+            until(lambda run=run: "cleaned" in db.agent(f"runs/{run}").show().version.labels)
+    assert releases.calls() == ["a0", "b0", "undone"]
