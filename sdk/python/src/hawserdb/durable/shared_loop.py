@@ -258,7 +258,7 @@ class SharedLoop(BaseLoop):
         self._logged[tenant.workflow] = time.monotonic()
         log.warning(
             "workflow %r blocks the event loop in run %r%s, which delays other runs; "
-            "await asyncio.to_thread(...) there, or set loop_per_run=True for the workflow",
+            "if that recurs, await asyncio.to_thread(...) there, or set loop_per_run=True if it shares no async client",
             tenant.workflow,
             tenant.run_id,
             f" at {frame.f_code.co_filename}:{frame.f_lineno}" if frame else "",
