@@ -39,7 +39,7 @@ linters:
     - usetesting
     - wastedassign
   settings:
-    # Who may import what, file by file. internal/repotest checks the same picture
+    # Who may import what, file by file. internal/testutil/repotest checks the same picture
     # on whole dependency trees.
     depguard:
       rules:
@@ -66,9 +66,9 @@ linters:
           deny:
             - {pkg: github.com/hashicorp/memberlist, desc: gossip is the only code that knows memberlist}
         pebble-in-engine:
-          files: ["!**/internal/engine/**", "!**/internal/disk/**", "!**/internal/simdisk/**", "!$test"]
+          files: ["!**/internal/storage/engine/**", "!**/internal/storage/disk/**", "!**/internal/testutil/simdisk/**", "!$test"]
           deny:
-            - {pkg: github.com/cockroachdb/pebble, desc: internal/engine is the only code that knows pebble}
+            - {pkg: github.com/cockroachdb/pebble, desc: internal/storage/engine is the only code that knows pebble}
         cli-in-cmd:
           files: ["!**/cmd/**"]
           deny:
@@ -79,24 +79,24 @@ linters:
             - {pkg: github.com/hawserdb/hawser/cluster, desc: the client speaks the API only}
             - {pkg: github.com/hawserdb/hawser/fsm, desc: the client speaks the API only}
             - {pkg: github.com/hawserdb/hawser/gossip, desc: the client speaks the API only}
-            - {pkg: github.com/hawserdb/hawser/internal/engine, desc: the client speaks the API only}
+            - {pkg: github.com/hawserdb/hawser/internal/storage/engine, desc: the client speaks the API only}
             - {pkg: github.com/hashicorp, desc: keep the client's dependency graph small}
             - {pkg: github.com/cockroachdb, desc: keep the client's dependency graph small}
         cluster-is-no-client:
           files: ["**/cluster/**", "!$test"]
           deny:
-            - {pkg: github.com/hawserdb/hawser/client, desc: cluster and client share api and internal/wire only}
+            - {pkg: github.com/hawserdb/hawser/client, desc: cluster and client share api and internal/rpc/wire only}
         gossip-leaf:
           files: ["**/gossip/**"]
           deny:
             - {pkg: github.com/hawserdb/hawser/cluster, desc: gossip is a leaf}
             - {pkg: github.com/hawserdb/hawser/fsm, desc: gossip is a leaf}
         jepsen-is-outside:
-          files: ["**/jepsen/**"]
+          files: ["**/jepsen/**", "!**/jepsen/sim/**"]
           deny:
             - {pkg: github.com/hawserdb/hawser/cluster, desc: drive the real binary}
             - {pkg: github.com/hawserdb/hawser/fsm, desc: drive the real binary}
-            - {pkg: github.com/hawserdb/hawser/internal/engine, desc: drive the real binary}
+            - {pkg: github.com/hawserdb/hawser/internal/storage/engine, desc: drive the real binary}
     forbidigo:
       analyze-types: true
       forbid:
@@ -106,7 +106,7 @@ linters:
           msg: print in cmd only
         - pattern: ^(os\.(Exit|Getenv|LookupEnv|Environ)|log\.(Fatal|Panic).*)$
           msg: exit and read the environment in cmd only
-        - pattern: ^(os\.(Open.*|Create.*|ReadFile|WriteFile|ReadDir|DirFS|CopyFS|Mkdir.*|Remove.*|Rename|Stat|Lstat|SameFile|Link|Symlink|Readlink|Truncate|Chmod|Chown|Lchown|Chtimes)|filepath\.(Walk.*|Glob)|durable\.(WriteFile|SyncDir)|vfs\.Default)$
+        - pattern: ^(os\.(Open.*|Create.*|ReadFile|WriteFile|ReadDir|DirFS|CopyFS|Mkdir.*|Remove.*|Rename|Stat|Lstat|SameFile|Link|Symlink|Readlink|Truncate|Chmod|Chown|Lchown|Chtimes)|filepath\.(Walk.*|Glob)|atomicfile\.(WriteFile|SyncDir)|vfs\.Default)$
           msg: a node has one file system; use its disk.FS, or disk.OS for a file that the operator gives
     exhaustive:
       default-signifies-exhaustive: false
@@ -149,7 +149,7 @@ linters:
         linters: [forbidigo]
         text: replicas
       # What runs in a node reaches the data directory through disk.FS alone.
-      - path-except: ^(cluster|fsm|gossip|internal/(engine|seal))/
+      - path-except: ^(cluster|fsm|gossip|internal/storage/(engine|encryption))/
         linters: [forbidigo]
         text: one file system
       - path: ^cluster/backup/
@@ -163,7 +163,7 @@ linters:
       - linters: [contextcheck]
         text: background->background
       # Programs print, exit and read the environment.
-      - path: ^(cmd|examples|jepsen|sim|packaging|tools|bench|sdk/eino/example)/
+      - path: ^(cmd|examples|jepsen|deploy/packaging|tools|sdk/eino/example)/
         linters: [forbidigo]
         text: in cmd only
       # These are read in the manual, where a remark for the linter says nothing.

@@ -32,7 +32,7 @@ PYTHON_DIR ?= $(CACHE)hawser-python
 LINT := $(TOOLS_DIR)/golangci-lint
 
 # Folders with a go.mod of their own: what they require reaches no user of the root module.
-MODULES := tools examples/postgres sdk/eino internal/s3/servertest client/internal/transient/sdktest bench
+MODULES := tools examples/postgres sdk/eino internal/backupstore/s3/servertest client/internal/transient/sdktest tools/bench
 
 # The model SDKs in sdktest have 250,000 lines of generated code. These targets compile them without
 # optimisation, and with the same flags, so that a cold CI compiles them once.
@@ -42,8 +42,8 @@ lint vet frameworks frameworks-short: GOFLAGS += $(SDK_FLAGS)
 export TEST_TIMEOUT ?= 30m
 FUZZ_TIME ?= 30s
 
-PROTOS := $(patsubst api/%,%,$(sort $(wildcard api/*/*/*.proto))) $(notdir $(sort $(wildcard internal/peerpb/*.proto)))
-GENERATED_DIRS := api internal/peerpb
+PROTOS := $(patsubst api/%,%,$(sort $(wildcard api/*/*/*.proto))) $(notdir $(sort $(wildcard cluster/peer/peerpb/*.proto)))
+GENERATED_DIRS := api cluster/peer/peerpb
 
 # No target is a file, although some have the name of a folder.
 .PHONY: $(shell grep -ohE '^[a-z-]+:' Makefile trials.mk | tr -d :)
@@ -65,7 +65,7 @@ test: ## run the quick tests of every package
 
 long: ## run the medium and long tests too: half an hour
 	$(MAKE) medium long-some LONG_SHARE=1/1
-	$(GO) -C bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
+	$(GO) -C tools/bench test -count=1 -v -timeout $(TEST_TIMEOUT) -run '^TestBench$$' . -args -systems hawser,etcd,nats,postgres
 
 race: ## run the tests of the concurrent packages under the race detector
 	@bash .ci/race $(RACE_SHARE)
@@ -99,7 +99,7 @@ console: ## check the web console, and test it in Chromium
 # Without a PostgreSQL they fail, unless HAWSER_SKIP_POSTGRES=1. With -v, so that what
 # was skipped says so; they mostly wait for a time to live, so some at once.
 examples: ## test the example with PostgreSQL, and the benchmark
-	$(GO) -C bench test -v -timeout $(TEST_TIMEOUT) ./...
+	$(GO) -C tools/bench test -v -timeout $(TEST_TIMEOUT) ./...
 	$(GO) -C examples/postgres test -v -parallel 4 -timeout $(TEST_TIMEOUT) ./...
 
 deploy: ## test the chart, the .deb and Compose under kills (Debian, as root)
@@ -109,14 +109,14 @@ check: ## run what CI runs for this commit
 	@bash .ci/check
 
 proto: ## regenerate the code of the .proto files
-	cd tools && $(GO) run ./protogen -out .. -module $(MODULE) -I ../api -I ../internal/peerpb $(PROTOS)
+	cd tools && $(GO) run ./protogen -out .. -module $(MODULE) -I ../api -I ../cluster/peer/peerpb $(PROTOS)
 
 reference: ## regenerate the references of commands, errors, HTTP and Python
 	$(GO) test -count=1 -run '^TestReference_' ./cmd/hawser ./gateway -args -reference.write
 	$(PYTHON) sdk/python/reference.py >sdk/python/REFERENCE.md
 
 packages: ## build archives, .deb, .rpm and images for all systems into dist/
-	$(PYTHON) packaging/release.py dist
+	$(PYTHON) deploy/packaging/release.py dist
 
 trials: ## list the trials and measurements
 	@$(call list,trials.mk,16)
@@ -151,7 +151,7 @@ frameworks-short: # test the adapters, without the tests that take longest
 
 tools-test: # test the programs in tools, and the S3 client against a server
 	$(GO) -C tools test -vet=off ./...
-	$(GO) -C internal/s3/servertest test -vet=off ./...
+	$(GO) -C internal/backupstore/s3/servertest test -vet=off ./...
 
 tidy-check: # fail if a go.mod or go.sum is not tidy
 	$(GO) mod tidy -diff
@@ -160,7 +160,7 @@ tidy-check: # fail if a go.mod or go.sum is not tidy
 
 proto-check: # fail if the generated code is not what the .proto files say
 	@fresh=$$(mktemp -d); trap 'rm -rf "$$fresh"' EXIT; \
-	(cd tools && $(GO) run ./protogen -out "$$fresh" -module $(MODULE) -I ../api -I ../internal/peerpb $(PROTOS)); \
+	(cd tools && $(GO) run ./protogen -out "$$fresh" -module $(MODULE) -I ../api -I ../cluster/peer/peerpb $(PROTOS)); \
 	for dir in $(GENERATED_DIRS); do \
 		diff -ru --exclude='*.proto' --exclude='*.md' --exclude='*_test.go' "$$dir" "$$fresh/$$dir" || \
 			{ echo "generated code under $$dir is out of date: run 'make proto' and commit the result"; exit 1; }; \
@@ -168,7 +168,7 @@ proto-check: # fail if the generated code is not what the .proto files say
 	echo "generated code of $(words $(PROTOS)) .proto files is up to date"
 
 alerts: # check and test the alerts for Prometheus (needs promtool, of Debian's package prometheus)
-	cd packaging/prometheus && $(PROMTOOL) check rules hawser.rules.yaml && $(PROMTOOL) test rules hawser.rules.test.yaml
+	cd deploy/packaging/prometheus && $(PROMTOOL) check rules hawser.rules.yaml && $(PROMTOOL) test rules hawser.rules.test.yaml
 
 # os/arch pairs that ./cmd/hawser must build for, without cgo.
 CROSS := darwin/arm64 windows/amd64
@@ -188,7 +188,7 @@ vet: # run go vet
 	@for module in $(MODULES); do (set -x; $(GO) -C $$module vet ./...); done
 
 deps-check: # hold the imports and the pins to the picture in ARCHITECTURE.md
-	$(GO) test -count=1 -v -run '^TestDependencies' ./internal/repotest
+	$(GO) test -count=1 -v -run '^TestDependencies' ./internal/testutil/repotest
 
 # Files that are generated and committed.
 
@@ -196,31 +196,31 @@ costs: # write down what saves and restores cost now; a test holds later changes
 	$(GO) test -count=1 -run '^TestCosts$$' ./client ./fsm ./cluster/consensus -args -costs.write
 
 scaling: # write the tables of docs/performance.md anew from the measured costs
-	$(GO) test -count=1 -run '^TestPage$$' ./internal/capacity -args -write
+	$(GO) -C tools test -count=1 -run '^TestPage$$' ./capacity -args -write
 
 console-build: # write the files of the web console that are embedded, from their source (needs Node.js)
-	cd console && npm ci --no-audit --no-fund && npm run build
+	cd gateway/console && npm ci --no-audit --no-fund && npm run build
 
 screenshots: # take the pictures of docs/console.md anew (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser
-	cd console && npm ci --no-audit --no-fund && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/screenshots.run.js
+	cd gateway/console && npm ci --no-audit --no-fund && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/screenshots.run.js
 
 # Releases.
 
 version: # copy the version from cmd/hawser/version.go to all manifests
-	$(PYTHON) packaging/manifests.py
+	$(PYTHON) deploy/packaging/manifests.py
 
-released: # record what the checked-out commit offers, in internal/released/testdata
+released: # record what the checked-out commit offers, in internal/testutil/compat/testdata
 	bash .ci/record '$(PYTHON_DIR)'
 
 deb: # build the .deb for this machine into dist/
-	$(PYTHON) packaging/release.py dist deb
+	$(PYTHON) deploy/packaging/release.py dist deb
 
 rpm: # build the .rpm for this machine into dist/
-	$(PYTHON) packaging/release.py dist rpm
+	$(PYTHON) deploy/packaging/release.py dist rpm
 
 image: # build the container image of the program, for this machine
-	$(PYTHON) packaging/images.py hawser
+	$(PYTHON) deploy/packaging/images.py hawser
 
 # flit writes its wheel with mode 0600, and other users, as in a container, must be able to install it.
 DIST := dist
@@ -235,7 +235,7 @@ wheels: # build the Python package, and the program hawser in packages for five 
 	chmod 644 '$(DIST)'/hawserdb*.whl
 
 images: # build the container images of the program and of the example agents, for this machine
-	$(PYTHON) packaging/images.py
+	$(PYTHON) deploy/packaging/images.py
 
 vuln: # look up known vulnerabilities (needs the internet, so not part of check)
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.1.4 ./...

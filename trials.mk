@@ -21,10 +21,10 @@ jepsen-liveness: ## lasting faults that leave a majority in touch, 8 s each: cli
 	$(GO) run ./jepsen -liveness
 
 sim: ## check the guarantees in virtual time, for SEEDS (120) minutes of faults
-	$(GO) run ./sim -seed $(TEST_SEED) -seeds $(or $(SEEDS),120)
+	$(GO) run ./jepsen/sim -seed $(TEST_SEED) -seeds $(or $(SEEDS),120)
 
 sim-mutants: ## have the simulator find the known defects
-	$(GO) run ./sim -mutants all -seed 1 -seeds 60 -duration 20s -pace 4 -parallel 1
+	$(GO) run ./jepsen/sim -mutants all -seed 1 -seeds 60 -duration 20s -pace 4 -parallel 1
 
 jepsen-mutants: ## build programs with known defects, and have each found
 	$(GO) run ./jepsen -mutants all -duration 40s
@@ -32,8 +32,8 @@ jepsen-mutants: ## build programs with known defects, and have each found
 drill: ## 20 agents under supervision, with faults of all kinds, for DURATION (3m)
 	$(GO) test -count=1 -v -timeout 40m -run '^TestDrill$$' ./client/recovery -args -drill.agents=20 -drill.duration=$(or $(DURATION),3m)
 
-outages: ## 20 agents while services, processes and nodes fail, for DURATION (10m); writes bench/results/outages.md
-	$(GO) test -count=1 -v -timeout 60m -run '^TestOutages$$' ./cmd/hawser -args -outages.agents=20 -outages.duration=$(or $(DURATION),10m) -outages.report=$(CURDIR)/bench/results/outages.md
+outages: ## 20 agents while services, processes and nodes fail, for DURATION (10m); writes tools/bench/results/outages.md
+	$(GO) test -count=1 -v -timeout 60m -run '^TestOutages$$' ./cmd/hawser -args -outages.agents=20 -outages.duration=$(or $(DURATION),10m) -outages.report=$(CURDIR)/tools/bench/results/outages.md
 
 pool: ## cut off one of 5 processes that run 1,000 agents, and measure how soon the agents run again
 	$(GO) test -count=1 -v -timeout 10m -run '^TestRunPool$$' ./client/agent -args -pool.agents=1000 -pool.members=5 -pool.nodes=3
@@ -64,8 +64,8 @@ calm: ## an idle, a loaded and a starved cluster for DURATION (10m) each, withou
 	$(GO) test -count=1 -v -timeout 90m -run '^TestCalm$$' ./cmd/hawser -args -calm.duration=$(or $(DURATION),10m)
 
 alerts-live: build ## cause alerts on a cluster that Prometheus watches: a minute (needs Debian's package prometheus)
-	$(GO) build -o bin/badsave ./packaging/prometheus/badsave
-	$(PYTHON) packaging/prometheus/try_alerts.py '$(CURDIR)/bin/hawser' '$(CURDIR)/bin/badsave' '$(PROMETHEUS)'
+	$(GO) build -o bin/badsave ./deploy/packaging/prometheus/badsave
+	$(PYTHON) deploy/packaging/prometheus/try_alerts.py '$(CURDIR)/bin/hawser' '$(CURDIR)/bin/badsave' '$(PROMETHEUS)'
 
 operator: ## an operator's chores under load for DURATION (1h), and the faults of a bad week
 	@old=$$(mktemp -d); trap 'rm -rf "$$old"' EXIT; \
@@ -76,8 +76,8 @@ bench: ## run the benchmarks (BENCH=regexp)
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem -timeout 30m ./...
 
 # Takes some 15 minutes, and wants an idle machine with PostgreSQL and strace.
-bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; writes bench/results/peers.md
-	$(GO) -C bench run . -hawser '$(CURDIR)/bin/hawser' -out '$(abspath $(or $(OUT),bench/results))' -rounds $(or $(ROUNDS),3) \
+bench-peers: build ## compare with etcd, NATS and PostgreSQL, ROUNDS (3) times; writes tools/bench/results/peers.md
+	$(GO) -C tools/bench run . -hawser '$(CURDIR)/bin/hawser' -out '$(abspath $(or $(OUT),tools/bench/results))' -rounds $(or $(ROUNDS),3) \
 		-duration $(or $(DURATION),5s) $(if $(SYSTEMS),-systems $(SYSTEMS)) $(if $(WORKS),-works $(WORKS)) -fsyncs=$(or $(FSYNCS),true)
 
 frameworks-bench: ## compare LangGraph's checkpointers for TURNS (500) of an agent (needs a PostgreSQL)
@@ -97,4 +97,4 @@ growth: ## save and restore with a thousand agents and with AGENTS (1000000), wi
 
 console-large: ## say how long the web console takes with 100,000 agents and 20,000 versions (needs Node.js and Chromium)
 	$(GO) build -o bin/ ./cmd/hawser
-	cd console && npm ci --no-audit --no-fund && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/large.run.js
+	cd gateway/console && npm ci --no-audit --no-fund && node build.mjs --tests dist && HAWSER_BINARY='$(CURDIR)/bin/hawser' node dist/large.run.js

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/auth"
 )
 
 // Access shows and changes who may do what. Make one with [Client.Access]. Once access control is
@@ -102,8 +102,8 @@ func (a *Access) CreateAdminToken(ctx context.Context, identity string, ttl time
 func (a *Access) createToken(ctx context.Context, identity string, ttl time.Duration, admin bool) (secret string, token AccessToken, err error) {
 	var id [8]byte
 	_, _ = rand.Read(id[:]) // documented never to fail
-	secret = access.NewToken()
-	hash, _ := access.HashToken(secret)
+	secret = auth.NewToken()
+	hash, _ := auth.HashToken(secret)
 	req := &hawserv1.CreateTokenRequest{Id: id[:], Sha256: hash[:], Identity: identity, Admin: admin}
 	if ttl != 0 {
 		req.Ttl = durationpb.New(ttl)
@@ -144,7 +144,7 @@ func (a *Access) revoke(ctx context.Context, key string, req *hawserv1.RevokeTok
 // Grant gives an identity a role for some agents, in the place of the one that it had for exactly
 // these. The role admin is for the whole cluster.
 func (a *Access) Grant(ctx context.Context, rule AccessRule) error {
-	role, err := access.ParseRole(rule.Role)
+	role, err := auth.ParseRole(rule.Role)
 	if err != nil {
 		return err
 	}
@@ -155,14 +155,14 @@ func (a *Access) Grant(ctx context.Context, rule AccessRule) error {
 // Revoke takes away the role that an identity has for exactly these agents; rule.Role does not
 // count. The error matches hawser.ErrNotFound if it has none.
 func (a *Access) Revoke(ctx context.Context, rule AccessRule) error {
-	had, err := a.setRule(ctx, "revoke", rule, access.None)
+	had, err := a.setRule(ctx, "revoke", rule, auth.None)
 	if err == nil && !had {
 		err = &hawser.Error{Code: hawser.CodeNotFound, Op: "revoke", Key: rule.Identity, Msg: "it has no rule for exactly these agents"}
 	}
 	return err
 }
 
-func (a *Access) setRule(ctx context.Context, op string, rule AccessRule, role access.Role) (had bool, err error) {
+func (a *Access) setRule(ctx context.Context, op string, rule AccessRule, role auth.Role) (had bool, err error) {
 	resp, err := a.change(op, rule.Identity).SetRule(ctx, &hawserv1.SetRuleRequest{Rule: &hawserv1.AccessRule{
 		Identity: rule.Identity, Role: hawserv1.AccessRole(role), Namespace: rule.Namespace, Prefix: rule.Prefix,
 	}})
@@ -202,7 +202,7 @@ func (a *Access) Show(ctx context.Context, identity string) (AccessState, error)
 }
 
 func ruleFromProto(m *hawserv1.AccessRule) AccessRule {
-	return AccessRule{Identity: m.GetIdentity(), Role: access.Role(m.GetRole()).String(), Namespace: m.GetNamespace(), Prefix: m.GetPrefix()}
+	return AccessRule{Identity: m.GetIdentity(), Role: auth.Role(m.GetRole()).String(), Namespace: m.GetNamespace(), Prefix: m.GetPrefix()}
 }
 
 // Explain says whether an identity, or the caller if it is empty, may do something to an agent of the
@@ -214,7 +214,7 @@ func (a *Access) Explain(ctx context.Context, identity, action, agent string) (A
 		return AccessExplanation{}, err
 	}
 	x := AccessExplanation{
-		Identity: resp.GetIdentity(), Allowed: resp.GetAllowed(), Needed: access.Role(resp.GetNeeded()).String(), WholeCluster: resp.GetWholeCluster(),
+		Identity: resp.GetIdentity(), Allowed: resp.GetAllowed(), Needed: auth.Role(resp.GetNeeded()).String(), WholeCluster: resp.GetWholeCluster(),
 		Enforced: resp.GetEnforced(),
 	}
 	if resp.GetRule() != nil {
@@ -231,7 +231,7 @@ func (a *Access) Strangers(ctx context.Context) (found []Stranger, silent []stri
 	return convert(resp.GetStrangers(), func(m *hawserv1.Stranger) Stranger {
 		return Stranger{
 			Address: m.GetAddress(), Instance: m.GetInstance(), Identity: m.GetIdentity(), Action: m.GetAction(),
-			Needed: access.Role(m.GetNeeded()).String(), At: m.GetAt().AsTime(), Node: m.GetNode(),
+			Needed: auth.Role(m.GetNeeded()).String(), At: m.GetAt().AsTime(), Node: m.GetNode(),
 		}
 	}), resp.GetSilent(), err
 }

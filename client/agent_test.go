@@ -16,8 +16,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // A state comes back byte for byte, with everything that was recorded with it.
@@ -157,12 +157,12 @@ func TestAgent_FarBehind(t *testing.T) {
 
 // What no node would take is refused without a round trip.
 func TestAgent_RefusesBeforeSending(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	bubble(t, func(t *testing.T) {
 		ctx := t.Context()
 		cluster, c := start(t, 1)
 		var calls atomic.Int64
-		cluster.SetFault(func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(func(_ context.Context, call fakecluster.Call) (any, error) {
 			calls.Add(1)
 			return call.Execute()
 		})
@@ -278,7 +278,7 @@ func TestAgent_ConcurrentHandlesConflict(t *testing.T) {
 func TestAgent_WaitingForTheTurnEndsWithTheContext(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
-		cluster.SetFault(scripted.Always("Save", scripted.Hang))
+		cluster.SetFault(fakecluster.Always("Save", fakecluster.Hang))
 		a := c.Agent("a")
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup

@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 var errCallee = errors.New("the callee's own")
@@ -44,10 +44,10 @@ func TestClient_Export(t *testing.T) {
 				})
 		}
 		want := []string{"a1", "a2", "b1", "b2", "c1", "c2"}
-		stream := scripted.Messages{}
-		cluster.SetFault(func(_ context.Context, call scripted.Call) (any, error) {
+		stream := fakecluster.Messages{}
+		cluster.SetFault(func(_ context.Context, call fakecluster.Call) (any, error) {
 			resp, err := call.Execute()
-			stream = append(stream, resp.(scripted.Messages)[0])
+			stream = append(stream, resp.(fakecluster.Messages)[0])
 			return resp, err
 		})
 		if err := export(ctx, false); err != nil || len(items) < 3 {
@@ -59,8 +59,8 @@ func TestClient_Export(t *testing.T) {
 		for pair := range slices.Chunk(want, 2) { // a node puts so little into one message
 			stream = append(stream, &hawserv1.ExportResponse{Items: [][]byte{[]byte(pair[0]), []byte(pair[1])}, Complete: pair[1] == "c2"})
 		}
-		whole := scripted.Answer(stream)
-		cluster.SetFault(scripted.Script("Export", scripted.Break, scripted.Refuse(hawser.CodeUnavailable), whole, whole))
+		whole := fakecluster.Answer(stream)
+		cluster.SetFault(fakecluster.Script("Export", fakecluster.Break, fakecluster.Refuse(hawser.CodeUnavailable), whole, whole))
 		if err := export(ctx, false); err != nil || !slices.Equal(items, want) {
 			t.Errorf("%q: %v", items, err)
 		}
@@ -68,13 +68,13 @@ func TestClient_Export(t *testing.T) {
 			t.Errorf("%q: %v", items, err)
 		}
 		for n := 1; n <= 3; n++ {
-			cluster.SetFault(func(ctx context.Context, call scripted.Call) (any, error) {
-				_, err := scripted.Break(ctx, call)
+			cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
+				_, err := fakecluster.Break(ctx, call)
 				return stream[:n], err
 			})
 			wantError(t, export(ctx, false), hawser.ErrUnavailable)
 		}
-		cluster.SetFault(scripted.Answer(stream[:2]))
+		cluster.SetFault(fakecluster.Answer(stream[:2]))
 		wantError(t, export(ctx, false), hawser.ErrUnavailable)
 		err := c.Export(ctx, "", "", func(client.ExportStart) error { return errCallee }, nil)
 		if err != errCallee { //nolint:errorlint // it is returned as it is
@@ -105,7 +105,7 @@ func TestClient_Import(t *testing.T) {
 		begin := client.ImportStart{Archive: hawser.Hash{1}, Generation: 2, Revision: 3, Agents: 4, Versions: 5}
 		var got []string
 		var first *hawserv1.ImportStart
-		cluster.SetFault(scripted.Always("Import", func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("Import", func(_ context.Context, call fakecluster.Call) (any, error) {
 			got, first = nil, call.Request.(*hawserv1.ImportRequest).GetStart()
 			for {
 				m, err := call.Receive()
@@ -131,16 +131,16 @@ func TestClient_Import(t *testing.T) {
 		if first.GetArchive()[0] != 1 || first.GetGeneration() != 2 || first.GetRevision() != 3 {
 			t.Errorf("began with %v", first)
 		}
-		for name, fault := range map[string]scripted.Fault{
-			"refused at once": scripted.Refuse(hawser.CodeRefused), "refused midway": func(ctx context.Context, call scripted.Call) (any, error) {
+		for name, fault := range map[string]fakecluster.Fault{
+			"refused at once": fakecluster.Refuse(hawser.CodeRefused), "refused midway": func(ctx context.Context, call fakecluster.Call) (any, error) {
 				if _, err := call.Receive(); err != nil {
 					return nil, err
 				}
-				return scripted.Refuse(hawser.CodeRefused)(ctx, call)
+				return fakecluster.Refuse(hawser.CodeRefused)(ctx, call)
 			},
 		} {
 			calls := 0
-			cluster.SetFault(scripted.Always("Import", func(ctx context.Context, call scripted.Call) (any, error) {
+			cluster.SetFault(fakecluster.Always("Import", func(ctx context.Context, call fakecluster.Call) (any, error) {
 				calls++
 				return fault(ctx, call)
 			}))
@@ -149,14 +149,14 @@ func TestClient_Import(t *testing.T) {
 			}
 		}
 		for name, tt := range map[string]struct {
-			fault scripted.Fault
+			fault fakecluster.Fault
 			want  error
 		}{
-			"broken after the end":  {scripted.Break, hawser.ErrOutcomeUnknown},
-			"unknown after the end": {scripted.Refuse(hawser.CodeOutcomeUnknown), hawser.ErrOutcomeUnknown},
-			"not executed":          {scripted.Refuse(hawser.CodeUnavailable), hawser.ErrUnavailable},
+			"broken after the end":  {fakecluster.Break, hawser.ErrOutcomeUnknown},
+			"unknown after the end": {fakecluster.Refuse(hawser.CodeOutcomeUnknown), hawser.ErrOutcomeUnknown},
+			"not executed":          {fakecluster.Refuse(hawser.CodeUnavailable), hawser.ErrUnavailable},
 		} {
-			cluster.SetFault(scripted.Always("Import", func(ctx context.Context, call scripted.Call) (any, error) {
+			cluster.SetFault(fakecluster.Always("Import", func(ctx context.Context, call fakecluster.Call) (any, error) {
 				for {
 					if m, err := call.Receive(); err != nil || m.(*hawserv1.ImportRequest).GetEnd() != nil {
 						return tt.fault(ctx, call)
@@ -167,7 +167,7 @@ func TestClient_Import(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		cluster.SetFault(scripted.Always("Import", scripted.CutRequests(2)))
+		cluster.SetFault(fakecluster.Always("Import", fakecluster.CutRequests(2)))
 		_, err = c.Import(ctx, begin, itemsOf(100_000, nil))
 		wantError(t, err, hawser.ErrUnavailable)
 		if _, err = c.Import(ctx, begin, itemsOf(3, errCallee)); err != errCallee { //nolint:errorlint // it is returned as it is

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // followPause is the time between two looks for new entries.
@@ -94,7 +94,7 @@ func (c *Cluster) Audit(ctx context.Context, q AuditQuery) iter.Seq2[AuditEntry,
 		return entries
 	}
 	return func(yield func(AuditEntry, error) bool) {
-		for following := true; following; following = sleep.For(ctx, followPause) {
+		for following := true; following; following = async.Sleep(ctx, followPause) {
 			for entry, err := range entries {
 				if !yield(entry, err) || err != nil {
 					return

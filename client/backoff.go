@@ -8,7 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // The pause before a retry doubles from firstBackoff. It grows up to maxCallBackoff between the attempts
@@ -22,7 +22,7 @@ const (
 // backOff makes the pause that follows so many earlier pauses, with a jitter of a quarter.
 func backOff(ctx context.Context, earlier int, longest time.Duration) {
 	d := min(firstBackoff<<min(earlier, 10), longest)
-	sleep.For(ctx, d*3/4+rand.N(d/2))
+	async.Sleep(ctx, d*3/4+rand.N(d/2))
 }
 
 // insist calls f until it succeeds, ctx ends, or an error is not worth another attempt.

@@ -15,9 +15,9 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/delta"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/codec/delta"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // Restoring the head again fetches only what is new, and a copy that does not
@@ -27,7 +27,7 @@ func TestRestore_FromABase(t *testing.T) {
 		cluster, c := start(t, 1)
 		writer, reader := c.Agent("a"), dial(t, cluster).Agent("a")
 		state := text(50_000)
-		var answers recorder[scripted.Messages]
+		var answers recorder[fakecluster.Messages]
 		restore := func() {
 			t.Helper()
 			cp, err := reader.Restore(t.Context())
@@ -37,10 +37,10 @@ func TestRestore_FromABase(t *testing.T) {
 		}
 		save(t, writer, state)
 		restore()
-		cluster.SetFault(scripted.Always("Restore", func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("Restore", func(_ context.Context, call fakecluster.Call) (any, error) {
 			resp, err := call.Execute()
 			if err == nil {
-				answers.add(resp.(scripted.Messages))
+				answers.add(resp.(fakecluster.Messages))
 			}
 			return resp, err
 		}))
@@ -84,9 +84,9 @@ func TestRestore_FromAVersionOfTheCaller(t *testing.T) {
 		save(t, c.Agent("b"), text(20_000))
 		reader := dialWith(t, cluster, client.Config{MaxCachedBytes: -1})
 		keyframes := 0
-		cluster.SetFault(scripted.Always("Restore", func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("Restore", func(_ context.Context, call fakecluster.Call) (any, error) {
 			resp, err := call.Execute()
-			if err == nil && resp.(scripted.Messages)[0].(*hawserv1.RestoreResponse).GetKeyframe() != nil {
+			if err == nil && resp.(fakecluster.Messages)[0].(*hawserv1.RestoreResponse).GetKeyframe() != nil {
 				keyframes++
 			}
 			return resp, err
@@ -168,13 +168,13 @@ func TestRestore_DeltasThatDoNotFit(t *testing.T) {
 		a := c.Agent("a")
 		state := text(50_000)
 		save(t, a, state)
-		cluster.SetFault(scripted.Script("Restore", func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Script("Restore", func(_ context.Context, call fakecluster.Call) (any, error) {
 			resp, err := call.Execute()
 			if err != nil {
 				return nil, err
 			}
 			delta, _ := record.EncodeDelta(state, text(50_001))
-			m := resp.(scripted.Messages)[0].(*hawserv1.RestoreResponse)
+			m := resp.(fakecluster.Messages)[0].(*hawserv1.RestoreResponse)
 			m.Deltas = append(m.Deltas, &hawserv1.Payload{
 				Encoding: hawserv1.Encoding_ENCODING_RAW, Data: delta.Data, Crc32C: delta.CRC32C, Size: delta.Size,
 			})
@@ -195,7 +195,7 @@ func TestSave_ReadBase(t *testing.T) {
 		state := text(50_000)
 		save(t, c.Agent("a"), state)
 		var saves recorder[sent]
-		cluster.SetFault(watchSaves(&saves, func(_ context.Context, call scripted.Call) (any, error) { return call.Execute() }))
+		cluster.SetFault(watchSaves(&saves, func(_ context.Context, call fakecluster.Call) (any, error) { return call.Execute() }))
 		number := uint64(1)
 		for name, test := range map[string]struct {
 			options func() []client.SaveOption
@@ -230,7 +230,7 @@ func TestReadBase_RepeatsOverALongHistory(t *testing.T) {
 		for range hawser.IdempotencyWindow + 10 {
 			save(t, writer, []byte("old"))
 		}
-		cluster.SetFault(scripted.Script("Save", scripted.Break))
+		cluster.SetFault(fakecluster.Script("Save", fakecluster.Break))
 		v, err := dial(t, cluster).Agent("a").Save(t.Context(), []byte("new"), client.Overwrite(), client.ReadBase())
 		if err != nil || v.Number != hawser.IdempotencyWindow+11 {
 			t.Errorf("version %d: %v", v.Number, err)

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // One agent saves a history whose every step changes a little, against the
@@ -16,7 +16,7 @@ import (
 func BenchmarkSave(b *testing.B) {
 	for _, size := range []int{1 << 10, 250 << 10} {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
-			cluster := scripted.Start(b, 1)
+			cluster := fakecluster.Start(b, 1)
 			c, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: cluster.DialOptions()})
 			if err != nil {
 				b.Fatal(err)
@@ -38,7 +38,7 @@ func BenchmarkSave(b *testing.B) {
 
 // One agent restores the same short state again and again. The client keeps a copy of it.
 func BenchmarkRestore(b *testing.B) {
-	cluster := scripted.Start(b, 1)
+	cluster := fakecluster.Start(b, 1)
 	c, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: cluster.DialOptions()})
 	if err != nil {
 		b.Fatal(err)

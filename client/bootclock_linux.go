@@ -8,14 +8,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/hawserdb/hawser/internal/virtual"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // bootNow is a clock that nobody sets and that goes on while the machine
 // sleeps.
 func bootNow() time.Duration {
 	var t unix.Timespec
-	if virtual.Time || unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) != nil {
+	if async.VirtualTime || unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) != nil {
 		return monotonicNow()
 	}
 	return time.Duration(t.Nano())

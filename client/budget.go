@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // versionAt is a version as far as a save by delta or a restore from a base

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 func at(name string, number uint64) versionAt {

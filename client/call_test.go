@@ -14,18 +14,18 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // With one endpoint there is nowhere else to go, so a slow answer is waited
 // for; with several it is not.
 func TestRoute_AttemptTimeOnlyWhereThereIsAnother(t *testing.T) {
-	slow := func(ctx context.Context, call scripted.Call) (any, error) {
+	slow := func(ctx context.Context, call fakecluster.Call) (any, error) {
 		select {
 		case <-time.After(3 * time.Second):
 			return call.Execute()
 		case <-ctx.Done():
-			return scripted.Hang(ctx, call)
+			return fakecluster.Hang(ctx, call)
 		}
 	}
 	bubble(t, func(t *testing.T) {
@@ -39,7 +39,7 @@ func TestRoute_AttemptTimeOnlyWhereThereIsAnother(t *testing.T) {
 	})
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
-		cluster.SetFault(scripted.Script("Save", slow))
+		cluster.SetFault(fakecluster.Script("Save", slow))
 		if took := elapsed(func() { save(t, c.Agent("a")) }); took < 500*time.Millisecond || took > 600*time.Millisecond {
 			t.Errorf("went on after %v", took)
 		}
@@ -52,12 +52,12 @@ func TestRoute_AttemptTimeGrows(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		save(t, c.Agent("a"))
-		cluster.SetFault(func(ctx context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
 			select {
 			case <-time.After(1800 * time.Millisecond):
 				return call.Execute()
 			case <-ctx.Done():
-				return scripted.Hang(ctx, call)
+				return fakecluster.Hang(ctx, call)
 			}
 		})
 		if _, err := c.Agent("a").Show(t.Context()); err != nil {
@@ -74,12 +74,12 @@ func TestImpact_IsAskedOnce(t *testing.T) {
 		a := c.Agent("a")
 		save(t, a)
 		var seen visits
-		cluster.SetFault(seen.around(func(ctx context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(seen.around(func(ctx context.Context, call fakecluster.Call) (any, error) {
 			select {
 			case <-time.After(2400 * time.Millisecond):
 				return call.Execute()
 			case <-ctx.Done():
-				return scripted.Hang(ctx, call)
+				return fakecluster.Hang(ctx, call)
 			}
 		}))
 		if _, err := c.Impact(t.Context(), hawser.VersionRef{Agent: a.ID(), Number: 1}); err != nil {
@@ -95,14 +95,14 @@ func TestImpact_IsAskedOnce(t *testing.T) {
 // while connecting, while the answer is awaited, during the backoff.
 func TestCall_CancellationAtEachStage(t *testing.T) {
 	for name, tc := range map[string]struct {
-		arrange func(cluster *scripted.Cluster)
+		arrange func(cluster *fakecluster.Cluster)
 		after   time.Duration
 		unknown bool
 	}{
-		"before":     {func(*scripted.Cluster) {}, 0, false},
-		"connecting": {func(c *scripted.Cluster) { c.Blackhole(0, true); c.Blackhole(1, true); c.Blackhole(2, true) }, 100 * time.Millisecond, false},
-		"awaiting":   {func(c *scripted.Cluster) { c.SetFault(scripted.Hang) }, 100 * time.Millisecond, true},
-		"backoff":    {func(c *scripted.Cluster) { c.Lead(-1) }, 5 * time.Second, false},
+		"before":     {func(*fakecluster.Cluster) {}, 0, false},
+		"connecting": {func(c *fakecluster.Cluster) { c.Blackhole(0, true); c.Blackhole(1, true); c.Blackhole(2, true) }, 100 * time.Millisecond, false},
+		"awaiting":   {func(c *fakecluster.Cluster) { c.SetFault(fakecluster.Hang) }, 100 * time.Millisecond, true},
+		"backoff":    {func(c *fakecluster.Cluster) { c.Lead(-1) }, 5 * time.Second, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -139,13 +139,13 @@ func TestRoute_CancellationIsNoFailure(t *testing.T) {
 			save(t, a)
 		}
 		for range 5 {
-			cluster.SetFault(scripted.Hang)
+			cluster.SetFault(fakecluster.Hang)
 			ctx, cancel := context.WithCancel(t.Context())
 			time.AfterFunc(50*time.Millisecond, cancel)
 			_, err := c.Agent("b").Save(ctx, []byte("x"))
 			wantError(t, err, context.Canceled)
 			var v visits
-			cluster.SetFault(v.around(scripted.Pass))
+			cluster.SetFault(v.around(fakecluster.Pass))
 			save(t, a)
 			if at := v.take(); len(at) != 1 || at[0] != 1 {
 				t.Errorf("the next call went to %v, the leader is 1", at)
@@ -158,10 +158,10 @@ func TestRoute_CancellationIsNoFailure(t *testing.T) {
 func TestCall_TellsTheLastAnswer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
-		overloaded := scripted.Refuse(hawser.CodeOverloaded)
-		cluster.SetFault(scripted.Script("Save", overloaded, overloaded, scripted.Refuse(hawser.CodeDeadline), func(ctx context.Context, call scripted.Call) (any, error) {
+		overloaded := fakecluster.Refuse(hawser.CodeOverloaded)
+		cluster.SetFault(fakecluster.Script("Save", overloaded, overloaded, fakecluster.Refuse(hawser.CodeDeadline), func(ctx context.Context, call fakecluster.Call) (any, error) {
 			<-ctx.Done()
-			return scripted.Refuse(hawser.CodeDeadline)(ctx, call)
+			return fakecluster.Refuse(hawser.CodeDeadline)(ctx, call)
 		}))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -174,7 +174,7 @@ func TestCall_TellsTheLastAnswer(t *testing.T) {
 func TestClient_Close(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
-		cluster.SetFault(scripted.Hang)
+		cluster.SetFault(fakecluster.Hang)
 		var wg sync.WaitGroup
 		wg.Go(func() {
 			_, err := c.Agent("a").Save(t.Context(), []byte("x"))

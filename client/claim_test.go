@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // crew is a cluster with instances that dial it through lines that can be cut.
@@ -341,7 +341,7 @@ func TestLock_Semaphore(t *testing.T) {
 
 // A claim outlives the leader of the cluster, and so does the wait for one.
 func TestClaim_OutlivesTheLeader(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	dial := func(instance string) *client.Client {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // Client reaches one cluster. Make one a process with [Dial] and share it.
@@ -46,7 +46,7 @@ func Dial(cfg Config) (*Client, error) {
 	}
 	cfg = cfg.withDefaults()
 	var err error
-	if cfg.Token, err = setting.Token(cfg.Token); err != nil {
+	if cfg.Token, err = config.Token(cfg.Token); err != nil {
 		return nil, configError("Token", err.Error())
 	}
 	cfg.inherited = inheritedFence(cfg.Fence)

@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // Status and members arrive as plain values.
@@ -44,17 +44,17 @@ func TestCluster_TransferIsNotRepeatedBlindly(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		var sent visits
-		cluster.SetFault(sent.around(scripted.Break))
+		cluster.SetFault(sent.around(fakecluster.Break))
 		err := c.Cluster().TransferLeadership(t.Context(), "")
 		wantError(t, err, hawser.ErrOutcomeUnknown)
 		if n := len(sent.take()); n != 1 {
 			t.Errorf("sent %d times", n)
 		}
-		cluster.SetFault(scripted.Script("TransferLeadership", scripted.Break, scripted.Answer(&hawserv1.TransferLeadershipResponse{})))
+		cluster.SetFault(fakecluster.Script("TransferLeadership", fakecluster.Break, fakecluster.Answer(&hawserv1.TransferLeadershipResponse{})))
 		if err := c.Cluster().TransferLeadership(t.Context(), "n3-00000003"); err != nil {
 			t.Error(err)
 		}
-		cluster.SetFault(scripted.Always("Promote", scripted.Hang))
+		cluster.SetFault(fakecluster.Always("Promote", fakecluster.Hang))
 		err = c.Cluster().Promote(t.Context(), "n2")
 		wantError(t, err, hawser.ErrOutcomeUnknown)
 		if _, isSave := errors.AsType[*hawser.UnknownOutcomeError](err); isSave {
@@ -68,9 +68,9 @@ func TestCluster_TransferIsNotRepeatedBlindly(t *testing.T) {
 func TestCluster_RefusedRepetitionIsNoFailure(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
-		cluster.SetFault(scripted.Script("Remove", scripted.Break, scripted.Refuse(hawser.CodeNotFound)))
+		cluster.SetFault(fakecluster.Script("Remove", fakecluster.Break, fakecluster.Refuse(hawser.CodeNotFound)))
 		wantError(t, c.Cluster().Remove(t.Context(), "n2", true), hawser.ErrOutcomeUnknown)
-		cluster.SetFault(scripted.Script("Remove", scripted.Refuse(hawser.CodeNotFound)))
+		cluster.SetFault(fakecluster.Script("Remove", fakecluster.Refuse(hawser.CodeNotFound)))
 		wantError(t, c.Cluster().Remove(t.Context(), "n2", true), hawser.ErrNotFound)
 	})
 }

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/setting"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // DefaultEndpoint is where a node listens unless it is told otherwise.
@@ -109,7 +109,7 @@ type Files struct {
 func (cfg Config) String() string {
 	type fields Config // without this method
 	if cfg.Token != "" {
-		cfg.Token = setting.Hidden
+		cfg.Token = config.Hidden
 	}
 	return fmt.Sprintf("%+v", fields(cfg))
 }
@@ -170,7 +170,7 @@ func configError(field, why string) error {
 func checkEndpoint(endpoint string) error {
 	host, port, err := net.SplitHostPort(endpoint)
 	switch {
-	case endpoint == setting.Hidden || setting.MayHoldSecret(endpoint):
+	case endpoint == config.Hidden || config.MayHoldSecret(endpoint):
 		return errors.New("is not host:port (not shown, because it may contain a secret)")
 	case err != nil:
 		return fmt.Errorf("%q is not host:port: %w", endpoint, err)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // conn is a client's connection to its cluster, over which each [call] goes. Its router chooses

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // contactPatience is how long the first calls wait for endpoints that do not answer, while

@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/stats"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/costs"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // Claim: saves and restores of short states take no more messages, bytes and allocations, of
@@ -22,21 +22,21 @@ import (
 // calls of the first and gets the recorded answers, so that the node's work is not counted.
 func TestCosts(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		cluster := scripted.Start(t, 1)
+		cluster := fakecluster.Start(t, 1)
 		cluster.CarriesRestores = true
 		answers := make(chan any, 1000)
-		cluster.SetFault(func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(func(_ context.Context, call fakecluster.Call) (any, error) {
 			answer, err := call.Execute()
 			answers <- answer
 			return answer, err
 		})
 		countCosts(t, cluster)
-		cluster.SetFault(func(context.Context, scripted.Call) (any, error) { return <-answers, nil })
-		costs.Keep(t, "testdata/costs.txt", countCosts(t, cluster))
+		cluster.SetFault(func(context.Context, fakecluster.Call) (any, error) { return <-answers, nil })
+		testutil.CheckCosts(t, "testdata/costs.txt", countCosts(t, cluster))
 	})
 }
 
-func countCosts(t *testing.T, cluster *scripted.Cluster) map[string]int {
+func countCosts(t *testing.T, cluster *fakecluster.Cluster) map[string]int {
 	t.Helper()
 	sent := &traffic{}
 	c, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: append(cluster.DialOptions(), grpc.WithStatsHandler(sent))})

@@ -15,12 +15,12 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // takeSlowly has a node take a message of a save after each pause. After so many it does then.
-func takeSlowly(pause time.Duration, messages int, then scripted.Fault) scripted.Fault {
-	return func(ctx context.Context, call scripted.Call) (any, error) {
+func takeSlowly(pause time.Duration, messages int, then fakecluster.Fault) fakecluster.Fault {
+	return func(ctx context.Context, call fakecluster.Call) (any, error) {
 		for range messages {
 			select {
 			case <-time.After(pause):
@@ -44,7 +44,7 @@ func TestSlowLine_IsNoFailure(t *testing.T) {
 			cluster, c := start(t, nodes)
 			save(t, c.Agent("first"))
 			var v visits
-			cluster.SetFault(v.around(scripted.Always("SaveParts", takeSlowly(pause, 100, scripted.Pass))))
+			cluster.SetFault(v.around(fakecluster.Always("SaveParts", takeSlowly(pause, 100, fakecluster.Pass))))
 			if took := elapsed(func() { save(t, c.Agent("a"), state) }); took < 2*client.DefaultRequestTimeout || len(v.take()) != 1 {
 				t.Errorf("the save took %v, or several attempts", took)
 			}
@@ -77,7 +77,7 @@ func TestSlowLine_StandingStillIsOne(t *testing.T) {
 	} {
 		bubble(t, func(t *testing.T) {
 			cluster, c := start(t, 3)
-			cluster.SetFault(scripted.Script("SaveParts", takeSlowly(500*time.Millisecond, tt.messages, scripted.Hang)))
+			cluster.SetFault(fakecluster.Script("SaveParts", takeSlowly(500*time.Millisecond, tt.messages, fakecluster.Hang)))
 			if took := elapsed(func() { save(t, c.Agent("a"), state) }); took < tt.least || took > tt.most {
 				t.Errorf("stopped after %d messages: the save took %v", tt.messages, took)
 			}
@@ -87,7 +87,7 @@ func TestSlowLine_StandingStillIsOne(t *testing.T) {
 		cluster, c := start(t, 3)
 		save(t, c.Agent("first"))
 		var v visits
-		cluster.SetFault(v.around(scripted.Always("SaveParts", takeSlowly(500*time.Millisecond, 30, scripted.Break))))
+		cluster.SetFault(v.around(fakecluster.Always("SaveParts", takeSlowly(500*time.Millisecond, 30, fakecluster.Break))))
 		_, err := c.Agent("a").Save(t.Context(), state)
 		if n := len(v.take()); !errors.Is(err, hawser.ErrUnavailable) || n < 3 || n > 5 {
 			t.Errorf("%d attempts: %v", n, err)
@@ -119,7 +119,7 @@ func TestSlowLine_BytesCountBetweenMessages(t *testing.T) {
 			t.Fatal(err)
 		}
 		var v visits
-		cluster.SetFault(v.around(scripted.Pass))
+		cluster.SetFault(v.around(fakecluster.Pass))
 		if _, err := reader.Agent("a").Restore(t.Context()); err != nil {
 			t.Error(err)
 		}

@@ -16,10 +16,10 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/scripted"
-	"github.com/hawserdb/hawser/internal/testseed"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // sent is how an attempt of a save sent its state.
@@ -41,8 +41,8 @@ func sentOf(r *hawserv1.SaveRequest) sent {
 
 // watchSaves records every attempt of a save, in whichever form, on its way to
 // fault.
-func watchSaves(saves *recorder[sent], fault scripted.Fault) scripted.Fault {
-	return func(ctx context.Context, call scripted.Call) (any, error) {
+func watchSaves(saves *recorder[sent], fault fakecluster.Fault) fakecluster.Fault {
+	return func(ctx context.Context, call fakecluster.Call) (any, error) {
 		switch r := call.Request.(type) {
 		case *hawserv1.SaveRequest:
 			saves.add(sentOf(r))
@@ -77,11 +77,11 @@ func edit(rng *rand.Rand, state []byte) []byte {
 // for the first time; most of it went as deltas.
 func TestDelta_HistoryRestores(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		seed := testseed.Of(t)
+		seed := testutil.Seed(t)
 		rng := rand.New(rand.NewPCG(seed, 1))
 		cluster, c := start(t, 3)
 		var saves recorder[sent]
-		cluster.SetFault(watchSaves(&saves, scripted.Pass))
+		cluster.SetFault(watchSaves(&saves, fakecluster.Pass))
 		a, follower := c.Agent("a"), dial(t, cluster).Agent("a")
 		var states [][]byte
 		state := []byte("begin")
@@ -131,22 +131,22 @@ func TestDelta_WhenItIsSent(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		cached int64
-		do     func(t *testing.T, cluster *scripted.Cluster, c *client.Client) error
+		do     func(t *testing.T, cluster *fakecluster.Cluster, c *client.Client) error
 		delta  bool
 	}{
-		"first": {0, func(_ *testing.T, _ *scripted.Cluster, c *client.Client) error {
+		"first": {0, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
 			_, err := c.Agent("new").Save(ctx, next())
 			return err
 		}, false},
-		"after a save": {0, func(_ *testing.T, _ *scripted.Cluster, c *client.Client) error {
+		"after a save": {0, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
 			_, err := c.Agent("a").Save(ctx, next(), client.ExpectVersion(1))
 			return err
 		}, true},
-		"overwriting": {0, func(_ *testing.T, _ *scripted.Cluster, c *client.Client) error {
+		"overwriting": {0, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
 			_, err := c.Agent("a").Save(ctx, next(), client.Overwrite())
 			return err
 		}, true},
-		"after a restore": {0, func(t *testing.T, cluster *scripted.Cluster, _ *client.Client) error {
+		"after a restore": {0, func(t *testing.T, cluster *fakecluster.Cluster, _ *client.Client) error {
 			t.Helper()
 			a := dial(t, cluster).Agent("a")
 			if _, err := a.Restore(ctx); err != nil {
@@ -155,7 +155,7 @@ func TestDelta_WhenItIsSent(t *testing.T) {
 			_, err := a.Save(ctx, next())
 			return err
 		}, true},
-		"after a restore of the same content": {0, func(_ *testing.T, _ *scripted.Cluster, c *client.Client) error {
+		"after a restore of the same content": {0, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
 			a := c.Agent("a")
 			if _, err := a.Restore(ctx); err != nil {
 				return err
@@ -163,36 +163,36 @@ func TestDelta_WhenItIsSent(t *testing.T) {
 			_, err := a.Save(ctx, next())
 			return err
 		}, true},
-		"another client": {0, func(t *testing.T, cluster *scripted.Cluster, _ *client.Client) error {
+		"another client": {0, func(t *testing.T, cluster *fakecluster.Cluster, _ *client.Client) error {
 			t.Helper()
 			_, err := dial(t, cluster).Agent("a").Save(ctx, next(), client.ExpectVersion(1))
 			return err
 		}, false},
-		"nothing is kept": {-1, func(_ *testing.T, _ *scripted.Cluster, c *client.Client) error {
+		"nothing is kept": {-1, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
 			_, err := c.Agent("a").Save(ctx, next(), client.ExpectVersion(1))
 			return err
 		}, false},
-		"too large to keep": {15_000, func(_ *testing.T, _ *scripted.Cluster, c *client.Client) error {
+		"too large to keep": {15_000, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
 			_, err := c.Agent("a").Save(ctx, next(), client.ExpectVersion(1))
 			return err
 		}, false},
-		"something else entirely": {0, func(_ *testing.T, _ *scripted.Cluster, c *client.Client) error {
+		"something else entirely": {0, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
 			_, err := c.Agent("a").Save(ctx, noise(20_000), client.ExpectVersion(1))
 			return err
 		}, false},
-		"another generation": {0, func(_ *testing.T, cluster *scripted.Cluster, c *client.Client) error {
+		"another generation": {0, func(_ *testing.T, cluster *fakecluster.Cluster, c *client.Client) error {
 			cluster.NewGeneration()
 			_, err := c.Agent("a").Save(ctx, next(), client.Overwrite())
 			return err
 		}, false},
-		"after a fork": {0, func(_ *testing.T, _ *scripted.Cluster, c *client.Client) error {
+		"after a fork": {0, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
 			if _, err := c.Agent("a").Fork(ctx, "fork"); err != nil {
 				return err
 			}
 			_, err := c.Agent("fork").Save(ctx, next(), client.ExpectVersion(1))
 			return err
 		}, true},
-		"a tiny state": {0, func(_ *testing.T, _ *scripted.Cluster, c *client.Client) error {
+		"a tiny state": {0, func(_ *testing.T, _ *fakecluster.Cluster, c *client.Client) error {
 			a := c.Agent("tiny")
 			if _, err := a.Save(ctx, []byte("tiny")); err != nil {
 				return err
@@ -207,7 +207,7 @@ func TestDelta_WhenItIsSent(t *testing.T) {
 				c := dialWith(t, cluster, client.Config{MaxCachedBytes: tc.cached})
 				save(t, c.Agent("a"), state)
 				var saves recorder[sent]
-				cluster.SetFault(watchSaves(&saves, scripted.Pass))
+				cluster.SetFault(watchSaves(&saves, fakecluster.Pass))
 				if err := tc.do(t, cluster, c); err != nil {
 					t.Fatal(err)
 				}
@@ -224,14 +224,14 @@ func TestDelta_WhenItIsSent(t *testing.T) {
 // it gets it at once, under the same id and condition, with the attempts
 // counted on, and the save is executed once.
 func TestDelta_KeyframeNeededAtAnyMoment(t *testing.T) {
-	needed := scripted.Refuse(hawser.CodeKeyframeNeeded)
-	for name, faults := range map[string][]scripted.Fault{
+	needed := fakecluster.Refuse(hawser.CodeKeyframeNeeded)
+	for name, faults := range map[string][]fakecluster.Fault{
 		"at once":              {needed},
-		"after a broken one":   {scripted.Break, needed},
-		"after a lost answer":  {scripted.BreakAfter, needed},
-		"after no answer":      {scripted.Swallow, needed},
-		"before a broken one":  {needed, scripted.Break},
-		"before a lost answer": {needed, scripted.BreakAfter, scripted.Swallow},
+		"after a broken one":   {fakecluster.Break, needed},
+		"after a lost answer":  {fakecluster.BreakAfter, needed},
+		"after no answer":      {fakecluster.Swallow, needed},
+		"before a broken one":  {needed, fakecluster.Break},
+		"before a lost answer": {needed, fakecluster.BreakAfter, fakecluster.Swallow},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -240,7 +240,7 @@ func TestDelta_KeyframeNeededAtAnyMoment(t *testing.T) {
 				state := text(20_000)
 				save(t, a, state)
 				var saves recorder[sent]
-				cluster.SetFault(watchSaves(&saves, scripted.Script("Save", faults...)))
+				cluster.SetFault(watchSaves(&saves, fakecluster.Script("Save", faults...)))
 				state = append(state, "more"...)
 				v, err := a.Save(t.Context(), state)
 				wantNumber(t, v, err, 2)
@@ -276,7 +276,7 @@ func TestDelta_KeyframeNeededWhileOpen(t *testing.T) {
 				cluster, c := start(t, 3)
 				a := c.Agent("a")
 				save(t, a, text(20_000))
-				cluster.SetFault(scripted.Script("Save", func(_ context.Context, call scripted.Call) (any, error) {
+				cluster.SetFault(fakecluster.Script("Save", func(_ context.Context, call fakecluster.Call) (any, error) {
 					refusal := &hawser.Error{Code: hawser.CodeKeyframeNeeded}
 					if m := call.Request.(*hawserv1.SaveRequest); open {
 						id, err := wire.RequestFromProto(m.GetRequest(), hawser.RequestSave, hawser.AgentID{Namespace: "default", Name: "a"}, m.ExpectVersion)
@@ -286,7 +286,7 @@ func TestDelta_KeyframeNeededWhileOpen(t *testing.T) {
 						refusal.Err = &hawser.UnknownOutcomeError{RequestID: id}
 					}
 					return nil, wire.ToStatus(refusal, wire.Leader{})
-				}, scripted.Refuse(hawser.CodeStorageFull)))
+				}, fakecluster.Refuse(hawser.CodeStorageFull)))
 				_, err := a.Save(t.Context(), text(20_001))
 				wantError(t, err, hawser.ErrStorageFull)
 				if errors.Is(err, hawser.ErrOutcomeUnknown) != open {
@@ -305,7 +305,7 @@ func TestDelta_KeyframeGoesToTheSameNode(t *testing.T) {
 		save(t, a, text(20_000))
 		save(t, a, text(20_001))
 		var v visits
-		cluster.SetFault(v.around(scripted.Script("Save", scripted.Refuse(hawser.CodeKeyframeNeeded))))
+		cluster.SetFault(v.around(fakecluster.Script("Save", fakecluster.Refuse(hawser.CodeKeyframeNeeded))))
 		if took := elapsed(func() { save(t, a, text(20_002)) }); took != 0 {
 			t.Errorf("took %v", took)
 		}
@@ -348,7 +348,7 @@ func TestDelta_ChainRule(t *testing.T) {
 		cluster, c := start(t, 1)
 		var saves recorder[sent]
 		refused := 0
-		cluster.SetFault(watchSaves(&saves, func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(watchSaves(&saves, func(_ context.Context, call fakecluster.Call) (any, error) {
 			resp, err := call.Execute()
 			if err != nil {
 				refused++

@@ -12,8 +12,8 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/diff"
-	"github.com/hawserdb/hawser/internal/textfile"
+	"github.com/hawserdb/hawser/client/internal/diff"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // ChangeKind says what happened to a path.
@@ -106,7 +106,7 @@ func (a *Agent) Diff(ctx context.Context, from, to uint64, opts ...ReadOption) (
 	r := diff.Compare(older.State, newer.State, diff.Limits{})
 	notJSON := ""
 	if !r.JSON {
-		from, to := textfile.Plain(older.State), textfile.Plain(newer.State)
+		from, to := config.PlainText(older.State), config.PlainText(newer.State)
 		if asText := diff.Compare(from, to, diff.Limits{}); asText.JSON {
 			r = asText
 		} else {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // Whatever a state has in common with the one before, its hash is that of all its bytes, and marks

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client/internal/harmless"
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // doubt records that the client may be in the wrong cluster: at most half of its endpoints are known
@@ -115,7 +115,7 @@ const (
 // settleDoubt polls all endpoints until the client is sure of a cluster, or is closed.
 func (c *conn) settleDoubt() {
 	for pause := firstDoubtPause; c.router.doubt.Load() != nil; pause = min(2*pause, maxDoubtPause) {
-		if !sleep.For(c.ctx, pause) {
+		if !async.Sleep(c.ctx, pause) {
 			return
 		}
 		endpoints := c.router.configured()

@@ -7,7 +7,7 @@ import (
 	"context"
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // Drop says why and how [Agent.DropMessage] removes a message.

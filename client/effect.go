@@ -13,8 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/client/internal/hang"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // EffectOption adjusts one [Agent.Effect] or [Agent.BeginEffect].
@@ -111,7 +111,7 @@ func NotDone(err error) error {
 func (a *Agent) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...EffectOption,
 ) ([]byte, error) {
-	defer hang.Track(ctx).Running()()
+	defer watchdog.Track(ctx).Running()()
 	name := a.id.String() + " " + id
 	leave, err := a.client.effects.enter(ctx, name)
 	if err != nil {
@@ -168,7 +168,7 @@ func (a *Agent) BeginEffect(ctx context.Context, id string, policy hawser.Effect
 		return e, false, err
 	}
 	if e, run, err = a.beginEffect(ctx, id, policy, effectOptionsOf(opts)); run {
-		hang.Track(ctx).Begun(a.id.String() + " " + id)
+		watchdog.Track(ctx).Begun(a.id.String() + " " + id)
 	}
 	return e, run, err
 }
@@ -217,7 +217,7 @@ func (a *Agent) finishEffect(ctx context.Context, end *hawserv1.EffectEnd, o eff
 	if err := a.checkEffect(end.GetId()); err != nil {
 		return e, err
 	}
-	defer hang.Track(ctx).Finished(a.id.String() + " " + end.GetId())
+	defer watchdog.Track(ctx).Finished(a.id.String() + " " + end.GetId())
 	req := &hawserv1.FinishEffectRequest{Agent: wire.AgentToProto(a.id), End: end, Fence: a.fence(o.fence), Generation: a.client.generation.Load()}
 	if o.nonce != (hawser.Nonce{}) {
 		if req.Nonce = o.nonce[:]; len(end.GetResult()) > hawser.MaxEffectResult {

@@ -6,7 +6,7 @@ package client
 import (
 	"context"
 
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // fetchElsewhere asks the other nodes, one after the other, for a version whose content is

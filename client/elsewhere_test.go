@@ -10,25 +10,25 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // Claim: when one node's copy of a version is damaged, the client restores the version
 // from another node, whether the node or the client finds the damage, and also if the
 // client was told of no other node. If every copy is damaged, the version is corrupt.
 func TestRestore_AsksAnotherNode(t *testing.T) {
-	flip := func(_ context.Context, call scripted.Call) (any, error) {
+	flip := func(_ context.Context, call fakecluster.Call) (any, error) {
 		resp, err := call.Execute()
 		if err == nil {
-			resp.(scripted.Messages)[0].(*hawserv1.RestoreResponse).Keyframe.Data[0] ^= 1
+			resp.(fakecluster.Messages)[0].(*hawserv1.RestoreResponse).Keyframe.Data[0] ^= 1
 		}
 		return resp, err
 	}
-	refuse := func(context.Context, scripted.Call) (any, error) {
+	refuse := func(context.Context, fakecluster.Call) (any, error) {
 		return nil, wire.ToStatus(&hawser.Error{Code: hawser.CodeCorrupt, Op: "version", Msg: "damaged"}, wire.Leader{})
 	}
-	for name, damage := range map[string]scripted.Fault{"found by the client": flip, "found by the node": refuse} {
+	for name, damage := range map[string]fakecluster.Fault{"found by the client": flip, "found by the node": refuse} {
 		for where, endpoints := range map[string][]int{"all endpoints": nil, "one endpoint": {0}} {
 			t.Run(name+", "+where, func(t *testing.T) {
 				bubble(t, func(t *testing.T) {
@@ -36,7 +36,7 @@ func TestRestore_AsksAnotherNode(t *testing.T) {
 					save(t, c.Agent("a"))
 					asked := 0
 					damaged := func(node int) bool { return node == asked }
-					cluster.SetFault(scripted.Always("Restore", func(ctx context.Context, call scripted.Call) (any, error) {
+					cluster.SetFault(fakecluster.Always("Restore", func(ctx context.Context, call fakecluster.Call) (any, error) {
 						if damaged(call.Node) {
 							return damage(ctx, call)
 						}

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 
-	"github.com/hawserdb/hawser/internal/exchange"
-	"github.com/hawserdb/hawser/internal/patience"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/rpc/mux"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // endpoint is one address of a node with its connection. All fields but conn,
@@ -36,9 +36,9 @@ type endpoint struct {
 	// calls counts attempts under way.
 	calls int
 	// patience knows how long the endpoint takes to answer.
-	patience patience.Patience
+	patience flowcontrol.Patience
 	// line carries short calls together.
-	line exchange.Line
+	line mux.Line
 	traffic
 	// met is the number of handshakes, and one, when the node there was last asked which
 	// cluster it belongs to; 0 for never.
@@ -75,7 +75,7 @@ func (e *endpoint) close() {
 }
 
 // dialFunc makes the connection to an address, notes its traffic, and gives line the short calls.
-type dialFunc func(address string, seen *traffic, line *exchange.Line, own ...grpc.DialOption) (*grpc.ClientConn, error)
+type dialFunc func(address string, seen *traffic, line *mux.Line, own ...grpc.DialOption) (*grpc.ClientConn, error)
 
 func (e *endpoint) ready() bool { return e.conn.GetState() == connectivity.Ready }
 
@@ -139,7 +139,7 @@ func dialer(cfg Config) dialFunc {
 	if cfg.Token != "" || cfg.Files.Token != "" {
 		options = append(options, grpc.WithPerRPCCredentials(newBearer(cfg)))
 	}
-	return func(address string, seen *traffic, line *exchange.Line, own ...grpc.DialOption) (*grpc.ClientConn, error) {
+	return func(address string, seen *traffic, line *mux.Line, own ...grpc.DialOption) (*grpc.ClientConn, error) {
 		own = append(own, grpc.WithTransportCredentials(recordingCredentials{creds, seen}))
 		own = append(append(own, options...), grpc.WithChainUnaryInterceptor(line.Unary), grpc.WithChainStreamInterceptor(line.Stream)) // behind those of the program
 		return grpc.NewClient("passthrough:///"+address, own...)

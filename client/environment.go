@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/contexts"
-	"github.com/hawserdb/hawser/internal/pemfile"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/contexts"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
 // ConfigFromEnv returns the configuration that the environment asks for, with the variables of
@@ -43,19 +43,19 @@ func configFrom(getenv func(string) string) (Config, error) {
 		return Config{}, variableError(contexts.Variable, err)
 	}
 	cfg := Config{
-		Endpoints: setting.Addresses(setting.Text(getenv("HAWSER_ENDPOINTS"))),
-		Cluster:   setting.Text(getenv("HAWSER_CLUSTER")), Namespace: setting.Text(getenv("HAWSER_NAMESPACE")),
-		Instance: getenv("HAWSER_INSTANCE"), Token: setting.Text(getenv("HAWSER_TOKEN")),
+		Endpoints: config.Addresses(config.Text(getenv("HAWSER_ENDPOINTS"))),
+		Cluster:   config.Text(getenv("HAWSER_CLUSTER")), Namespace: config.Text(getenv("HAWSER_NAMESPACE")),
+		Instance: getenv("HAWSER_INSTANCE"), Token: config.Text(getenv("HAWSER_TOKEN")),
 		Files: Files{
-			CA: setting.Text(getenv("HAWSER_TLS_CA")), Certificate: setting.Text(getenv("HAWSER_TLS_CLIENT_CERT")), Key: setting.Text(getenv("HAWSER_TLS_CLIENT_KEY")),
-			Token: setting.Text(getenv("HAWSER_TOKEN_FILE")),
+			CA: config.Text(getenv("HAWSER_TLS_CA")), Certificate: config.Text(getenv("HAWSER_TLS_CLIENT_CERT")), Key: config.Text(getenv("HAWSER_TLS_CLIENT_KEY")),
+			Token: config.Text(getenv("HAWSER_TOKEN_FILE")),
 		},
 	}
-	if cfg.TLS, err = pemfile.Trust(setting.Text(getenv("HAWSER_TLS_CA"))); err != nil {
+	if cfg.TLS, err = tlsutil.Trust(config.Text(getenv("HAWSER_TLS_CA"))); err != nil {
 		return Config{}, variableError("HAWSER_TLS_CA", err)
 	}
 	cfg.trusted = cfg.TLS
-	if text := setting.Text(getenv("HAWSER_TIMEOUT")); text != "" {
+	if text := config.Text(getenv("HAWSER_TIMEOUT")); text != "" {
 		if cfg.RequestTimeout, err = time.ParseDuration(text); err != nil || cfg.RequestTimeout <= 0 {
 			return Config{}, variableError("HAWSER_TIMEOUT", fmt.Errorf("%q is no duration such as 10s", text))
 		}

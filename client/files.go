@@ -16,8 +16,8 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/hawserdb/hawser/internal/pemfile"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
 // readFiles reports what is wrong with the files before the first call needs them.
@@ -45,7 +45,7 @@ func (cfg Config) secured() (*tls.Config, error) {
 	if cfg.TLS != nil {
 		secured = cfg.TLS.Clone()
 	}
-	trust, err := pemfile.Trust(cfg.Files.CA)
+	trust, err := tlsutil.Trust(cfg.Files.CA)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (cfg Config) secured() (*tls.Config, error) {
 	if cfg.Files.Certificate == "" {
 		return secured, nil
 	}
-	pair, err := pemfile.KeyPair(setting.InHome(cfg.Files.Certificate), setting.InHome(cfg.Files.Key))
+	pair, err := tlsutil.KeyPair(config.InHome(cfg.Files.Certificate), config.InHome(cfg.Files.Key))
 	if err != nil {
 		return nil, err
 	}
@@ -133,8 +133,8 @@ const (
 
 // readToken returns the token in a file. Errors never have any of its content.
 func readToken(file string) (string, error) {
-	file = setting.InHome(file)
-	if err := setting.CheckPath(file); err != nil {
+	file = config.InHome(file)
+	if err := config.CheckPath(file); err != nil {
 		return "", err
 	}
 	f, err := os.Open(file)
@@ -146,7 +146,7 @@ func readToken(file string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	token, err := setting.Token(string(text))
+	token, err := config.Token(string(text))
 	if err != nil {
 		return "", fmt.Errorf("%s %w", file, err)
 	}

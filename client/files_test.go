@@ -25,8 +25,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/authority"
-	"github.com/hawserdb/hawser/internal/pemfile"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
 // Claim: a client proves who it is by what its files have now. Method: a server that notes
@@ -38,7 +37,7 @@ func TestFiles_FollowChanges(t *testing.T) {
 	var serving atomic.Pointer[tls.Certificate]
 	replace := func(name string) {
 		t.Helper()
-		ca, err := authority.New(name, time.Hour)
+		ca, err := tlsutil.NewAuthority(name, time.Hour)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +46,7 @@ func TestFiles_FollowChanges(t *testing.T) {
 		}
 		write("ca", ca.Certificate)
 		write("ca-key", ca.Key)
-		signer, openErr := authority.Open(in("ca"), in("ca-key"))
+		signer, openErr := tlsutil.OpenAuthority(in("ca"), in("ca-key"))
 		if err = errors.Join(err, openErr); err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +55,7 @@ func TestFiles_FollowChanges(t *testing.T) {
 		write("node", node.Certificate, node.Key)
 		write("client", own.Certificate, own.Key)
 		write("token", []byte("\ufefftoken-of-"+name+"\r\n"))
-		pair, pairErr := pemfile.KeyPair(in("node"), in("node"))
+		pair, pairErr := tlsutil.KeyPair(in("node"), in("node"))
 		if err = errors.Join(err, nodeErr, ownErr, pairErr); err != nil {
 			t.Fatal(err)
 		}

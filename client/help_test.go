@@ -15,19 +15,19 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // start returns a scripted cluster of n nodes and a client of the endpoints named
 // by index, of all of them by default.
-func start(t *testing.T, n int, endpoints ...int) (*scripted.Cluster, *client.Client) {
+func start(t *testing.T, n int, endpoints ...int) (*fakecluster.Cluster, *client.Client) {
 	t.Helper()
-	cluster := scripted.Start(t, n)
+	cluster := fakecluster.Start(t, n)
 	return cluster, dial(t, cluster, endpoints...)
 }
 
-func dial(t *testing.T, cluster *scripted.Cluster, endpoints ...int) *client.Client {
+func dial(t *testing.T, cluster *fakecluster.Cluster, endpoints ...int) *client.Client {
 	t.Helper()
 	all := cluster.Endpoints()
 	chosen := all
@@ -41,7 +41,7 @@ func dial(t *testing.T, cluster *scripted.Cluster, endpoints ...int) *client.Cli
 }
 
 // dialWith returns a client with what cfg says beside how to reach the cluster.
-func dialWith(t *testing.T, cluster *scripted.Cluster, cfg client.Config) *client.Client {
+func dialWith(t *testing.T, cluster *fakecluster.Cluster, cfg client.Config) *client.Client {
 	t.Helper()
 	if cfg.Endpoints == nil {
 		cfg.Endpoints = cluster.Endpoints()

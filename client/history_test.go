@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // A rollback is a save whose content is there: it is conditional like one,
@@ -124,14 +124,14 @@ func TestHistory_LostAnswers(t *testing.T) {
 		},
 	} {
 		t.Run(method, func(t *testing.T) {
-			for name, fault := range map[string]scripted.Fault{
-				"executed": scripted.BreakAfter, "not executed": scripted.Break, "silent": scripted.Swallow,
+			for name, fault := range map[string]fakecluster.Fault{
+				"executed": fakecluster.BreakAfter, "not executed": fakecluster.Break, "silent": fakecluster.Swallow,
 			} {
 				bubble(t, func(t *testing.T) {
 					cluster, c := start(t, 3)
 					a := c.Agent("a")
 					save(t, a)
-					cluster.SetFault(scripted.Script(method, fault, fault))
+					cluster.SetFault(fakecluster.Script(method, fault, fault))
 					v, err := do(t.Context(), a)
 					if err != nil || cluster.MaxExecutions() != 1 {
 						t.Errorf("%s: %v, %v, executed %d times", name, v, err, cluster.MaxExecutions())
@@ -142,7 +142,7 @@ func TestHistory_LostAnswers(t *testing.T) {
 				cluster, c := start(t, 3)
 				a := c.Agent("a")
 				save(t, a)
-				cluster.SetFault(scripted.Always(method, scripted.Swallow))
+				cluster.SetFault(fakecluster.Always(method, fakecluster.Swallow))
 				_, err := do(t.Context(), a)
 				id := wantUnknown(t, err).RequestID
 				if id, err = hawser.ParseRequestID(id.String()); err != nil {
@@ -167,7 +167,7 @@ func TestHistory_LostAnswers(t *testing.T) {
 				cluster, c := start(t, 3)
 				a := c.Agent("a")
 				save(t, a)
-				cluster.SetFault(scripted.Script(method, scripted.Hang, scripted.Refuse(hawser.CodeNotFound)))
+				cluster.SetFault(fakecluster.Script(method, fakecluster.Hang, fakecluster.Refuse(hawser.CodeNotFound)))
 				_, err := do(t.Context(), a)
 				wantUnknown(t, err)
 			})
@@ -215,7 +215,7 @@ func TestAgent_Pin(t *testing.T) {
 		wantError(t, err, hawser.ErrNotFound)
 		_, err = a.Pin(ctx, 0)
 		wantError(t, err, hawser.ErrInvalid)
-		cluster.SetFault(scripted.Script("Pin", scripted.BreakAfter, scripted.Refuse(hawser.CodeRefused)))
+		cluster.SetFault(fakecluster.Script("Pin", fakecluster.BreakAfter, fakecluster.Refuse(hawser.CodeRefused)))
 		_, err = a.Pin(ctx, 1)
 		wantError(t, err, hawser.ErrOutcomeUnknown)
 	})
@@ -246,7 +246,7 @@ func TestAgent_RemoveVersions(t *testing.T) {
 		for _, numbers := range [][]uint64{nil, {0}, make([]uint64, hawser.MaxRemoved+1)} {
 			wantError(t, a.RemoveVersions(ctx, numbers...), hawser.ErrInvalid)
 		}
-		cluster.SetFault(scripted.Script("RemoveVersions", scripted.BreakAfter, scripted.Refuse(hawser.CodeRefused)))
+		cluster.SetFault(fakecluster.Script("RemoveVersions", fakecluster.BreakAfter, fakecluster.Refuse(hawser.CodeRefused)))
 		wantError(t, a.RemoveVersions(ctx, 1), hawser.ErrOutcomeUnknown)
 	})
 }
@@ -262,7 +262,7 @@ func TestAgent_VersionsWithLabels(t *testing.T) {
 			}
 		}
 		for _, ignores := range []bool{false, true} {
-			cluster.SetFault(scripted.Always("Versions", func(_ context.Context, call scripted.Call) (any, error) {
+			cluster.SetFault(fakecluster.Always("Versions", func(_ context.Context, call fakecluster.Call) (any, error) {
 				if ignores { // as nodes of 4d792ae do
 					call.Request.(*hawserv1.VersionsRequest).Labels = nil
 				}
@@ -358,7 +358,7 @@ func TestClient_Impact(t *testing.T) {
 		_, err = c.Impact(ctx, hawser.VersionRef{})
 		wantError(t, err, hawser.ErrInvalid)
 		var calls atomic.Int64
-		cluster.SetFault(func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(func(_ context.Context, call fakecluster.Call) (any, error) {
 			calls.Add(1)
 			return call.Execute()
 		})
@@ -382,9 +382,9 @@ func TestClient_Verify(t *testing.T) {
 			save(t, c.Agent(name))
 			save(t, c.Agent(name+"/x"), text(500))
 		}
-		cluster.SetFault(scripted.Script("Verify", func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Script("Verify", func(_ context.Context, call fakecluster.Call) (any, error) {
 			resp, err := call.Execute()
-			resp.(scripted.Messages)[3].(*hawserv1.VerifyResponse).Bad = []*hawserv1.BadVersion{{Number: 1, Reason: "does not match"}}
+			resp.(fakecluster.Messages)[3].(*hawserv1.VerifyResponse).Bad = []*hawserv1.BadVersion{{Number: 1, Reason: "does not match"}}
 			return resp, err
 		}))
 		collect := func(prefix string) (names []string, bad []client.BadVersion, last error) {
@@ -406,19 +406,19 @@ func TestClient_Verify(t *testing.T) {
 			}
 			break // leaving early is no error
 		}
-		cluster.SetFault(scripted.Script("Verify", scripted.Break, scripted.Refuse(hawser.CodeUnavailable)))
+		cluster.SetFault(fakecluster.Script("Verify", fakecluster.Break, fakecluster.Refuse(hawser.CodeUnavailable)))
 		if names, _, err = collect(""); err != nil || len(names) != 6 {
 			t.Errorf("repeated before it began: %v: %v", names, err)
 		}
-		cluster.SetFault(scripted.Always("Verify", scripted.Cut(3))) // the header and two agents
+		cluster.SetFault(fakecluster.Always("Verify", fakecluster.Cut(3))) // the header and two agents
 		names, _, err = collect("")
 		wantError(t, err, hawser.ErrUnavailable)
 		if len(names) != 2 {
 			t.Errorf("%v before it broke", names)
 		}
-		cluster.SetFault(scripted.Always("Verify", func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("Verify", func(_ context.Context, call fakecluster.Call) (any, error) {
 			resp, err := call.Execute()
-			return resp.(scripted.Messages)[:3], err
+			return resp.(fakecluster.Messages)[:3], err
 		}))
 		_, _, err = collect("")
 		wantError(t, err, hawser.ErrUnavailable)
@@ -435,9 +435,9 @@ func TestClient_VerifyTakesItsTime(t *testing.T) {
 		for i := range 10 {
 			save(t, c.Agent(fmt.Sprint(i)))
 		}
-		cluster.SetFault(scripted.Always("Verify", func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("Verify", func(_ context.Context, call fakecluster.Call) (any, error) {
 			resp, err := call.Execute()
-			return scripted.Slow{Messages: resp.(scripted.Messages), Pause: 400 * time.Millisecond}, err
+			return fakecluster.Slow{Messages: resp.(fakecluster.Messages), Pause: 400 * time.Millisecond}, err
 		}))
 		n := 0
 		for _, err := range dialWith(t, cluster, client.Config{RequestTimeout: time.Second}).Verify(t.Context(), "") {

@@ -13,14 +13,14 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // two returns a cluster of n nodes whose last addresses belong to another one by now, as
 // many as foreign says.
-func two(t *testing.T, n, foreign int) (own, other *scripted.Cluster) {
+func two(t *testing.T, n, foreign int) (own, other *fakecluster.Cluster) {
 	t.Helper()
-	own, other = scripted.Start(t, n), scripted.Start(t, max(foreign, 1))
+	own, other = fakecluster.Start(t, n), fakecluster.Start(t, max(foreign, 1))
 	for i := range foreign {
 		own.GiveAway(n-foreign+i, other, i)
 	}

@@ -13,10 +13,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/delta"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/share"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/codec/delta"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // firstParts is the size in bytes of the first buffer for a content that arrives in parts.
@@ -45,7 +45,7 @@ type incoming struct {
 	// damage says that the answer is malformed, or that no memory is free for it. A retry would not help.
 	damage error
 	// room grants memory for the state; nil means no bound. done gives that memory back.
-	room share.Room
+	room flowcontrol.Room
 	done func(keeps bool)
 }
 

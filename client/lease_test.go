@@ -15,7 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/lossy"
+	"github.com/hawserdb/hawser/internal/testutil/lossy"
 )
 
 // Claim: what is held under one lease has a fence and an end each. One that is

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/scripted"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // Claim: after an overloaded node's refusals a client sends fewer saves at once. After refusals by one agent's
@@ -22,15 +22,15 @@ func TestSave_AnAgentsLimitDoesNotSlowItsCrew(t *testing.T) {
 	for op, want := range map[string]int32{"propose": 4, wire.OpLimitSaves: 16} {
 		bubble(t, func(t *testing.T) {
 			cluster, c := start(t, 1)
-			refuse := func(context.Context, scripted.Call) (any, error) {
+			refuse := func(context.Context, fakecluster.Call) (any, error) {
 				return nil, wire.ToStatus(&hawser.Error{Code: hawser.CodeOverloaded, Op: op}, wire.Leader{})
 			}
-			cluster.SetFault(scripted.Script("Save", refuse, refuse, refuse, refuse))
+			cluster.SetFault(fakecluster.Script("Save", refuse, refuse, refuse, refuse))
 			save(t, c.Agent("loop"))
 			var arrived atomic.Int32
-			cluster.SetFault(func(ctx context.Context, call scripted.Call) (any, error) {
+			cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
 				arrived.Add(1)
-				return scripted.Hang(ctx, call)
+				return fakecluster.Hang(ctx, call)
 			})
 			ctx, cancel := context.WithCancel(t.Context())
 			var crew sync.WaitGroup

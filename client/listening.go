@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -44,7 +44,7 @@ func (c *conn) listen(e *endpoint, end func()) (unlisten func() (silenced bool))
 
 // heed asks the node at e whether it is there, until it is silent or no stream listens to it.
 func (c *conn) heed(e *endpoint, silence context.CancelFunc) {
-	for over := false; !over && sleep.For(c.ctx, listenEvery); {
+	for over := false; !over && async.Sleep(c.ctx, listenEvery); {
 		silent := !c.isThere(e)
 		c.router.mu.Lock()
 		if over = silent || e.listeners == 0; over {

@@ -17,15 +17,15 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // States of any size and texture come back, whole or as long deltas, from a
 // client that never saw them.
 func TestParts_RoundTrip(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1) // with nowhere else to go, no attempt is cut short on a slow machine
 		for name, state := range map[string][]byte{
@@ -35,7 +35,7 @@ func TestParts_RoundTrip(t *testing.T) {
 		} {
 			a := c.Agent("a/" + name)
 			var saves recorder[sent]
-			cluster.SetFault(watchSaves(&saves, scripted.Pass))
+			cluster.SetFault(watchSaves(&saves, fakecluster.Pass))
 			long := append(slices.Clone(state), noise(200<<10, 2)...) // a delta in parts, if the rule allows one
 			for i, next := range [][]byte{state, append(slices.Clone(state), "little"...), long} {
 				v, err := a.Save(t.Context(), next)
@@ -56,21 +56,21 @@ func TestParts_RoundTrip(t *testing.T) {
 // A save in parts that breaks after any message is repeated under the same id,
 // executed once, and arrives whole.
 func TestParts_BrokenAtEveryMessage(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	state := noise(5*record.PartSize + 7)
-	faults := map[string]scripted.Fault{
-		"lost answer": receiveAll(scripted.BreakAfter), "no answer": receiveAll(scripted.Swallow),
-		"refused at once": scripted.Refuse(hawser.CodeUnavailable), "refused at the end": receiveAll(scripted.Refuse(hawser.CodeUnavailable)),
+	faults := map[string]fakecluster.Fault{
+		"lost answer": receiveAll(fakecluster.BreakAfter), "no answer": receiveAll(fakecluster.Swallow),
+		"refused at once": fakecluster.Refuse(hawser.CodeUnavailable), "refused at the end": receiveAll(fakecluster.Refuse(hawser.CodeUnavailable)),
 	}
 	for n := 1; n <= 8; n++ { // the save, six parts, the end
-		faults[fmt.Sprint("after ", n)] = scripted.CutRequests(n)
-		faults[fmt.Sprint("silent after ", n)] = func(ctx context.Context, call scripted.Call) (any, error) {
+		faults[fmt.Sprint("after ", n)] = fakecluster.CutRequests(n)
+		faults[fmt.Sprint("silent after ", n)] = func(ctx context.Context, call fakecluster.Call) (any, error) {
 			for range n - 1 {
 				if _, err := call.Receive(); err != nil {
 					t.Error(err)
 				}
 			}
-			return scripted.Hang(ctx, call)
+			return fakecluster.Hang(ctx, call)
 		}
 	}
 	for name, fault := range faults {
@@ -78,7 +78,7 @@ func TestParts_BrokenAtEveryMessage(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
 				var saves recorder[sent]
-				cluster.SetFault(watchSaves(&saves, scripted.Script("SaveParts", fault, fault)))
+				cluster.SetFault(watchSaves(&saves, fakecluster.Script("SaveParts", fault, fault)))
 				v, err := c.Agent("a").Save(t.Context(), state)
 				wantNumber(t, v, err, 1)
 				all := saves.take()
@@ -99,8 +99,8 @@ func TestParts_BrokenAtEveryMessage(t *testing.T) {
 }
 
 // receiveAll runs a fault once all requests are there.
-func receiveAll(fault scripted.Fault) scripted.Fault {
-	return func(ctx context.Context, call scripted.Call) (any, error) {
+func receiveAll(fault fakecluster.Fault) fakecluster.Fault {
+	return func(ctx context.Context, call fakecluster.Call) (any, error) {
 		for {
 			m, err := call.Receive()
 			if errors.Is(err, io.EOF) || err == nil && m.(*hawserv1.SavePartsRequest).GetEnd() != nil {
@@ -118,16 +118,16 @@ func receiveAll(fault scripted.Fault) scripted.Fault {
 func TestParts_UnknownOnlyOnceTheEndWasSent(t *testing.T) {
 	state := noise(5 << 20)
 	for name, tc := range map[string]struct {
-		fault   scripted.Fault
+		fault   fakecluster.Fault
 		unknown bool
 	}{
-		"cut early": {scripted.CutRequests(3), false},
-		"swallowed": {receiveAll(scripted.Swallow), true},
+		"cut early": {fakecluster.CutRequests(3), false},
+		"swallowed": {receiveAll(fakecluster.Swallow), true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
-				cluster.SetFault(scripted.Always("SaveParts", tc.fault))
+				cluster.SetFault(fakecluster.Always("SaveParts", tc.fault))
 				a := c.Agent("a")
 				ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 				defer cancel()
@@ -147,11 +147,11 @@ func TestParts_UnknownOnlyOnceTheEndWasSent(t *testing.T) {
 func TestParts_FinalRefusalMidway(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
-		cluster.SetFault(scripted.Always("SaveParts", func(ctx context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("SaveParts", func(ctx context.Context, call fakecluster.Call) (any, error) {
 			if _, err := call.Receive(); err != nil {
 				return nil, err
 			}
-			return scripted.Refuse(hawser.CodeStorageFull)(ctx, call)
+			return fakecluster.Refuse(hawser.CodeStorageFull)(ctx, call)
 		}))
 		_, err := c.Agent("a").Save(t.Context(), noise(6<<20))
 		wantError(t, err, hawser.ErrStorageFull)
@@ -175,16 +175,16 @@ func TestRestore_BrokenAtEveryMessage(t *testing.T) {
 		messages := 0
 		for n := 0; n <= messages; n++ {
 			var calls int
-			cluster.SetFault(scripted.Always("Restore", func(ctx context.Context, call scripted.Call) (any, error) {
+			cluster.SetFault(fakecluster.Always("Restore", func(ctx context.Context, call fakecluster.Call) (any, error) {
 				resp, err := call.Execute()
 				if err != nil {
 					return nil, err
 				}
-				messages = len(resp.(scripted.Messages))
+				messages = len(resp.(fakecluster.Messages))
 				if calls++; calls > 2 {
 					return resp, nil
 				}
-				return scripted.Cut(n)(ctx, call)
+				return fakecluster.Cut(n)(ctx, call)
 			}))
 			cp, err := dial(t, cluster).Agent("a").Restore(t.Context())
 			if err != nil || !bytes.Equal(cp.State, state) || calls != 3 {
@@ -202,35 +202,35 @@ func TestRestore_SenselessStreams(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const part = record.PartSize
 		type response = hawserv1.RestoreResponse
-		for name, damage := range map[string]func(m scripted.Messages) scripted.Messages{
-			"a part missing":  func(m scripted.Messages) scripted.Messages { return m[:len(m)-1] },
-			"a part twice":    func(m scripted.Messages) scripted.Messages { return append(m, m[len(m)-1]) },
-			"parts exchanged": func(m scripted.Messages) scripted.Messages { m[1], m[2] = m[2], m[1]; return m },
-			"a short part": func(m scripted.Messages) scripted.Messages {
+		for name, damage := range map[string]func(m fakecluster.Messages) fakecluster.Messages{
+			"a part missing":  func(m fakecluster.Messages) fakecluster.Messages { return m[:len(m)-1] },
+			"a part twice":    func(m fakecluster.Messages) fakecluster.Messages { return append(m, m[len(m)-1]) },
+			"parts exchanged": func(m fakecluster.Messages) fakecluster.Messages { m[1], m[2] = m[2], m[1]; return m },
+			"a short part": func(m fakecluster.Messages) fakecluster.Messages {
 				m[1].(*response).Part = m[1].(*response).Part[1:]
 				return m
 			},
-			"no parts announced": func(m scripted.Messages) scripted.Messages { m[0].(*response).Keyframe.Parts = 0; return m },
-			"far too many parts": func(m scripted.Messages) scripted.Messages { m[0].(*response).Keyframe.Parts = 1 << 30; return m },
-			"nothing in it":      func(scripted.Messages) scripted.Messages { return scripted.Messages{&response{}} },
-			"no keyframe":        func(m scripted.Messages) scripted.Messages { m[0].(*response).Keyframe = nil; return m[:1] },
-			"parts and data": func(m scripted.Messages) scripted.Messages {
+			"no parts announced": func(m fakecluster.Messages) fakecluster.Messages { m[0].(*response).Keyframe.Parts = 0; return m },
+			"far too many parts": func(m fakecluster.Messages) fakecluster.Messages { m[0].(*response).Keyframe.Parts = 1 << 30; return m },
+			"nothing in it":      func(fakecluster.Messages) fakecluster.Messages { return fakecluster.Messages{&response{}} },
+			"no keyframe":        func(m fakecluster.Messages) fakecluster.Messages { m[0].(*response).Keyframe = nil; return m[:1] },
+			"parts and data": func(m fakecluster.Messages) fakecluster.Messages {
 				m[0].(*response).Keyframe.Data = make([]byte, part)
 				return m
 			},
-			"more than one chain": func(m scripted.Messages) scripted.Messages { return append(m, endlessDeltas()) },
-			"a delta among parts": func(m scripted.Messages) scripted.Messages { return slices.Insert(m, 2, any(endlessDeltas())) },
+			"more than one chain": func(m fakecluster.Messages) fakecluster.Messages { return append(m, endlessDeltas()) },
+			"a delta among parts": func(m fakecluster.Messages) fakecluster.Messages { return slices.Insert(m, 2, any(endlessDeltas())) },
 		} {
 			cluster, c := start(t, 1)
 			save(t, c.Agent("a"), noise(3*part+7))
 			calls := 0
-			cluster.SetFault(scripted.Always("Restore", func(_ context.Context, call scripted.Call) (any, error) {
+			cluster.SetFault(fakecluster.Always("Restore", func(_ context.Context, call fakecluster.Call) (any, error) {
 				calls++
 				resp, err := call.Execute()
 				if err != nil {
 					return nil, err
 				}
-				return damage(resp.(scripted.Messages)), nil
+				return damage(resp.(fakecluster.Messages)), nil
 			}))
 			_, err := dial(t, cluster).Agent("a").Restore(t.Context())
 			if !errors.Is(err, hawser.ErrCorrupt) || calls != 1 {
@@ -255,7 +255,7 @@ func TestParts_Time(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		var v visits
-		cluster.SetFault(v.around(scripted.Always("SaveParts", receiveAll(scripted.Hang))))
+		cluster.SetFault(v.around(fakecluster.Always("SaveParts", receiveAll(fakecluster.Hang))))
 		took := elapsed(func() {
 			_, err := c.Agent("a").Save(t.Context(), state)
 			wantUnknown(t, err)
@@ -305,13 +305,13 @@ func TestParts_Time(t *testing.T) {
 	})
 }
 
-func paced(pause time.Duration) scripted.Fault {
-	return scripted.Always("Restore", func(_ context.Context, call scripted.Call) (any, error) {
+func paced(pause time.Duration) fakecluster.Fault {
+	return fakecluster.Always("Restore", func(_ context.Context, call fakecluster.Call) (any, error) {
 		resp, err := call.Execute()
 		if err != nil {
 			return nil, err
 		}
-		return scripted.Slow{Messages: resp.(scripted.Messages), Pause: pause}, nil
+		return fakecluster.Slow{Messages: resp.(fakecluster.Messages), Pause: pause}, nil
 	})
 }
 
@@ -328,9 +328,9 @@ func TestParts_LeaveNoGoroutines(t *testing.T) {
 		}
 		synctest.Wait()
 		before := goroutines()
-		for i, fault := range []scripted.Fault{
-			scripted.Cut(3), scripted.CutRequests(3), scripted.Refuse(hawser.CodePermissionDenied),
-			scripted.Refuse(hawser.CodePermissionDenied), scripted.Hang, scripted.Hang,
+		for i, fault := range []fakecluster.Fault{
+			fakecluster.Cut(3), fakecluster.CutRequests(3), fakecluster.Refuse(hawser.CodePermissionDenied),
+			fakecluster.Refuse(hawser.CodePermissionDenied), fakecluster.Hang, fakecluster.Hang,
 		} {
 			cluster.SetFault(fault)
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)

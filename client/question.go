@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -228,7 +228,7 @@ func (q *Questions) wait(ctx context.Context, to hawser.AgentID, id hawser.Messa
 	defer watching.Wait()
 	defer cancel(nil)
 	watching.Go(func() {
-		for sleep.For(ctx, lookAfter) {
+		for async.Sleep(ctx, lookAfter) {
 			if err := q.claim.client().checkAnswerer(ctx, to); err != nil {
 				cancel(err)
 			}

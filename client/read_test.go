@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // Whatever a node sends instead of the version that was saved is noticed.
@@ -42,12 +42,12 @@ func TestRestore_CorruptContent(t *testing.T) {
 				cluster, c := start(t, 1)
 				a := c.Agent("a")
 				save(t, a)
-				cluster.SetFault(scripted.Always("Restore", func(_ context.Context, call scripted.Call) (any, error) {
+				cluster.SetFault(fakecluster.Always("Restore", func(_ context.Context, call fakecluster.Call) (any, error) {
 					resp, err := call.Execute()
 					if err != nil {
 						return nil, err
 					}
-					damage(resp.(scripted.Messages)[0].(*hawserv1.RestoreResponse))
+					damage(resp.(fakecluster.Messages)[0].(*hawserv1.RestoreResponse))
 					return resp, nil
 				}))
 				other := dial(t, cluster).Agent("a") // has no copy of what was saved
@@ -67,12 +67,12 @@ func TestRestore_DeclaredSizeIsBounded(t *testing.T) {
 		cluster, c := start(t, 1)
 		a := c.Agent("a")
 		save(t, a)
-		cluster.SetFault(scripted.Always("Restore", func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("Restore", func(_ context.Context, call fakecluster.Call) (any, error) {
 			resp, err := call.Execute()
 			if err != nil {
 				return nil, err
 			}
-			resp.(scripted.Messages)[0].(*hawserv1.RestoreResponse).Keyframe.Size = 1 << 40
+			resp.(fakecluster.Messages)[0].(*hawserv1.RestoreResponse).Keyframe.Size = 1 << 40
 			return resp, nil
 		}))
 		_, err := dial(t, cluster).Agent("a").Restore(t.Context())
@@ -82,18 +82,18 @@ func TestRestore_DeclaredSizeIsBounded(t *testing.T) {
 
 // Reads are repeated after any fault; they never are unknown.
 func TestRestore_IsRepeated(t *testing.T) {
-	for name, fault := range map[string]scripted.Fault{
-		"broke": scripted.Break, "no answer": scripted.Hang, "unavailable": scripted.Refuse(hawser.CodeUnavailable),
+	for name, fault := range map[string]fakecluster.Fault{
+		"broke": fakecluster.Break, "no answer": fakecluster.Hang, "unavailable": fakecluster.Refuse(hawser.CodeUnavailable),
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
 				save(t, c.Agent("a"))
-				cluster.SetFault(scripted.Script("Restore", fault, fault, fault, fault))
+				cluster.SetFault(fakecluster.Script("Restore", fault, fault, fault, fault))
 				if _, err := c.Agent("a").Restore(t.Context()); err != nil {
 					t.Error(err)
 				}
-				cluster.SetFault(scripted.Always("Restore", fault))
+				cluster.SetFault(fakecluster.Always("Restore", fault))
 				_, err := c.Agent("a").Restore(t.Context())
 				wantError(t, err, context.DeadlineExceeded)
 				wantError(t, err, hawser.ErrUnavailable)
@@ -114,7 +114,7 @@ func TestRead_Options(t *testing.T) {
 			save(t, a)
 		}
 		var got *hawserv1.ReadOptions
-		cluster.SetFault(func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(func(_ context.Context, call fakecluster.Call) (any, error) {
 			got = call.Request.(interface{ GetRead() *hawserv1.ReadOptions }).GetRead()
 			return call.Execute()
 		})
@@ -162,7 +162,7 @@ func TestList_Pages(t *testing.T) {
 		}
 		save(t, c.Agent("crewman"))
 		calls := 0
-		cluster.SetFault(func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(func(_ context.Context, call fakecluster.Call) (any, error) {
 			calls++
 			return call.Execute()
 		})
@@ -209,7 +209,7 @@ func TestList_ErrorMidway(t *testing.T) {
 		for range hawser.DefaultPage + 1 {
 			save(t, a)
 		}
-		cluster.SetFault(scripted.Script("Versions", scripted.Pass, scripted.Refuse(hawser.CodePermissionDenied)))
+		cluster.SetFault(fakecluster.Script("Versions", fakecluster.Pass, fakecluster.Refuse(hawser.CodePermissionDenied)))
 		n := 0
 		var last error
 		for v, err := range a.Versions(t.Context()) {
@@ -234,7 +234,7 @@ func TestList_ErrorMidway(t *testing.T) {
 func TestAudit_PagesAndFollows(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
-		cluster.SetFault(scripted.Always("Audit", func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("Audit", func(_ context.Context, call fakecluster.Call) (any, error) {
 			next := call.Request.(*hawserv1.AuditRequest).GetAfter() + 1
 			return &hawserv1.AuditResponse{Entries: []*hawserv1.AuditEntry{{Sequence: next}}, Last: next, More: next < 3}, nil
 		}))
@@ -259,7 +259,7 @@ func TestAudit_PagesAndFollows(t *testing.T) {
 func TestList_PagesThatDoNotAdvance(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
-		cluster.SetFault(scripted.Always("Versions", func(context.Context, scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("Versions", func(context.Context, fakecluster.Call) (any, error) {
 			return &hawserv1.VersionsResponse{NextPageToken: "again", Versions: []*hawserv1.Version{{Number: 1}}}, nil
 		}))
 		var last error
@@ -308,9 +308,11 @@ func TestDependencies(t *testing.T) {
 		t.Fatal(err)
 	}
 	allowed := []string{
-		"", "/api/hawser/v1", "/client", "/client/internal/harmless", "/internal/access", "/internal/contexts", "/internal/delta", "/internal/diff", "/internal/durable", "/internal/exchange", "/internal/frame",
-		"/internal/patience", "/internal/pemfile", "/internal/record", "/internal/setting", "/internal/share", "/internal/sleep", "/internal/strictjson", "/internal/textfile", "/internal/virtual", "/internal/wire",
-		"/client/internal/stepping", "/client/internal/transient",
+		"", "/api/hawser/v1", "/client", "/client/internal/diff",
+		"/client/internal/harmless", "/client/internal/stepping", "/client/internal/transient", "/internal/async",
+		"/internal/auth", "/internal/codec/delta", "/internal/codec/record", "/internal/codec/zframe",
+		"/internal/config", "/internal/config/contexts", "/internal/config/strictjson", "/internal/config/tlsutil",
+		"/internal/flowcontrol", "/internal/rpc/mux", "/internal/rpc/wire", "/internal/storage/atomicfile",
 	}
 	found := 0
 	for dep := range strings.Lines(string(out)) {

@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // slowRenewals delays the answers to renewals, and tells of those that arrive.
@@ -56,7 +56,7 @@ func (s slowStream) RecvMsg(m any) error {
 // Claim: a cluster that takes longer for a renewal than a frozen node is waited for still
 // confirms leases with time to spare.
 func TestClaim_LastsWhileRenewalsAreSlow(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	slow := slowRenewals{700 * time.Millisecond, make(chan struct{}, 100)}
 	c, err := client.Dial(client.Config{
@@ -112,7 +112,7 @@ func (s cloggedStream) RecvMsg(m any) error {
 // Claim: a transfer that fills its connection does not cost a claim. Method: a restore lasts until a
 // renewal is answered on another connection, and none is answered on its own.
 func TestClaim_LastsWhileATransferFillsTheConnection(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	var full atomic.Pointer[grpc.ClientConn]
 	renewed, tell := context.WithCancel(t.Context())

@@ -13,9 +13,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/exchange"
-	"github.com/hawserdb/hawser/internal/share"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/rpc/mux"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // Checkpoint is a restored version.
@@ -86,7 +86,7 @@ func FromBase(cp Checkpoint) RestoreOption {
 
 // DeltaFrom says that whoever gets the answer has a version of the agent, and the caller does not. The
 // restore of a later one then returns what differs, in Checkpoint.Delta: a delta of the format 0x10
-// (internal/delta/FORMAT.md). Its receiver compares the SHA-256 of what it gives; nobody has done so
+// (internal/codec/delta/FORMAT.md). Its receiver compares the SHA-256 of what it gives; nobody has done so
 // before. Where the cluster keeps no differences from v, or many, the restore returns the state.
 func DeltaFrom(v hawser.Version) RestoreOption {
 	return restoreOption(func(o *readOptions) {
@@ -137,8 +137,8 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *stateCopy, t *to
 		req.Base = wire.BaseToProto(base.number, base.sha)
 	}
 	var opts []grpc.CallOption
-	if size := a.position().size; base == nil && size > exchange.MaxAnswer {
-		opts = append(opts, exchange.Alone())
+	if size := a.position().size; base == nil && size > mux.MaxAnswer {
+		opts = append(opts, mux.Alone())
 	}
 	var in *incoming
 	defer func() { in.end(false) }()
@@ -151,7 +151,7 @@ func (a *Agent) fetch(ctx context.Context, o readOptions, base *stateCopy, t *to
 			return nil, err
 		}
 		in.end(false) // of the attempt before
-		in, cl.fromCopy = &incoming{room: share.RoomOf(ctx)}, false
+		in, cl.fromCopy = &incoming{room: flowcontrol.RoomOf(ctx)}, false
 		err = in.receive(stream, cl)
 		return in.header, err
 	})

@@ -17,8 +17,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // message is a pointer to a message of a stream.
@@ -98,7 +98,7 @@ func follow[Q, M any, P message[M]](ctx context.Context, cl *call, open opener[Q
 
 // breathe waits a moment before a stream that has ended is opened again: one that ends as
 // soon as it has begun must not keep a processor busy.
-func breathe(ctx context.Context) { sleep.For(ctx, rand.N(firstBackoff)) }
+func breathe(ctx context.Context) { async.Sleep(ctx, rand.N(firstBackoff)) }
 
 // endOf turns the end of a stream that has not begun into an error.
 func endOf(err error) error {

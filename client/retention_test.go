@@ -11,7 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // Policies are set, listed and removed by prefix; a dry run changes nothing.
@@ -54,7 +54,7 @@ func TestClient_Retention(t *testing.T) {
 		wantError(t, err, hawser.ErrInvalid)
 		_, err = c.Retention(ctx, "..")
 		wantError(t, err, hawser.ErrInvalid)
-		cluster.SetFault(scripted.Always("SetRetention", scripted.BreakAfter))
+		cluster.SetFault(fakecluster.Always("SetRetention", fakecluster.BreakAfter))
 		short, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 		defer cancel()
 		_, err = c.SetRetention(short, "", rules)

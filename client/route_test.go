@@ -14,15 +14,15 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // visits records which nodes the calls reach, in order.
 type visits struct{ recorder[int] }
 
-func (v *visits) around(fault scripted.Fault) scripted.Fault {
-	return func(ctx context.Context, call scripted.Call) (any, error) {
+func (v *visits) around(fault fakecluster.Fault) fakecluster.Fault {
+	return func(ctx context.Context, call fakecluster.Call) (any, error) {
 		v.add(call.Node)
 		return fault(ctx, call)
 	}
@@ -45,7 +45,7 @@ func TestRoute_PrefersTheLeader(t *testing.T) {
 				cluster, c := start(t, 3, endpoints...)
 				cluster.Lead(2)
 				var v visits
-				cluster.SetFault(v.around(scripted.Pass))
+				cluster.SetFault(v.around(fakecluster.Pass))
 				a := c.Agent("a")
 				for range 2 { // learns who leads, then connects there
 					save(t, a)
@@ -102,7 +102,7 @@ func TestRoute_LeaderChange(t *testing.T) {
 		save(t, c.Agent("another")) // whoever served the first told who leads
 		synctest.Wait()
 		var v visits
-		cluster.SetFault(v.around(scripted.Pass))
+		cluster.SetFault(v.around(fakecluster.Pass))
 		save(t, a)
 		if nodes := v.take(); len(nodes) != 1 || nodes[0] != 1 {
 			t.Errorf("the next save went to %v", nodes)
@@ -117,21 +117,21 @@ func TestRoute_LeaderChange(t *testing.T) {
 // leader, and whether or not the leader's own address can be reached.
 func TestRoute_OneEndpointOfThree(t *testing.T) {
 	for name, tc := range map[string]struct {
-		arrange func(cluster *scripted.Cluster)
+		arrange func(cluster *fakecluster.Cluster)
 		limit   time.Duration
 	}{
-		"it forwards":          {func(*scripted.Cluster) {}, 10 * time.Millisecond},
-		"leader's address bad": {func(c *scripted.Cluster) { c.Advertise(1, "nowhere.test:1") }, 10 * time.Millisecond},
-		"no address":           {func(c *scripted.Cluster) { c.Advertise(1, "") }, 10 * time.Millisecond},
-		"nonsense address":     {func(c *scripted.Cluster) { c.Advertise(1, "://") }, 10 * time.Millisecond},
-		"address hangs":        {func(c *scripted.Cluster) { c.Blackhole(1, true) }, 10 * time.Millisecond},
-		"it points":            {func(c *scripted.Cluster) { c.SetFault(redirectFrom(0, "node2.test:7420")) }, 10 * time.Millisecond},
-		"it points once to a dead node": {func(c *scripted.Cluster) {
-			c.SetFault(scripted.Script("Save", scripted.Redirect(wire.Leader{ID: "dead", Address: "nowhere.test:1"})))
+		"it forwards":          {func(*fakecluster.Cluster) {}, 10 * time.Millisecond},
+		"leader's address bad": {func(c *fakecluster.Cluster) { c.Advertise(1, "nowhere.test:1") }, 10 * time.Millisecond},
+		"no address":           {func(c *fakecluster.Cluster) { c.Advertise(1, "") }, 10 * time.Millisecond},
+		"nonsense address":     {func(c *fakecluster.Cluster) { c.Advertise(1, "://") }, 10 * time.Millisecond},
+		"address hangs":        {func(c *fakecluster.Cluster) { c.Blackhole(1, true) }, 10 * time.Millisecond},
+		"it points":            {func(c *fakecluster.Cluster) { c.SetFault(redirectFrom(0, "node2.test:7420")) }, 10 * time.Millisecond},
+		"it points once to a dead node": {func(c *fakecluster.Cluster) {
+			c.SetFault(fakecluster.Script("Save", fakecluster.Redirect(wire.Leader{ID: "dead", Address: "nowhere.test:1"})))
 		}, 100 * time.Millisecond},
-		"it points once to a node that hangs": {func(c *scripted.Cluster) {
+		"it points once to a node that hangs": {func(c *fakecluster.Cluster) {
 			c.Blackhole(2, true)
-			c.SetFault(scripted.Script("Save", scripted.Redirect(wire.Leader{ID: "n3", Address: "node3.test:7420"})))
+			c.SetFault(fakecluster.Script("Save", fakecluster.Redirect(wire.Leader{ID: "n3", Address: "node3.test:7420"})))
 		}, 600 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -151,10 +151,10 @@ func TestRoute_OneEndpointOfThree(t *testing.T) {
 	}
 }
 
-func redirectFrom(node int, address string) scripted.Fault {
-	return func(ctx context.Context, call scripted.Call) (any, error) {
+func redirectFrom(node int, address string) fakecluster.Fault {
+	return func(ctx context.Context, call fakecluster.Call) (any, error) {
 		if call.Node == node {
-			return scripted.Redirect(wire.Leader{ID: "somebody", Address: address})(ctx, call)
+			return fakecluster.Redirect(wire.Leader{ID: "somebody", Address: address})(ctx, call)
 		}
 		return call.Execute()
 	}
@@ -187,13 +187,13 @@ func TestRoute_HintsInCirclesAreBounded(t *testing.T) {
 		cluster, c := start(t, 3)
 		var v visits
 		n := 0
-		cluster.SetFault(v.around(func(ctx context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(v.around(func(ctx context.Context, call fakecluster.Call) (any, error) {
 			n++
 			hint := wire.Leader{ID: fmt.Sprint("n", n), Address: fmt.Sprintf("node%d.test:7420", 1+(call.Node+1)%3)}
 			if n%2 == 0 {
 				hint.Address = fmt.Sprintf("made-up-%d.test:7420", n)
 			}
-			return scripted.Redirect(hint)(ctx, call)
+			return fakecluster.Redirect(hint)(ctx, call)
 		}))
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
@@ -214,9 +214,9 @@ func TestRoute_HangingNodeIsPutBehind(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
 		save(t, a)
-		cluster.SetFault(func(ctx context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
 			if call.Node == 1 {
-				return scripted.Hang(ctx, call)
+				return fakecluster.Hang(ctx, call)
 			}
 			return call.Execute()
 		})
@@ -240,16 +240,16 @@ func TestRoute_FollowsTheHint(t *testing.T) {
 		cluster, c := start(t, 3, 0, 1)
 		cluster.Lead(2)
 		a := c.Agent("a")
-		cluster.SetFault(scripted.Always("Show", scripted.Answer(&hawserv1.ShowResponse{})))
+		cluster.SetFault(fakecluster.Always("Show", fakecluster.Answer(&hawserv1.ShowResponse{})))
 		for range 2 { // connects both, tells nothing of a leader
 			if _, err := a.Show(t.Context(), client.Stale()); err != nil {
 				t.Fatal(err)
 			}
 		}
 		var v visits
-		cluster.SetFault(v.around(func(ctx context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(v.around(func(ctx context.Context, call fakecluster.Call) (any, error) {
 			if call.Node != 2 {
-				return scripted.Redirect(wire.Leader{ID: "n3-00000003", Address: "node3.test:7420"})(ctx, call)
+				return fakecluster.Redirect(wire.Leader{ID: "n3-00000003", Address: "node3.test:7420"})(ctx, call)
 			}
 			return call.Execute()
 		}))
@@ -295,7 +295,7 @@ func TestRoute_OlderTermDoesNotCount(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cluster.SetFault(scripted.Always("Show", func(context.Context, scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("Show", func(context.Context, fakecluster.Call) (any, error) {
 			return &hawserv1.ShowResponse{Header: &hawserv1.Header{
 				Generation: uint64(status.Generation), Term: status.Term - 1,
 				Node: "n2-00000002", Leader: "n1-00000001", LeaderAddress: "node1.test:7420",
@@ -306,7 +306,7 @@ func TestRoute_OlderTermDoesNotCount(t *testing.T) {
 		}
 		synctest.Wait()
 		var v visits
-		cluster.SetFault(v.around(scripted.Pass))
+		cluster.SetFault(v.around(fakecluster.Pass))
 		save(t, a)
 		if nodes := v.take(); len(nodes) != 1 || nodes[0] != 1 {
 			t.Errorf("the save went to %v, the leader is 1", nodes)

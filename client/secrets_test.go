@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/contexts"
-	"github.com/hawserdb/hawser/internal/setting/settingtest"
+	"github.com/hawserdb/hawser/internal/config/contexts"
+	"github.com/hawserdb/hawser/internal/config/settingtest"
 )
 
 func isRefusedWithoutSecret(err error) bool {

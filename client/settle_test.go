@@ -20,9 +20,9 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
-	"github.com/hawserdb/hawser/internal/testseed"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // The save after an unknown one neither loses a step nor conflicts with
@@ -42,17 +42,17 @@ func TestSave_AfterAnUnknownOutcome(t *testing.T) {
 				v, err := a.Save(t.Context(), []byte("1"))
 				wantNumber(t, v, err, 1)
 
-				var straggler atomic.Pointer[scripted.Call]
-				cluster.SetFault(scripted.Always("Save", func(ctx context.Context, call scripted.Call) (any, error) {
+				var straggler atomic.Pointer[fakecluster.Call]
+				cluster.SetFault(fakecluster.Always("Save", func(ctx context.Context, call fakecluster.Call) (any, error) {
 					straggler.Store(&call)
 					if when == before {
-						return scripted.Swallow(ctx, call)
+						return fakecluster.Swallow(ctx, call)
 					}
-					return scripted.Hang(ctx, call)
+					return fakecluster.Hang(ctx, call)
 				}))
 				_, err = a.Save(t.Context(), []byte("2"))
 				id := wantUnknown(t, err).RequestID
-				cluster.SetFault(scripted.Script("Save", func(_ context.Context, call scripted.Call) (any, error) {
+				cluster.SetFault(fakecluster.Script("Save", func(_ context.Context, call fakecluster.Call) (any, error) {
 					if when == between {
 						if _, err := straggler.Load().Execute(); err != nil {
 							t.Error(err)
@@ -79,7 +79,7 @@ func TestSave_AfterAnUnknownOutcomeStillConflicts(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
-		cluster.SetFault(scripted.Always("Save", scripted.Hang))
+		cluster.SetFault(fakecluster.Always("Save", fakecluster.Hang))
 		_, err := a.Save(t.Context(), []byte("1"))
 		wantUnknown(t, err)
 		cluster.SetFault(nil)
@@ -100,7 +100,7 @@ func TestDelete_UnknownOutcome(t *testing.T) {
 		a := c.Agent("a")
 		v, err := a.Save(t.Context(), []byte("1"))
 		wantNumber(t, v, err, 1)
-		cluster.SetFault(scripted.Always("Delete", scripted.Swallow))
+		cluster.SetFault(fakecluster.Always("Delete", fakecluster.Swallow))
 		unknown := wantUnknown(t, a.Delete(t.Context()))
 		cluster.SetFault(nil)
 		out, err := c.Outcome(t.Context(), unknown.RequestID)
@@ -121,7 +121,7 @@ func TestSave_WhileTheOpenOutcomeCannotBeAsked(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
-		cluster.SetFault(scripted.Always("Save", scripted.Swallow))
+		cluster.SetFault(fakecluster.Always("Save", fakecluster.Swallow))
 		_, err := a.Save(t.Context(), []byte("1"))
 		wantUnknown(t, err)
 		cluster.SetFault(nil)
@@ -168,13 +168,13 @@ func TestSave_RepeatOfAnEarlierRequest(t *testing.T) {
 // save ends as success, as a failure that was not executed, or as unknown, is
 // executed at most once, and the handle can go on.
 func TestSave_EveryEndIsTrue(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	bubble(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		cluster, c := start(t, 3)
 		var mu sync.Mutex // guards rng and sent
 		var sent hawser.Nonce
-		cluster.SetFault(func(ctx context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
 			if call.Method != "Save" {
 				return call.Execute()
 			}
@@ -229,13 +229,13 @@ func TestSave_EveryEndIsTrue(t *testing.T) {
 	})
 }
 
-func randomFault(rng *rand.Rand) scripted.Fault {
-	faults := []scripted.Fault{
-		scripted.Pass, scripted.Break, scripted.BreakAfter, scripted.Swallow, scripted.Hang,
-		scripted.Refuse(hawser.CodeUnavailable), scripted.Refuse(hawser.CodeOverloaded),
-		scripted.Refuse(hawser.CodeOutcomeUnknown), scripted.Refuse(hawser.CodeStorageFull),
-		scripted.Redirect(wire.Leader{ID: "n3-00000003", Address: "node3.test:7420"}),
-		func(context.Context, scripted.Call) (any, error) {
+func randomFault(rng *rand.Rand) fakecluster.Fault {
+	faults := []fakecluster.Fault{
+		fakecluster.Pass, fakecluster.Break, fakecluster.BreakAfter, fakecluster.Swallow, fakecluster.Hang,
+		fakecluster.Refuse(hawser.CodeUnavailable), fakecluster.Refuse(hawser.CodeOverloaded),
+		fakecluster.Refuse(hawser.CodeOutcomeUnknown), fakecluster.Refuse(hawser.CodeStorageFull),
+		fakecluster.Redirect(wire.Leader{ID: "n3-00000003", Address: "node3.test:7420"}),
+		func(context.Context, fakecluster.Call) (any, error) {
 			return nil, status.Error(codes.Internal, "stream reset")
 		},
 	}
@@ -248,7 +248,7 @@ func TestSave_LateRepeatDoesNotMoveTheHandleBack(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
 		a := c.Agent("a")
-		cluster.SetFault(scripted.Always("Save", scripted.Swallow))
+		cluster.SetFault(fakecluster.Always("Save", fakecluster.Swallow))
 		_, err := a.Save(t.Context(), []byte("1"))
 		id := wantUnknown(t, err).RequestID
 		cluster.SetFault(nil)

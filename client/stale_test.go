@@ -11,18 +11,18 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 // Every read of a client for stale reads is stale, calls and streams, and writes go on.
 func TestConfig_Stale(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		cluster := scripted.Start(t, 3)
+		cluster := fakecluster.Start(t, 3)
 		c := dialWith(t, cluster, client.Config{Stale: true})
 		a := c.Agent("a")
 		save(t, a)
 		asked := map[string]hawserv1.Consistency{}
-		cluster.SetFault(func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(func(_ context.Context, call fakecluster.Call) (any, error) {
 			if r, reads := call.Request.(interface{ GetRead() *hawserv1.ReadOptions }); reads {
 				asked[call.Method] = r.GetRead().GetConsistency()
 			}

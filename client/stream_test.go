@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/lossy"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/lossy"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: what only listens ends when its client is closed.
@@ -107,7 +107,7 @@ func TestSave_BesideManyStreams(t *testing.T) {
 // Claim: who only listens notices a node that stands still or is gone, though nobody
 // closes the connection, and goes on at another one.
 func TestObserve_SilentNode(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	cable := lossy.NewCable(t, cluster.Endpoint(0))

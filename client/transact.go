@@ -21,8 +21,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // Txn is a transaction to begin: agents that change together or not at all.
@@ -99,7 +99,7 @@ func (x *initiator) run(ctx context.Context, t Txn) (hawser.TxnInfo, error) {
 		case hawser.TxnPending, hawser.TxnPrepared:
 		}
 		if (err == nil || isPassing(err)) && x.client.clock.now().Before(x.deadline.Add(decisionSlack)) &&
-			sleep.For(ctx, firstBackoff/2+rand.N(firstBackoff)) {
+			async.Sleep(ctx, firstBackoff/2+rand.N(firstBackoff)) {
 			continue
 		}
 		if !x.open && ctx.Err() == nil && (errors.Is(err, hawser.ErrRequestExpired) || errors.Is(err, hawser.ErrInvalid)) && !x.renewed {

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
 )
 
 func wantUnknown(t *testing.T, err error) *hawser.UnknownOutcomeError {
@@ -28,23 +28,23 @@ func wantUnknown(t *testing.T, err error) *hawser.UnknownOutcomeError {
 // A write whose answer is lost is repeated under the same id with a rising
 // attempt, at another node, executed once, and its version returned.
 func TestSave_LostAnswerIsRepeatedUnderTheSameID(t *testing.T) {
-	for name, fault := range map[string]scripted.Fault{
-		"executed, connection broke":     scripted.BreakAfter,
-		"not executed, connection broke": scripted.Break,
-		"executed, no answer":            scripted.Swallow,
-		"not executed, no answer":        scripted.Hang,
-		"node says unknown":              scripted.Refuse(hawser.CodeOutcomeUnknown),
-		"node says unavailable":          scripted.Refuse(hawser.CodeUnavailable),
-		"node says overloaded":           scripted.Refuse(hawser.CodeOverloaded),
-		"node's deadline":                scripted.Refuse(hawser.CodeDeadline),
+	for name, fault := range map[string]fakecluster.Fault{
+		"executed, connection broke":     fakecluster.BreakAfter,
+		"not executed, connection broke": fakecluster.Break,
+		"executed, no answer":            fakecluster.Swallow,
+		"not executed, no answer":        fakecluster.Hang,
+		"node says unknown":              fakecluster.Refuse(hawser.CodeOutcomeUnknown),
+		"node says unavailable":          fakecluster.Refuse(hawser.CodeUnavailable),
+		"node says overloaded":           fakecluster.Refuse(hawser.CodeOverloaded),
+		"node's deadline":                fakecluster.Refuse(hawser.CodeDeadline),
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
 				var requests recorder[*hawserv1.RequestID]
 				var visited visits
-				script := scripted.Script("Save", fault, fault)
-				cluster.SetFault(visited.around(func(ctx context.Context, call scripted.Call) (any, error) {
+				script := fakecluster.Script("Save", fault, fault)
+				cluster.SetFault(visited.around(func(ctx context.Context, call fakecluster.Call) (any, error) {
 					requests.add(call.Request.(*hawserv1.SaveRequest).GetRequest())
 					return script(ctx, call)
 				}))
@@ -72,16 +72,16 @@ func TestSave_LostAnswerIsRepeatedUnderTheSameID(t *testing.T) {
 // context's and the unknown outcome, and its id tells the outcome later.
 func TestSave_UnknownOutcome(t *testing.T) {
 	for name, tc := range map[string]struct {
-		fault scripted.Fault
+		fault fakecluster.Fault
 		want  client.OutcomeState
 	}{
-		"executed":     {scripted.Swallow, client.OutcomeDone},
-		"not executed": {scripted.Hang, client.OutcomeNotDone},
+		"executed":     {fakecluster.Swallow, client.OutcomeDone},
+		"not executed": {fakecluster.Hang, client.OutcomeNotDone},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
-				cluster.SetFault(scripted.Always("Save", tc.fault))
+				cluster.SetFault(fakecluster.Always("Save", tc.fault))
 				a := c.Agent("a")
 				var err error
 				took := elapsed(func() { _, err = a.Save(t.Context(), []byte("x")) })
@@ -117,7 +117,7 @@ func TestSave_UnknownOutcome(t *testing.T) {
 func TestSave_ConflictThatMayPassAfterALostAnswer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 3)
-		cluster.SetFault(scripted.Script("Save", scripted.BreakAfter, scripted.Refuse(hawser.CodeConflict)))
+		cluster.SetFault(fakecluster.Script("Save", fakecluster.BreakAfter, fakecluster.Refuse(hawser.CodeConflict)))
 		_, err := c.Agent("a").Save(t.Context(), []byte("x"))
 		if !errors.Is(err, hawser.ErrOutcomeUnknown) || errors.Is(err, hawser.ErrConflict) {
 			t.Errorf("error %v", err)
@@ -136,7 +136,7 @@ func TestSave_RefusalAfterALostAnswer(t *testing.T) {
 		t.Run(code.String(), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
-				cluster.SetFault(scripted.Script("Save", scripted.BreakAfter, scripted.Refuse(code)))
+				cluster.SetFault(fakecluster.Script("Save", fakecluster.BreakAfter, fakecluster.Refuse(code)))
 				_, err := c.Agent("a").Save(t.Context(), []byte("x"))
 				if errors.Is(err, hawser.ErrOutcomeUnknown) == known {
 					t.Errorf("error %v", err)
@@ -161,9 +161,9 @@ func TestSave_FirstRefusalIsFinal(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				cluster, c := start(t, 3)
 				var calls atomic.Int64
-				cluster.SetFault(func(ctx context.Context, call scripted.Call) (any, error) {
+				cluster.SetFault(func(ctx context.Context, call fakecluster.Call) (any, error) {
 					calls.Add(1)
-					return scripted.Refuse(code)(ctx, call)
+					return fakecluster.Refuse(code)(ctx, call)
 				})
 				_, err := c.Agent("a").Save(t.Context(), []byte("x"))
 				wantError(t, err, &hawser.Error{Code: code})
@@ -182,14 +182,14 @@ func TestSave_FirstRefusalIsFinal(t *testing.T) {
 // could be reached, nobody led, everybody was busy.
 func TestSave_NeverExecutedIsNeverUnknown(t *testing.T) {
 	for name, tc := range map[string]struct {
-		arrange func(cluster *scripted.Cluster)
+		arrange func(cluster *fakecluster.Cluster)
 		want    error
 	}{
-		"all down":        {func(c *scripted.Cluster) { c.Stop() }, hawser.ErrUnavailable},
-		"no leader":       {func(c *scripted.Cluster) { c.Lead(-1) }, hawser.ErrUnavailable},
-		"no leader found": {func(c *scripted.Cluster) { c.SetFault(scripted.Refuse(hawser.CodeNotLeader)) }, hawser.ErrUnavailable},
-		"overloaded":      {func(c *scripted.Cluster) { c.SetFault(scripted.Refuse(hawser.CodeOverloaded)) }, hawser.ErrOverloaded},
-		"unreachable":     {func(c *scripted.Cluster) { c.Blackhole(0, true); c.Blackhole(1, true); c.Blackhole(2, true) }, hawser.ErrUnavailable},
+		"all down":        {func(c *fakecluster.Cluster) { c.Stop() }, hawser.ErrUnavailable},
+		"no leader":       {func(c *fakecluster.Cluster) { c.Lead(-1) }, hawser.ErrUnavailable},
+		"no leader found": {func(c *fakecluster.Cluster) { c.SetFault(fakecluster.Refuse(hawser.CodeNotLeader)) }, hawser.ErrUnavailable},
+		"overloaded":      {func(c *fakecluster.Cluster) { c.SetFault(fakecluster.Refuse(hawser.CodeOverloaded)) }, hawser.ErrOverloaded},
+		"unreachable":     {func(c *fakecluster.Cluster) { c.Blackhole(0, true); c.Blackhole(1, true); c.Blackhole(2, true) }, hawser.ErrUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -248,7 +248,7 @@ func TestSave_WrongGeneration(t *testing.T) {
 func TestSave_LyingNode(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		cluster, c := start(t, 1)
-		cluster.SetFault(scripted.Always("Save", func(_ context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("Save", func(_ context.Context, call fakecluster.Call) (any, error) {
 			return &hawserv1.SaveResponse{Version: &hawserv1.Version{Number: 7, Agent: call.Request.(*hawserv1.SaveRequest).GetAgent()}}, nil
 		}))
 		a := c.Agent("a")

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/patience"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
 // A node serves 1,000 calls a second, and each call has half a second at first. Without a window 500
@@ -20,7 +20,7 @@ func TestWindow_FollowsTheNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWindow()
 		const calls = 4000
-		var p patience.Patience
+		var p flowcontrol.Patience
 		var mu sync.Mutex
 		queue, late, most := 0, 0, 0
 		var agents sync.WaitGroup

@@ -27,13 +27,13 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/cluster/access"
+	"github.com/hawserdb/hawser/cluster/authz"
 	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/hawsertest"
-	words "github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // bearer shows a token with every call.
@@ -119,8 +119,8 @@ func TestAccess_EveryCallNeedsItsRole(t *testing.T) {
 		tokens[role] = identity(t, admin, client.AccessRule{Identity: role, Role: role, Namespace: "default", Prefix: "crew"})
 	}
 	tokens["other"] = identity(t, admin, client.AccessRule{Identity: "other", Role: "operate", Namespace: "other"})
-	table := map[string]access.Row{}
-	for _, row := range access.Table {
+	table := map[string]authz.Row{}
+	for _, row := range authz.Table {
 		table[row.Method] = row
 	}
 	conn, err := grpc.NewClient(c.Endpoint(0), grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -137,7 +137,7 @@ func TestAccess_EveryCallNeedsItsRole(t *testing.T) {
 				name := fmt.Sprintf("/%s/%s", m.Parent().FullName(), m.Name())
 				row, ok := table[name]
 				if !ok {
-					t.Errorf("%s has no row in cluster/access/table.go", name)
+					t.Errorf("%s has no row in cluster/authz/table.go", name)
 					continue
 				}
 				for who, token := range tokens {
@@ -160,11 +160,11 @@ func TestAccess_EveryCallNeedsItsRole(t *testing.T) {
 	}
 }
 
-func allowed(row access.Row, who string) bool {
-	if row.Role == words.None || who == "admin" {
+func allowed(row authz.Row, who string) bool {
+	if row.Role == auth.None || who == "admin" {
 		return true
 	}
-	role, err := words.ParseRole(who)
+	role, err := auth.ParseRole(who)
 	if who == "other" { // what is open to whoever has a rule for any agent
 		return strings.HasPrefix(row.On, "any agent") && !strings.Contains(row.On, "namespace;") && !strings.HasSuffix(row.On, "namespace")
 	}
@@ -741,7 +741,7 @@ func TestAccess_SwitchingOn(t *testing.T) {
 // nothing else. To somebody who has got a token meanwhile it does not say that this is none. When the
 // node is back it knows both.
 func TestAccess_BehindAPartition(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		root := guarded(t, c)

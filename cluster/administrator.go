@@ -15,10 +15,10 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/access"
-	words "github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/setting"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 const (
@@ -78,7 +78,7 @@ func (n *Node) foundAccess(ctx context.Context) {
 			}
 		}
 		waited = true
-		if !sleep.For(ctx, foundAccessEvery) {
+		if !async.Sleep(ctx, foundAccessEvery) {
 			return
 		}
 	}
@@ -115,7 +115,7 @@ func (n *Node) enforceAccess(ctx context.Context, record *access.Record) error {
 		if err != nil {
 			return err
 		}
-		hash, _ := words.HashToken(token)
+		hash, _ := auth.HashToken(token)
 		commands = slices.Insert(commands, 0, fsm.Command(&access.AddToken{ID: access.TokenID(hash[:8]), Hash: hash, Identity: firstAdmin, Admin: true}))
 	}
 	for _, command := range commands {
@@ -135,7 +135,7 @@ func (n *Node) adminToken() (string, error) {
 	path := filepath.Join(n.dir.Path(), adminTokenFile)
 	token, err := readAdminToken(n.dir.FS(), path)
 	if errors.Is(err, fs.ErrNotExist) {
-		token = words.NewToken()
+		token = auth.NewToken()
 		err = disk.WriteFile(n.dir.FS(), path, []byte(token+"\n"))
 	}
 	return token, err
@@ -143,15 +143,15 @@ func (n *Node) adminToken() (string, error) {
 
 // readAdminToken returns the token in a file. Errors have nothing of its content.
 func readAdminToken(files disk.FS, path string) (string, error) {
-	if err := setting.CheckPath(path); err != nil {
+	if err := config.CheckPath(path); err != nil {
 		return "", fmt.Errorf("token of the first administrator: %w", err)
 	}
 	text, err := disk.ReadFile(files, path)
 	if err != nil {
 		return "", fmt.Errorf("token of the first administrator: %w; \"hawser cluster prepare\" makes one", err)
 	}
-	token := setting.Clean(string(text))
-	if _, ok := words.HashToken(token); !ok {
+	token := config.Clean(string(text))
+	if _, ok := auth.HashToken(token); !ok {
 		return "", fmt.Errorf("token of the first administrator: %s does not hold a whole token of Hawser alone; \"hawser cluster prepare\" makes one", path)
 	}
 	return token, nil
@@ -185,6 +185,6 @@ func (n *Node) tellAdministrator(record *access.Record, isNew bool) {
 }
 
 func isGood(record *access.Record, token string) bool {
-	hash, _ := words.HashToken(token)
+	hash, _ := auth.HashToken(token)
 	return slices.ContainsFunc(record.Tokens, func(t access.Token) bool { return t.Hash == hash })
 }

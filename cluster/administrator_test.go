@@ -19,15 +19,15 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
-	words "github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // foundedWith has nodes found their cluster with an administrator's token, which it returns.
 func foundedWith(t *testing.T) (token string, option hawsertest.Option) {
 	t.Helper()
-	token, file := words.NewToken(), filepath.Join(t.TempDir(), "token")
+	token, file := auth.NewToken(), filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte(token+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func foundedWith(t *testing.T) (token string, option hawsertest.Option) {
 // Claim: a cluster that is founded with an administrator's token serves nobody else from its first
 // moment, however it is founded, and the token is good at every node.
 func TestAccess_FromTheFounding(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	for _, tt := range []struct {
 		name  string
 		nodes int

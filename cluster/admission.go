@@ -16,9 +16,9 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/service"
-	"github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/share"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // maxCalls bounds the calls of all clients that a node works on at a time,
@@ -28,7 +28,7 @@ import (
 // hostile ones too, to 512 MiB. Answers come on top: a restore holds one message
 // of at most 256 KiB, as packed for the wire too, and one content of 128 KiB,
 // however slowly it is taken. Those that share a stream with other calls hold
-// some 64 MiB together while they wait for slow clients (package exchange).
+// some 64 MiB together while they wait for slow clients (package mux).
 // Calls that need more than that have fewer places of their own in the service.
 const maxCalls = 512
 
@@ -177,10 +177,10 @@ func (a *admission) stream(srv any, stream grpc.ServerStream, info *grpc.StreamS
 // after the caller is known.
 func (a *admission) shares() grpc.StreamServerInterceptor {
 	const weight = 9 // an identity alone gets nine tenths
-	places := map[*atomic.Int64]*share.Places{&a.watches: share.New(maxWatches, weight), &a.keepAlives: share.New(maxKeepAlives, weight)}
+	places := map[*atomic.Int64]*flowcontrol.Places{&a.watches: flowcontrol.NewPlaces(maxWatches, weight), &a.keepAlives: flowcontrol.NewPlaces(maxKeepAlives, weight)}
 	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
 		counter, _ := a.standing(info.FullMethod)
-		if p, identity := places[counter], access.From(stream.Context()).Identity; p != nil && identity != "" {
+		if p, identity := places[counter], auth.From(stream.Context()).Identity; p != nil && identity != "" {
 			if !p.Take(identity, 1) {
 				return errShare
 			}
@@ -194,7 +194,7 @@ var errShare error = &hawser.Error{
 	Code: hawser.CodeOverloaded, Op: "call", Msg: "this node keeps as many of your streams open as it may; end some, or use another node",
 }
 
-// Begin implements exchange.Admission.
+// Begin implements mux.Admission.
 func (a *admission) Begin(ctx context.Context, method string) error {
 	conn := connOf(ctx)
 	if err := conn.begin(method); err != nil {
@@ -207,7 +207,7 @@ func (a *admission) Begin(ctx context.Context, method string) error {
 	return nil
 }
 
-// End implements exchange.Admission.
+// End implements mux.Admission.
 func (a *admission) End(ctx context.Context, method string) {
 	counter, weight, _ := a.counted(method)
 	counter.Add(-weight)

@@ -17,8 +17,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // blocking answers a health check when it is told to.
@@ -270,7 +270,7 @@ func TestAdmission_CallsInExchanges(t *testing.T) {
 func TestAdmission_SharesStreams(t *testing.T) {
 	shares, info := (&admission{}).shares(), &grpc.StreamServerInfo{FullMethod: hawserv1.Coordination_KeepAlive_FullMethodName}
 	open := func(identity string, meanwhile func() error) error {
-		stream := wire.Within(access.With(t.Context(), access.Caller{Identity: identity}), nil)
+		stream := wire.Within(auth.With(t.Context(), auth.Caller{Identity: identity}), nil)
 		return shares(nil, stream, info, func(any, grpc.ServerStream) error { return meanwhile() })
 	}
 	opened := 0

@@ -16,9 +16,9 @@ import (
 	"github.com/hawserdb/hawser/cluster/backup"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/throttle"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -34,7 +34,7 @@ const (
 // Backup says where a cluster keeps archives of itself. All of its nodes should have the same.
 type Backup struct {
 	// To is the place, nil for none.
-	To archives.Place
+	To backupstore.Place
 	// Every is the time from one archive to the next, at least a second.
 	Every time.Duration
 	// Keep is how long archives are kept; 0 keeps all. The three newest good ones always stay.
@@ -72,8 +72,8 @@ func (c *core) startBackup() {
 	}
 	c.backups = backup.Start(backup.Config{
 		To: cfg.To, Every: cfg.Every, Keep: cfg.Keep, Turn: c.backupTurn, Write: c.writeArchive, Secrets: c.node.cfg.encryptionKey().Read,
-		Cluster: func() string { return archives.ClusterOf(c.node.machine.Info().ClusterID) }, Logger: c.node.part("backup"),
-		Now: c.leaderTime, Unchanged: c.unchangedSince, Purges: c.purges, Rest: throttle.New(archiveRate, &c.node.machine.Disk().Pacer).Wait,
+		Cluster: func() string { return backupstore.ClusterOf(c.node.machine.Info().ClusterID) }, Logger: c.node.part("backup"),
+		Now: c.leaderTime, Unchanged: c.unchangedSince, Purges: c.purges, Rest: flowcontrol.NewThrottle(archiveRate, &c.node.machine.Disk().Pacer).Wait,
 	})
 }
 
@@ -168,7 +168,7 @@ func (c *core) writeArchive(ctx context.Context, f io.Writer, at time.Time) (err
 	if err := access.Each(w.Append); err != nil {
 		return err
 	}
-	reading, read := throttle.New(archiveRate, &c.node.machine.Disk().Pacer), 0
+	reading, read := flowcontrol.NewThrottle(archiveRate, &c.node.machine.Disk().Pacer), 0
 	var encoded []byte
 	err = view.ExportAll(ctx, "", "", func(item snapshot.Item) error {
 		encoded = snapshot.AppendItem(encoded[:0], item)

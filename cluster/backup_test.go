@@ -13,17 +13,17 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // A cluster writes archives of itself that hold what was saved, and goes on when the writer is
 // gone. Its metrics tell the newest.
 func TestBackup_Schedule(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
-		place := archives.Directory(t.TempDir())
+		place := backupstore.Directory(t.TempDir())
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 			cfg.Backup = cluster.Backup{To: place, Every: 2 * time.Second}
 		}))
@@ -36,11 +36,11 @@ func TestBackup_Schedule(t *testing.T) {
 			}
 			saves++
 			c.Eventually(what, func() error {
-				complete, _, err := archives.List(t.Context(), place, "")
+				complete, _, err := backupstore.List(t.Context(), place, "")
 				if err != nil || len(complete) == 0 {
 					return errors.Join(errors.New("there is none"), err)
 				}
-				a, done, err := archives.Open(t.Context(), place, complete[0].Name, nil)
+				a, done, err := backupstore.Open(t.Context(), place, complete[0].Name, nil)
 				if err != nil {
 					return err
 				}
@@ -72,9 +72,9 @@ func TestBackup_Schedule(t *testing.T) {
 // An agent that is deleted for good vanishes from the archives that were written before, too. Its
 // fork stays there, with the content that both had.
 func TestBackup_Purge(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
-		place := archives.Directory(t.TempDir())
+		place := backupstore.Directory(t.TempDir())
 		c := simtest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 			cfg.Backup = cluster.Backup{To: place, Every: 3 * time.Second}
 		}))
@@ -100,9 +100,9 @@ func TestBackup_Purge(t *testing.T) {
 		}
 		// holding returns how many archives have the agent, and how many its fork as it should be.
 		holding := func() (agents, forks int, err error) {
-			complete, _, err := archives.List(t.Context(), place, "")
+			complete, _, err := backupstore.List(t.Context(), place, "")
 			for _, f := range complete {
-				a, done, openErr := archives.Open(t.Context(), place, f.Name, nil)
+				a, done, openErr := backupstore.Open(t.Context(), place, f.Name, nil)
 				if openErr != nil {
 					return agents, forks, openErr
 				}
@@ -150,9 +150,9 @@ func TestBackup_Purge(t *testing.T) {
 // A cluster without changes writes no archive, and its archive stays current. A new token is a change,
 // although it makes no revision.
 func TestBackup_Unchanged(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
-		place := archives.Directory(t.TempDir())
+		place := backupstore.Directory(t.TempDir())
 		c := simtest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 			cfg.Backup = cluster.Backup{To: place, Every: time.Second}
 		}))
@@ -162,11 +162,11 @@ func TestBackup_Unchanged(t *testing.T) {
 		for tokens := range uint64(2) {
 			c.Eventually("the newest archive has all, and has stood for two others", func() error {
 				current := time.Unix(int64(metric(t, c.Node(0), "hawser_backup_current_timestamp_seconds")), 0)
-				complete, _, err := archives.List(t.Context(), place, "")
+				complete, _, err := backupstore.List(t.Context(), place, "")
 				if err != nil || len(complete) == 0 {
 					return errors.Join(errors.New("there is none"), err)
 				}
-				a, done, err := archives.Open(t.Context(), place, complete[0].Name, nil)
+				a, done, err := backupstore.Open(t.Context(), place, complete[0].Name, nil)
 				if err != nil {
 					return err
 				}

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // A node that was wiped joins while saves go on, and the log does not reach
@@ -24,7 +24,7 @@ import (
 // back; it is killed in the middle itself and comes back; and it ends with the
 // state of the others.
 func TestCluster_FetchSurvivesKillsOfBothSides(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 			cfg.Tuning.FetchBytesPerSecond = 1 << 20
@@ -126,7 +126,7 @@ func saveNoise(t *testing.T, c *client.Client, total int) {
 // A node was down while another one joined, which then became the leader and cut its log. The node
 // fetches the state, although the leader is not in the configuration that the node has.
 func TestCluster_FetchesUnderALeaderThatItNeverHeardOf(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 			cfg.Tuning.Stabilise = 10 * time.Minute

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hawserdb/hawser/cluster/condition"
-	"github.com/hawserdb/hawser/internal/pemfile"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
 // certificate is the one for clients, with the authorities whose certificates clients may
@@ -81,12 +81,12 @@ func (c *certificate) readAgain() (changed bool, err error) {
 func (c *certificate) read() (changed bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	pair, err := pemfile.KeyPair(c.certFile, c.keyFile)
+	pair, err := tlsutil.KeyPair(c.certFile, c.keyFile)
 	if err != nil {
 		return false, err
 	}
 	if c.caFile != "" {
-		authorities, err := pemfile.Pool(c.caFile)
+		authorities, err := tlsutil.Pool(c.caFile)
 		if err != nil {
 			return false, err
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/pemfile"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // Check returns everything that would keep a node from starting with c or from serving, as
@@ -55,7 +55,7 @@ func (c Config) Check(ctx context.Context) []error {
 		add(c.checkCertificate(time.Now()))
 	}
 	if c.TLSClientCA != "" {
-		_, err := pemfile.Pool(c.TLSClientCA)
+		_, err := tlsutil.Pool(c.TLSClientCA)
 		add(err)
 	}
 	add(c.Backup.check(ctx))
@@ -106,7 +106,7 @@ func (c Config) checkSecret() error {
 }
 
 func (c Config) checkCertificate(now time.Time) error {
-	pair, err := pemfile.KeyPair(c.TLSCert, c.TLSKey)
+	pair, err := tlsutil.KeyPair(c.TLSCert, c.TLSKey)
 	switch {
 	case err != nil:
 		return err

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/freeport"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/proc/freeport"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a check finds nothing wrong with a node that runs, nor with one that has stopped,

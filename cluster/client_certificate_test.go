@@ -22,25 +22,24 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/authority"
-	"github.com/hawserdb/hawser/internal/pemfile"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 const lifetime = 24 * time.Hour
 
 // testAuthority is one whose files are called name and name-key in a folder.
 type testAuthority struct {
-	*authority.Authority
+	*tlsutil.Authority
 	dir, name string
 }
 
 func newAuthority(t *testing.T, dir, name string) testAuthority {
 	t.Helper()
 	a := testAuthority{dir: dir, name: name}
-	made, err := authority.New(name, lifetime)
+	made, err := tlsutil.NewAuthority(name, lifetime)
 	a.save(t, name, made, err)
-	if a.Authority, err = authority.Open(a.files(name)); err != nil {
+	if a.Authority, err = tlsutil.OpenAuthority(a.files(name)); err != nil {
 		t.Fatal(err)
 	}
 	return a
@@ -51,7 +50,7 @@ func (a testAuthority) files(name string) (certificate, key string) {
 }
 
 // save writes what was made, in place of what is there.
-func (a testAuthority) save(t *testing.T, name string, made authority.Made, err error) {
+func (a testAuthority) save(t *testing.T, name string, made tlsutil.Made, err error) {
 	t.Helper()
 	certificate, key := a.files(name)
 	if err = errors.Join(err, os.WriteFile(certificate, made.Certificate, 0o600), os.WriteFile(key, made.Key, 0o600)); err != nil {
@@ -64,11 +63,11 @@ func (a testAuthority) pair(t *testing.T, change func(*x509.Certificate)) tls.Ce
 	t.Helper()
 	made, err := a.Client("ci", lifetime)
 	a.save(t, "client", made, err)
-	pair, err := pemfile.KeyPair(a.files("client"))
+	pair, err := tlsutil.KeyPair(a.files("client"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	signer, err := pemfile.KeyPair(a.files(a.name))
+	signer, err := tlsutil.KeyPair(a.files(a.name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +96,7 @@ func (a testAuthority) secured(t *testing.T, isRequired bool) hawsertest.Option 
 func (a testAuthority) trust(t *testing.T, shown ...tls.Certificate) *tls.Config {
 	t.Helper()
 	file, _ := a.files(a.name)
-	roots, err := pemfile.Pool(file)
+	roots, err := tlsutil.Pool(file)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/openfiles"
+	"github.com/hawserdb/hawser/internal/proc/fdlimit"
 )
 
 const (
@@ -56,8 +56,8 @@ type clients struct {
 
 // limitClients returns l with as many places as the limit of open files allows.
 func limitClients(l net.Listener, log *slog.Logger) *clients {
-	files := openfiles.Limit()
-	most := min(openfiles.Clients(files)-spareClients, maxClients)
+	files := fdlimit.Limit()
+	most := min(fdlimit.Clients(files)-spareClients, maxClients)
 	if most < maxClients {
 		log.Warn("this process may open few files; raise the limit for more clients (LimitNOFILE, ulimit -n)", "files", files, "most_clients", most)
 	}

@@ -23,8 +23,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // writer saves to one agent again and again until stop, and fails the test if
@@ -96,7 +96,7 @@ func dial(t *testing.T, endpoints ...string) *client.Client {
 // Each node in turn is stopped gracefully and started again while a client
 // writes: no request of the client is lost, none is executed twice.
 func TestCluster_RollingRestartLosesNothing(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3)
 		stop := writer(t, cluster.Client(), "steady")
@@ -114,7 +114,7 @@ func TestCluster_RollingRestartLosesNothing(t *testing.T) {
 // Each node takes each request: with only a follower's address a client saves,
 // restores, lists and deletes.
 func TestCluster_AnyNodeTakesAnyRequest(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3)
 		for i := range 3 {
@@ -149,7 +149,7 @@ func TestCluster_AnyNodeTakesAnyRequest(t *testing.T) {
 // A node whose disk is lost comes back under its name: it joins as a standby,
 // is promoted, and its old self is removed, all by itself.
 func TestCluster_ReplacesAWipedNode(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 			cfg.Tuning.Stabilise = 2 * time.Second
@@ -193,7 +193,7 @@ func TestCluster_ReplacesAWipedNode(t *testing.T) {
 // A voter whose machine takes long to restart gives its vote to a standby, and returns as one with all
 // that it had.
 func TestCluster_VoterReturnsLate(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 			cfg.Tuning.Stabilise = 2 * time.Second
@@ -233,7 +233,7 @@ func TestCluster_VoterReturnsLate(t *testing.T) {
 // A node joins as a standby and can be promoted and removed by hand; a removed
 // node stops itself and says why.
 func TestCluster_JoinPromoteRemove(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		joined := c.Join()
@@ -277,7 +277,7 @@ func TestCluster_JoinPromoteRemove(t *testing.T) {
 
 // A transfer moves the leadership to the node that was named, and writes go on.
 func TestCluster_TransferLeadership(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		target := (c.Leader() + 1) % 3
@@ -298,7 +298,7 @@ func TestCluster_TransferLeadership(t *testing.T) {
 // A node that was away for longer than the log lasts is brought back by a
 // checkpoint of the state.
 func TestCluster_CatchesUpByCheckpoint(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {
 			cfg.Tuning.Retention = consensus.Retention{

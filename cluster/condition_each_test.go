@@ -24,8 +24,8 @@ import (
 	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/service"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // sound returns what a leader of three sees while nothing hurts.
@@ -126,7 +126,7 @@ func (told *told) follow(t *testing.T, board *condition.Board, status *service.S
 // Each condition is told once it has held for as long as the table says: by a line of the
 // log, a note of the status and a metric. It is told no more once it has gone.
 func TestConditions_EachComesAndGoes(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	machine, err := fsm.Open(t.TempDir(), fsm.Options{})
 	if err != nil {
 		t.Fatal(err)

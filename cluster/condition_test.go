@@ -24,8 +24,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
 )
 
@@ -67,7 +67,7 @@ func conditionsAt(ctx context.Context, n *cluster.Node, alone bool) ([]*hawserv1
 // What hurts one node is told by every node: by name, with the node that it is
 // about. The node itself logs it and has a metric of it.
 func TestConditions_EveryNodeTells(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		var log lines
 		c := simtest.StartCluster(t, 3)
@@ -118,7 +118,7 @@ func TestConditions_EveryNodeTells(t *testing.T) {
 
 // A leader tells which member is gone and that no further one may fail.
 func TestConditions_OneVoterIsGone(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		gone := (c.Leader() + 1) % 3
@@ -158,7 +158,7 @@ func TestConditions_CertificateEnds(t *testing.T) {
 // A disk on which each sync takes 300 ms is told of, while saves only take
 // longer. It needs root and FUSE.
 func TestConditions_SlowDisk(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	disk, err := faultfs.Mount(t.TempDir())
 	if err != nil {
 		t.Skipf("SKIPPED: nothing can be mounted here: %v", err)
@@ -193,7 +193,7 @@ func TestConditions_SlowDisk(t *testing.T) {
 
 // A node without a leader names the voters that it misses, with their last addresses.
 func TestConditions_NamesMissingVoters(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		if found := cluster.WithoutLeader(c.Node(0)); len(found) > 0 {

@@ -16,8 +16,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/leader/alert"
 	"github.com/hawserdb/hawser/cluster/membership"
-	"github.com/hawserdb/hawser/cluster/webhook"
 )
 
 // Defaults of [Config].
@@ -174,7 +174,7 @@ func (c Config) Validate() error {
 	if err := c.Backup.validate(); err != nil {
 		faults = append(faults, err)
 	}
-	if err := webhook.Check(c.WebhookFile); err != nil {
+	if err := alert.CheckWebhook(c.WebhookFile); err != nil {
 		faults = append(faults, err)
 	}
 	faults = append(faults, c.checkSecurity()...)

@@ -10,28 +10,26 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/cluster/backup"
 	"github.com/hawserdb/hawser/cluster/catchup"
-	"github.com/hawserdb/hawser/cluster/detect"
 	"github.com/hawserdb/hawser/cluster/digest"
-	"github.com/hawserdb/hawser/cluster/health"
-	"github.com/hawserdb/hawser/cluster/janitor"
-	"github.com/hawserdb/hawser/cluster/lead"
-	"github.com/hawserdb/hawser/cluster/lease"
+	"github.com/hawserdb/hawser/cluster/failover"
+	"github.com/hawserdb/hawser/cluster/leader"
+	"github.com/hawserdb/hawser/cluster/leader/alert"
+	"github.com/hawserdb/hawser/cluster/leader/gc"
+	"github.com/hawserdb/hawser/cluster/leader/health"
+	"github.com/hawserdb/hawser/cluster/leader/lease"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/propose"
-	"github.com/hawserdb/hawser/cluster/read"
+	"github.com/hawserdb/hawser/cluster/readindex"
 	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/service"
-	"github.com/hawserdb/hawser/cluster/signal"
-	"github.com/hawserdb/hawser/cluster/trail"
 	"github.com/hawserdb/hawser/cluster/watch"
-	"github.com/hawserdb/hawser/cluster/webhook"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/gossip"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/rebuild"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // core is the part of a node that takes part in a cluster. It runs from the start, so
@@ -42,7 +40,7 @@ type core struct {
 	replica  *replica
 	clock    *propose.Clock
 	proposer *propose.Proposer
-	reads    *read.Indexer
+	reads    *readindex.Indexer
 	disks    *diskWatch
 	tracker  *membership.Tracker
 	manager  *membership.Manager
@@ -62,10 +60,10 @@ type core struct {
 
 	// Made by belong, before the node's settled channel is closed.
 	controller *membership.Controller
-	detector   *detect.Detector
-	jobs       *lead.Runner
-	janitor    *janitor.Janitor
-	compactor  *janitor.Compactor
+	detector   *failover.Detector
+	jobs       *leader.Runner
+	janitor    *gc.Janitor
+	compactor  *gc.Compactor
 	// backups is nil if the node has no place for archives.
 	backups *backup.Schedule
 
@@ -74,20 +72,20 @@ type core struct {
 	health *health.Manager
 	hub    *watch.Hub
 	// signals finds what needs a person, and webhook posts it, while the node leads.
-	signals signal.Finder
-	webhook webhook.Sender
+	signals alert.Finder
+	webhook alert.Sender
 
 	// scrubber works from belong on, and notes what is applied from the start.
 	scrubber *scrub.Scrubber
 	// digests compares what is applied from the start, and asks from belong on.
 	digests *digest.Checker
 	// gate limits how many versions are rebuilt here at a time.
-	gate *rebuild.Gate
+	gate *scrub.Gate
 }
 
 // newCore builds the core of n and starts raft.
 func newCore(n *Node) (*core, error) {
-	c := &core{node: n, gate: rebuild.New(), disks: newDiskWatch(n.cfg.MinFreeDisk)}
+	c := &core{node: n, gate: scrub.NewGate(), disks: newDiskWatch(n.cfg.MinFreeDisk)}
 	if err := n.dir.FS().RemoveAll(c.copies()); err != nil {
 		return nil, &halt.Error{Reason: halt.Directory, Where: c.copies(), Err: err}
 	}
@@ -113,17 +111,17 @@ func newCore(n *Node) (*core, error) {
 		Raft:   c.replica, Node: n.id, Machine: n.machine, Clock: c.clock, Logger: n.part("propose"),
 		ClusterID:   func() [16]byte { id, _ := n.dir.Node().State().Identity(); return id },
 		Generation:  func() uint64 { _, g := n.dir.Node().State().Identity(); return g },
-		StorageFull: c.storageFull.Load, Held: c.digests.Held, Note: trail.Of, OnEntry: n.writes.proposed, OnCommand: n.traceCommand,
+		StorageFull: c.storageFull.Load, Held: c.digests.Held, Note: audit.Of, OnEntry: n.writes.proposed, OnCommand: n.traceCommand,
 		Why: c.electionReason,
 	})
 	if err != nil {
 		return nil, errors.Join(err, c.source.Close(), c.roster.close())
 	}
 	c.proposer, c.replica.proposer = proposer, proposer
-	reads, err := read.New(read.Config{
+	reads, err := readindex.New(readindex.Config{
 		Self: n.id, Term: c.replica.Term, ReadyTerm: c.proposer.ReadyTerm, CommitIndex: c.replica.CommitIndex,
 		Voters: c.replica.voters, Ask: c.askVoter, ReadIndexAtLeader: c.readIndexAtLeader, Machine: n.machine,
-		OnAnswer: func(voter string, a read.Answer) { c.clock.Observe(voter, a.Wall) },
+		OnAnswer: func(voter string, a readindex.Answer) { c.clock.Observe(voter, a.Wall) },
 	})
 	if err != nil {
 		c.proposer.Close()
@@ -168,7 +166,7 @@ func (c *core) startMember() {
 	})
 	c.detector = c.newDetector()
 	c.startJobs()
-	c.compactor = janitor.StartCompactor(n.machine, n.part("janitor"))
+	c.compactor = gc.StartCompactor(n.machine, n.part("janitor"))
 	c.startBackup()
 	c.scrubber.Start()
 	c.digests.Start()

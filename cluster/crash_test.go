@@ -25,14 +25,13 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/cluster/salvage"
+	"github.com/hawserdb/hawser/cluster/recovery"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simdisk"
-	"github.com/hawserdb/hawser/internal/simtest"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simdisk"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 var crashPoints = flag.Int("crash.points", 0, "crash a node at so many points of its life, in place of a few")
@@ -307,9 +306,9 @@ func (l *life) liveAlone() {
 // Claim: wherever a node crashes, in its first start, a save, a snapshot, a stop or a later start, it
 // starts again with every version that it has acknowledged.
 func TestCrash_Alone(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
-		seed := testseed.Of(t)
+		seed := testutil.Seed(t)
 		l := newLife(t, seed)
 		l.liveAlone()
 		l.crashAtSome(seed, 12, "rename n/node.json.tmp", "sync n/stable.db", "sync n/state//.sst", "remove n/wal/-.wal")
@@ -318,9 +317,9 @@ func TestCrash_Alone(t *testing.T) {
 
 // Claim: so it is with states whose parts go to blob files.
 func TestCrash_LargeStates(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
-		seed := testseed.Of(t)
+		seed := testutil.Seed(t)
 		l := newLife(t, seed)
 		l.size = 130 << 10
 		l.Restart(0)
@@ -340,9 +339,9 @@ func TestCrash_LargeStates(t *testing.T) {
 
 // Claim: so it is while a node encrypts the files that it has, and with encrypted files.
 func TestCrash_Encrypting(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
-		seed := testseed.Of(t)
+		seed := testutil.Seed(t)
 		l := newLife(t, seed)
 		l.Restart(0)
 		l.saveUntilLogIsCut()
@@ -373,9 +372,9 @@ func (l *life) liveTogether() {
 // Claim: wherever the power fails while a new node catches up, both nodes start again, and the new
 // one gets the state.
 func TestCrash_CatchingUp(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
-		seed := testseed.Of(t)
+		seed := testutil.Seed(t)
 		l := newLife(t, seed)
 		l.liveTogether()
 		l.crashAtSome(seed, 12, "rename n/fetch/files", "remove n/swap-intent")
@@ -389,7 +388,7 @@ func TestCrash_AfterRecovery(t *testing.T) {
 		l.Restart(0)
 		l.saveUntilLogIsCut()
 		l.killAll()
-		found, err := salvage.Compare(t.Context(), l.disk.FS(), []string{l.Config(0).DataDir}, "", nil, nil)
+		found, err := recovery.Compare(t.Context(), l.disk.FS(), []string{l.Config(0).DataDir}, "", nil, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

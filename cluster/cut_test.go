@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a crew is rolled back at one revision while its owners save and a
@@ -25,7 +25,7 @@ import (
 // and the next owners find the agents as they were. Method: three owners save
 // without end, each noting the versions that were acknowledged.
 func TestRollbackTo_WhileAgentsSave(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3)
 		c := cluster.Client()

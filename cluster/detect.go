@@ -8,22 +8,22 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/cluster/detect"
+	"github.com/hawserdb/hawser/cluster/failover"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/policy"
-	"github.com/hawserdb/hawser/internal/peerpb"
 )
 
 // newDetector starts to watch the leader.
-func (c *core) newDetector() *detect.Detector {
+func (c *core) newDetector() *failover.Detector {
 	n := c.node
-	return detect.New(detect.Config{
+	return failover.New(failover.Config{
 		Self:      n.id,
 		Standing:  func() consensus.Standing { return get(c.replica, (*consensus.Replica).Standing) },
 		LastEntry: c.replica.lastEntry, Voters: c.replica.voters, Campaign: c.replica.campaign,
 		Fetching: func() bool { return c.catchUp.Progress().Source != "" },
 		Liveness: c.liveness, Answered: c.answered, Refused: peer.Refused, Ping: c.ping, Ask: c.askSuspicion, Logger: n.part("detect"),
-		Dial: func(ctx context.Context, id string) (detect.Line, error) {
+		Dial: func(ctx context.Context, id string) (failover.Line, error) {
 			line, err := n.port.DialLine(ctx, id)
 			if err != nil {
 				return nil, err

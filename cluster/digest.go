@@ -9,8 +9,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/digest"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/peerpb"
 )
 
 // newChecker makes the node's checker of digests, which compares what is applied from now

@@ -19,10 +19,10 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/engine"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/storage/engine"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // schema is what the records of the test's versions hold, and what is altered.
@@ -94,7 +94,7 @@ func alterAndSave(t *testing.T, c *hawsertest.Cluster, altered map[int]string) {
 // the first command that depends on them, and its directory is closed. The
 // others go on without it, with a new leader if it led.
 func TestCluster_ReplicaThatDiffersStops(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		alterAndSave(t, c, map[int]string{1: "schema-of-the-tesT"})
@@ -130,7 +130,7 @@ func TestCluster_ReplicaThatDiffersStops(t *testing.T) {
 
 // When no two nodes agree none of them is right, and no save is taken.
 func TestCluster_NoMajorityAgreesNoWrites(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		alterAndSave(t, c, map[int]string{1: "schema-of-the-tesT", 2: "schema-of-the-teST"})

@@ -26,12 +26,12 @@
 //
 // # Asking other nodes
 //
-// A question is a call in internal/peerpb/peer.proto, and a method of peerServer answers it. The
-// function ask (peer.go) makes one call to one node. Package internal/poll asks several nodes at
+// A question is a call in cluster/peer/peerpb/peer.proto, and a method of peerServer answers it. The
+// function ask (peer.go) makes one call to one node. Package internal/async asks several nodes at
 // once, usually those of roster.others. The roster (roster.go) uses both to learn who the members
 // are, where they are, and what they remember of this node.
 //
-// Only package read and membership.Tracker ask by themselves, because they keep at most one
+// Only package readindex and membership.Tracker ask by themselves, because they keep at most one
 // question open for each node and do not wait for a slow node.
 //
 // # Goroutines

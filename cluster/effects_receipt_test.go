@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // startUpgraded starts a cluster, and waits until its journals take long results.
@@ -41,7 +41,7 @@ func startUpgraded(t *testing.T, nodes int) *hawsertest.Cluster {
 // Claim: a long result is kept and comes back through any node. A result beyond the limit is
 // returned and never costs a second call: its own client has it, and others hear that it is gone.
 func TestEffects_LongResults(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := startUpgraded(t, 3)
 		a := cluster.Client().Agent("reader")
@@ -79,7 +79,7 @@ func TestEffects_LongResults(t *testing.T) {
 // Claim: a receipt is recorded when the cluster is back, though the claim, the context and the
 // time of a call have ended meanwhile. Method: the only node stops inside the function.
 func TestEffects_ReceiptOutlastsOutage(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := startUpgraded(t, 1)
 		var gaveUp atomic.Bool

@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // bank is a payment server. A request with a key that it knows is answered as the
@@ -178,7 +178,7 @@ type goBack func(t *testing.T, c *client.Client, a *client.Agent) *client.Agent
 // version 7, for a fork of that version, and for one of a source that was deleted
 // since.
 func TestEffects_PaidOnceHoweverOneGoesBack(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	c := cluster.Client()
@@ -299,7 +299,7 @@ func pay(t *testing.T, a *client.Agent, bank *bank, together bool) {
 // leader dies again and again while an agent pays; every payment is asked for
 // once, because the same call recognises its own beginning.
 func TestEffects_LeaderKilled(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	bank := newBank(t)

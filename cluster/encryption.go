@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/membership"
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/seal"
-	"github.com/hawserdb/hawser/internal/throttle"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 const (
@@ -25,20 +25,20 @@ const (
 	encryptAgain = 10 * time.Second
 )
 
-// encryption follows the operator's key, and encrypts what is not under the newest one.
-type encryption struct {
+// encrypter follows the operator's key, and encrypts what is not under the newest one.
+type encrypter struct {
 	node   *Node
-	source seal.Source
+	source encryption.Source
 	// told has capacity 1 and asks for the key to be read, isAsked for a command too.
 	told    chan struct{}
 	isAsked atomic.Bool
 	// due has capacity 1: there may be files to encrypt.
 	due   chan struct{}
-	share atomic.Pointer[seal.Share]
+	share atomic.Pointer[encryption.Share]
 }
 
-func (c Config) encryptionKey() seal.Source {
-	return seal.Source{File: c.EncryptionKeyFile, Command: c.EncryptionKeyCommand}
+func (c Config) encryptionKey() encryption.Source {
+	return encryption.Source{File: c.EncryptionKeyFile, Command: c.EncryptionKeyCommand}
 }
 
 // openEncryption reads the keys of the data directory, or makes them.
@@ -56,7 +56,7 @@ func (n *Node) openEncryption(ctx context.Context) error {
 	if keys == nil {
 		_, err := n.dir.FS().Lstat(filepath.Join(dir, "state"))
 		hasData := !errors.Is(err, fs.ErrNotExist)
-		if keys, err = seal.Create(n.dir.FS(), dir, secrets, hasData); err != nil {
+		if keys, err = encryption.Create(n.dir.FS(), dir, secrets, hasData); err != nil {
 			return &halt.Error{Reason: halt.Directory, Where: dir, Err: err}
 		}
 		log.Info("the files of this node are encrypted from now on", "key", keys.SecretID(), "encrypts_old_files", hasData)
@@ -70,13 +70,13 @@ func (n *Node) openEncryption(ctx context.Context) error {
 		return err
 	}
 	n.keys = keys
-	n.encryption = &encryption{node: n, source: source, told: make(chan struct{}, 1), due: make(chan struct{}, 1)}
+	n.encryption = &encrypter{node: n, source: source, told: make(chan struct{}, 1), due: make(chan struct{}, 1)}
 	return nil
 }
 
 // loadKeys returns the keys of a data directory, nil if it has never been encrypted.
-func loadKeys(files disk.FS, dir string, state membership.State, secrets seal.Secrets) (*seal.Keys, error) {
-	keys, err := seal.Load(files, dir, secrets)
+func loadKeys(files disk.FS, dir string, state membership.State, secrets encryption.Secrets) (*encryption.Keys, error) {
+	keys, err := encryption.Load(files, dir, secrets)
 	if err == nil && keys == nil && state.Encrypted() {
 		err = errors.New("it is encrypted, and the file \"keys\" is missing, without which nobody can read it")
 	}
@@ -84,7 +84,7 @@ func loadKeys(files disk.FS, dir string, state membership.State, secrets seal.Se
 		return keys, nil
 	}
 	stopped := &halt.Error{Reason: halt.Directory, Where: dir, Err: err}
-	if !errors.Is(err, seal.ErrLocked) {
+	if !errors.Is(err, encryption.ErrLocked) {
 		stopped.Hint = "put that file back, or start with an empty directory: the node joins again as a new one"
 	}
 	return nil, stopped
@@ -100,7 +100,7 @@ func (c Config) checkEncryption(ctx context.Context, state membership.State) err
 }
 
 // renew implements renewable.
-func (e *encryption) renew(ctx context.Context) (changed bool, err error) {
+func (e *encrypter) renew(ctx context.Context) (changed bool, err error) {
 	isAsked := e.isAsked.Swap(false)
 	if e.source.Command != "" && !isAsked || isPiped(e.source.File) {
 		return false, nil
@@ -116,7 +116,7 @@ func (e *encryption) renew(ctx context.Context) (changed bool, err error) {
 }
 
 // tell implements renewable.
-func (e *encryption) tell(changed bool, err error) {
+func (e *encrypter) tell(changed bool, err error) {
 	log := e.node.part("encryption")
 	switch {
 	case err != nil:
@@ -127,7 +127,7 @@ func (e *encryption) tell(changed bool, err error) {
 }
 
 // reload has the key read again.
-func (e *encryption) reload() {
+func (e *encrypter) reload() {
 	e.isAsked.Store(true)
 	select {
 	case e.told <- struct{}{}:
@@ -136,7 +136,7 @@ func (e *encryption) reload() {
 }
 
 // again has files looked for that are to be encrypted. e may be nil.
-func (e *encryption) again() {
+func (e *encrypter) again() {
 	if e == nil {
 		return
 	}
@@ -147,13 +147,13 @@ func (e *encryption) again() {
 }
 
 // run encrypts files until ctx ends.
-func (e *encryption) run(ctx context.Context) {
-	log, rate := e.node.part("encryption"), throttle.New(encryptionRate, &e.node.machine.Disk().Pacer)
+func (e *encrypter) run(ctx context.Context) {
+	log, rate := e.node.part("encryption"), flowcontrol.NewThrottle(encryptionRate, &e.node.machine.Disk().Pacer)
 	for {
 		wasSettled := e.node.keys.IsSettled()
-		share, err := e.node.keys.Renew(ctx, seal.Renewal{
+		share, err := e.node.keys.Renew(ctx, encryption.Renewal{
 			Files: []string{"state", "wal"}, Passing: []string{"fetch", "install", "send"}, Rate: rate,
-			Tell: func(s seal.Share) { e.share.Store(&s) },
+			Tell: func(s encryption.Share) { e.share.Store(&s) },
 		})
 		if ctx.Err() != nil {
 			return
@@ -178,7 +178,7 @@ func (e *encryption) run(ctx context.Context) {
 }
 
 // rest returns how many bytes are not under the newest key, and how many there are. e may be nil.
-func (e *encryption) rest() (rest, all int64) {
+func (e *encrypter) rest() (rest, all int64) {
 	if e == nil || e.share.Load() == nil {
 		return 0, 0
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // planted is an agent's name and a part of its states.
@@ -69,7 +69,7 @@ func awaitEncrypted(t *testing.T, c *hawsertest.Cluster, i int) {
 // file of a node holds a name or a state in clear. The key is changed while nodes run, and a node
 // whose disk is lost fetches its state from the others, which have other keys. No save is lost.
 func TestEncryption_SwitchedOnAndChangedInUse(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		secret := c.Client().Agent(planted)

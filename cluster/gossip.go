@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/policy"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/gossip"
-	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/poll"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 func (c *core) openGossip(ctx context.Context) error {
@@ -119,7 +119,7 @@ func (c *core) clientAddress(id string) string {
 // gossip.
 func (c *core) gossipSeeds(ctx context.Context) (seeds []string) {
 	missed := slices.DeleteFunc(c.node.book.IDs(), func(id string) bool { return id == c.node.id || c.liveness(id) == policy.Alive })
-	for a := range poll.Each(ctx, askTime, missed, func(ctx context.Context, id string) (*peerpb.TermResponse, error) {
+	for a := range async.PollEach(ctx, askTime, missed, func(ctx context.Context, id string) (*peerpb.TermResponse, error) {
 		return c.askTerm(ctx, id, &peerpb.TermRequest{})
 	}) {
 		if addr := a.Value.GetGossipAddress(); addr != "" {

@@ -9,11 +9,11 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/cluster/lead"
+	"github.com/hawserdb/hawser/cluster/leader"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/policy"
-	"github.com/hawserdb/hawser/internal/loop"
-	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // shapeEvery is the time between two looks of a leader at how it does.
@@ -22,10 +22,10 @@ const shapeEvery = 500 * time.Millisecond
 // standTime bounds the question to a voter to stand.
 const standTime = 5 * time.Second
 
-// handOverWhenSlow is the [lead.Job] that hands the leadership on when this node leads badly.
-func (c *core) handOverWhenSlow(ctx context.Context, t lead.Term) {
+// handOverWhenSlow is the [leader.Job] that hands the leadership on when this node leads badly.
+func (c *core) handOverWhenSlow(ctx context.Context, t leader.Term) {
 	since := time.Now()
-	loop.Every(ctx, shapeEvery, func() {
+	async.Every(ctx, shapeEvery, func() {
 		to, reason := policy.HandOver(c.tenure(time.Since(since)))
 		if to == "" {
 			return

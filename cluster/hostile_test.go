@@ -30,11 +30,11 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/hawsertest"
-	words "github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/simtest"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // rawConn is a connection to the port for clients without a client's library.
@@ -265,7 +265,7 @@ func TestAccess_SecretsAreShownNowhere(t *testing.T) {
 	_, secrets["cluster's"], _ = strings.Cut(strings.TrimSpace(string(secret)), ":")
 	for where, text := range shown {
 		for name, secret := range secrets {
-			if strings.Contains(text, strings.TrimPrefix(secret, words.TokenPrefix)) {
+			if strings.Contains(text, strings.TrimPrefix(secret, auth.TokenPrefix)) {
 				t.Errorf("the %s secret is in the %s", name, where)
 			}
 		}

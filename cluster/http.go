@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/httproom"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/flowcontrol/connlimit"
 )
 
 // readyTimeout bounds one readiness check.
@@ -54,15 +54,15 @@ func serveHTTP(l net.Listener, metrics exported, n *Node) *httpServer {
 	mux.Handle("GET /metrics", n.shown(metricsPage(metrics, n.readsAll)))
 	h := &httpServer{done: make(chan error, 1)}
 	h.server = &http.Server{
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return httproom.WithConn(withConn(ctx, c), c) },
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return connlimit.WithConn(withConn(ctx, c), c) },
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			r.TLS = tlsOf(r)
-			httproom.Begin(w, r)
+			connlimit.Begin(w, r)
 			if others := h.others.Load(); others != nil && !isProbe(r.URL.Path) {
-				(*others).ServeHTTP(w, r.WithContext(httproom.WithCaller(r.Context(), n.callerOf(r))))
+				(*others).ServeHTTP(w, r.WithContext(connlimit.WithCaller(r.Context(), n.callerOf(r))))
 				return
 			}
-			defer httproom.Probe(r)()
+			defer connlimit.Probe(r)()
 			mux.ServeHTTP(w, r)
 		}),
 		ReadHeaderTimeout: 5 * time.Second,
@@ -106,7 +106,7 @@ func (n *Node) readsAll(r *http.Request) bool {
 }
 
 // callerOf returns who sends a request.
-func (n *Node) callerOf(r *http.Request) (c httproom.Caller) {
+func (n *Node) callerOf(r *http.Request) (c connlimit.Caller) {
 	c.Identity, c.IsAdmin, c.Refusal = n.guard.Who(r.Context(), r.Header.Values("Authorization"), certificateOf(r))
 	return c
 }
@@ -116,7 +116,7 @@ func certificateOf(r *http.Request) string {
 	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 {
 		return ""
 	}
-	return access.CertificateName(r.TLS.VerifiedChains[0][0])
+	return auth.CertificateName(r.TLS.VerifiedChains[0][0])
 }
 
 func isProbe(path string) bool { return path == "/healthz" || path == "/readyz" || path == "/metrics" }

@@ -24,8 +24,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/exchange"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/rpc/mux"
 )
 
 // layerCallers save at the same time in [BenchmarkSaveByLayer].
@@ -44,7 +44,7 @@ func BenchmarkSaveByLayer(b *testing.B) {
 	})
 	b.Run("requests", func(b *testing.B) {
 		c, leader := startLayers(b)
-		var line exchange.Line
+		var line mux.Line
 		b.Cleanup(line.Wait)
 		node := hawserv1.NewStateClient(plainConn(b, c, leader, grpc.WithUnaryInterceptor(line.Unary)))
 		measureSaves(b, c, leader, func(agent string, state []byte, head uint64) error {

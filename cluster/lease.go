@@ -7,7 +7,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/hawserdb/hawser/cluster/lease"
+	"github.com/hawserdb/hawser/cluster/leader/lease"
 	"github.com/hawserdb/hawser/fsm/claim"
 )
 

@@ -14,8 +14,8 @@ import (
 	"syscall"
 
 	"github.com/hawserdb/hawser/gossip"
-	"github.com/hawserdb/hawser/internal/httproom"
-	"github.com/hawserdb/hawser/internal/openfiles"
+	"github.com/hawserdb/hawser/internal/flowcontrol/connlimit"
+	"github.com/hawserdb/hawser/internal/proc/fdlimit"
 )
 
 // listeners are the TCP ports of a node. Gossip opens its own, at the address gossip.
@@ -44,7 +44,7 @@ func listen(ctx context.Context, cfg Config) (listeners, error) {
 	if l.gossip, err = probeGossip(ctx, cfg.Tuning.Ports, cfg.GossipAddr); err != nil {
 		return listeners{}, errors.Join(listenError("gossip", "--gossip-addr", err), l.close())
 	}
-	l.http = httproom.New(l.http, cmp.Or(cfg.Tuning.HTTPConnections, openfiles.HTTP(openfiles.Limit())))
+	l.http = connlimit.New(l.http, cmp.Or(cfg.Tuning.HTTPConnections, fdlimit.HTTP(fdlimit.Limit())))
 	return l, nil
 }
 

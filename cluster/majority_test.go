@@ -10,15 +10,15 @@ import (
 
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // A voter is down while another one is replaced. Then the leader fails and the
 // first one comes back: it and the new voter never heard of each other, and are the
 // majority. That holds as well when both were down and know of no commit.
 func TestCluster_ElectsWithAVoterThatMissedAReplacement(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.Stabilise = 10 * time.Minute }))
 		leader := c.Leader()

@@ -23,9 +23,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 var (
@@ -37,7 +36,7 @@ var (
 // Claim: messages wait in order, come with the restore, and go with the save that
 // consumes them, which sends others: all or nothing, once.
 func TestMessages_MoveWithASave(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3).Client()
 		a, b := c.Agent("a"), c.Agent("b")
@@ -200,7 +199,7 @@ func TestMessages_BadInput(t *testing.T) {
 
 // A full inbox pushes back, and takes more once something is consumed.
 func TestMessages_FullInbox(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.Start(t)
 		a := c.Agent("a")
@@ -245,7 +244,7 @@ func TestMessages_FullInbox(t *testing.T) {
 
 // An inbox waits, goes on at another node, and begins anew for who asks again.
 func TestMessages_InboxGoesOn(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		nodes := simtest.StartCluster(t, 3)
 		c := nodes.Client()
@@ -355,7 +354,7 @@ func (w *worker) process(ctx context.Context) error {
 
 // TestMessages_Worker is the other processes of TestMessages_Pipeline.
 func TestMessages_Worker(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	if *pipelineWorker == "" {
 		t.Skip("a process of TestMessages_Pipeline, which starts it")
 	}
@@ -444,7 +443,7 @@ func (w *worker) step(ctx context.Context, own *client.Claim) error {
 // state of every one of them exactly once. "make messages" sends 10,000, and kills
 // the owners' processes.
 func TestMessages_Pipeline(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	n := *pipelineMessages
 	nodes := hawsertest.StartCluster(t, 3)
@@ -460,7 +459,7 @@ func TestMessages_Pipeline(t *testing.T) {
 	work, stop := context.WithCancel(ctx)
 	defer stop()
 	var group sync.WaitGroup
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	var workers []*worker
 	var endpoints []string
 	for i := range nodes.Size() {

@@ -15,10 +15,10 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
-const prometheusFiles = "../packaging/prometheus/"
+const prometheusFiles = "../deploy/packaging/prometheus/"
 
 // rule is an alert for Prometheus.
 type rule struct {

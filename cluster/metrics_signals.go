@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/signal"
+	"github.com/hawserdb/hawser/fsm/alert"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -19,10 +19,10 @@ type signalMetrics struct{ machine *fsm.Machine }
 var signalValues = []struct {
 	name, help string
 	kind       prometheus.ValueType
-	read       func(*signal.Counts) []uint64
+	read       func(*alert.Counts) []uint64
 }{
-	{"hawser_signals_open", "Signals that wait for a person now.", prometheus.GaugeValue, func(c *signal.Counts) []uint64 { return c.Open[:] }},
-	{"hawser_signals_begun_total", "Signals that have begun in the cluster.", prometheus.CounterValue, func(c *signal.Counts) []uint64 { return c.Begun[:] }},
+	{"hawser_signals_open", "Signals that wait for a person now.", prometheus.GaugeValue, func(c *alert.Counts) []uint64 { return c.Open[:] }},
+	{"hawser_signals_begun_total", "Signals that have begun in the cluster.", prometheus.CounterValue, func(c *alert.Counts) []uint64 { return c.Begun[:] }},
 }
 
 func signalDesc(name, help string) *prometheus.Desc {
@@ -43,15 +43,15 @@ func (m signalMetrics) Collect(metrics chan<- prometheus.Metric) {
 		return // the engine stops the node by itself
 	}
 	level := max(view.State.Level, table.Level3)
-	counts, err := signal.Count(view.Tx())
+	counts, err := alert.Count(view.Tx())
 	if errors.Join(err, view.Close()) != nil {
 		return
 	}
 	for _, v := range signalValues {
 		byName := map[string]uint64{}
 		for kind, n := range v.read(counts) {
-			if kind != 0 && signal.Kind(kind).Level() <= level { // a kind that is not checked yet must not read as 0
-				byName[signal.Kind(kind).String()] += n
+			if kind != 0 && alert.Kind(kind).Level() <= level { // a kind that is not checked yet must not read as 0
+				byName[alert.Kind(kind).String()] += n
 			}
 		}
 		for name, n := range byName {

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // happened returns what a client is told of the past, and the same as text.
@@ -63,7 +63,7 @@ func TestHistory_BeforeTheFounding(t *testing.T) {
 // Claim: after a leader was killed any node tells who leads instead and why, which node came back, and which
 // agent lost its owner. Callers hear of nodes, and only of agents that they may read.
 func TestHistory_AfterAKilledLeader(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		admin := as(t, c, 0, guarded(t, c))

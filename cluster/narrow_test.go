@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // narrow carries what nodes send each other: each node listens on 127.0.0.1, and the others
@@ -71,7 +71,7 @@ func (n *narrow) carry(to, from net.Conn, way *sync.Mutex) {
 // A node that needs the whole state gets it over links of 500 KiB a second, while the
 // others go on to write.
 func TestCluster_FetchesItsStateOverNarrowLinks(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	var links narrow
 	outside := func(addr string) string {

@@ -17,23 +17,23 @@ import (
 	"google.golang.org/grpc/health"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/cluster/access"
+	"github.com/hawserdb/hawser/cluster/audit"
+	"github.com/hawserdb/hawser/cluster/authz"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/monitor"
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/cluster/quota"
+	"github.com/hawserdb/hawser/cluster/ratelimit"
 	"github.com/hawserdb/hawser/cluster/service"
-	"github.com/hawserdb/hawser/cluster/trail"
-	"github.com/hawserdb/hawser/cluster/trend"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/gossip"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/exchange"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/loop"
-	"github.com/hawserdb/hawser/internal/seal"
-	"github.com/hawserdb/hawser/internal/tracing"
+	"github.com/hawserdb/hawser/internal/rpc/mux"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
 // Tuning holds what tests and measurements change. Zero values mean the
@@ -95,9 +95,9 @@ type Node struct {
 	// tracer follows calls that are traced.
 	tracer *tracing.Tracer
 	// guard decides who may do what.
-	guard *access.Guard
+	guard *authz.Guard
 	// limits holds callers to their limits, on both ports.
-	limits *quota.Keeper
+	limits *ratelimit.Keeper
 	// recovering says that a recovered administrator is yet to be brought to the leader.
 	recovering atomic.Bool
 	idle       idleClock
@@ -107,10 +107,10 @@ type Node struct {
 	inside      inside
 
 	// trail notes refused calls and reads.
-	trail   *trail.Gatherer
+	trail   *audit.Gatherer
 	clients *grpcServer
 	// exchanges carries calls of clients.
-	exchanges *exchange.Server
+	exchanges *mux.Server
 	peers     *grpcServer
 	http      *httpServer
 	core      atomic.Pointer[core]
@@ -123,14 +123,14 @@ type Node struct {
 	// busiest has the agents that write most.
 	busiest *busiest
 	writes  *writeTimes
-	trend   *trend.Recorder
+	trend   *monitor.Recorder
 	// keys and encryption are nil if the files are plain.
-	keys       *seal.Keys
-	encryption *encryption
+	keys       *encryption.Keys
+	encryption *encrypter
 	// certificate is nil if the port for clients is plain.
 	certificate *certificate
 
-	tasks loop.Group
+	tasks async.Group
 
 	haltOnce sync.Once
 	// quarantining is the writing of the quarantine file.
@@ -250,7 +250,7 @@ func (n *Node) openMachine() error {
 	if err != nil {
 		return err
 	}
-	n.guard, err = access.New(access.Config{View: machine.View, Newest: n.newest, HasLeader: n.hasLeader, Now: n.clusterTime, Logger: n.part("access")})
+	n.guard, err = authz.New(authz.Config{View: machine.View, Newest: n.newest, HasLeader: n.hasLeader, Now: n.clusterTime, Logger: n.part("access")})
 	return err
 }
 
@@ -263,7 +263,7 @@ func (n *Node) openPort(ports listeners) error {
 	read := secret.current.Load()
 	cfg := peer.Config{
 		CallOptions: []grpc.DialOption{
-			grpc.WithChainUnaryInterceptor(access.Forward, n.tracer.Call), grpc.WithChainStreamInterceptor(access.ForwardStream, n.tracer.CallStream),
+			grpc.WithChainUnaryInterceptor(authz.Forward, n.tracer.Call), grpc.WithChainStreamInterceptor(authz.ForwardStream, n.tracer.CallStream),
 		},
 		Listener: ports.peer, Secret: read.Value, OtherSecret: read.Other(), Logger: n.part("peer"), Resolve: n.book.Resolve,
 		Identity: func() peer.Identity {
@@ -303,7 +303,7 @@ func (n *Node) serve(ports listeners) error {
 	if err := n.prepareMembership(c); err != nil {
 		return err
 	}
-	n.limits = quota.New(n.machine)
+	n.limits = ratelimit.New(n.machine)
 	n.peers = serveGRPC(n.peersServer(), n.port.RPC())
 	n.connections = limitClients(ports.client, n.part("clients"))
 	n.trail = n.startTrail()

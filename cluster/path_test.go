@@ -20,10 +20,10 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/simtest"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // plainConn returns a connection to node i without the logic of a client.
@@ -92,7 +92,7 @@ func (s openStream) both(agent string) [2]codes.Code {
 // Claim: each call in a stream that stays open is judged by the token and the rules of its moment,
 // and by those of its own stream, when callers share a connection.
 func TestPath_OpenStreamFollowsTokensAndRules(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	admin := as(t, c, 0, guarded(t, c))
 	conn, access := plainConn(t, c, 0), admin.Access()

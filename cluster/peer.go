@@ -10,9 +10,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/service"
-	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // peerServer answers what other nodes ask. Those nodes have proved that they know
@@ -47,7 +47,7 @@ func (c *core) peer(node string) (peerpb.PeerClient, error) {
 }
 
 // ask makes one call to another node. The caller names the call as peerpb.PeerClient.Term, for
-// example. Errors have Hawser's codes. Package poll asks several nodes at once.
+// example. Errors have Hawser's codes. Package async asks several nodes at once.
 func ask[Q, A any](
 	ctx context.Context, c *core, node string, rpc func(peerpb.PeerClient, context.Context, Q, ...grpc.CallOption) (*A, error), question Q, options ...grpc.CallOption,
 ) (*A, error) {

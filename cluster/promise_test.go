@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/cluster/membership"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Two of three nodes promised themselves to a cluster whose coordinator then
@@ -17,7 +17,7 @@ import (
 // replace the promise, under raft that is really stopped and started again,
 // and found exactly one cluster.
 func TestCluster_FoundsOverAnOldPromise(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.PrepareCluster(t, 3)
 		line := []string{c.Config(0).PeerAddr, c.Config(1).PeerAddr, c.Config(2).PeerAddr}

@@ -8,7 +8,7 @@ import (
 	"net/http"
 
 	"github.com/hawserdb/hawser/cluster/membership"
-	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/auth"
 )
 
 // isReached reports whether other machines reach the node's API, which nobody has called safe
@@ -61,7 +61,7 @@ func (c Config) probeView(cluster membership.ClusterID, mayRead bool) probeView 
 func (n *Node) probeView(r *http.Request) probeView {
 	hasProved := n.guard.Enforced() && n.readsAll(r)
 	view := n.cfg.probeView(n.dir.Node().State().ClusterID, r.TLS != nil && hasProved)
-	if _, isKnown := access.KnownHost(r.Host, append([]string{n.cfg.AdvertiseHost}, n.cfg.HTTPHosts...)); !isKnown && !hasProved {
+	if _, isKnown := auth.KnownHost(r.Host, append([]string{n.cfg.AdvertiseHost}, n.cfg.HTTPHosts...)); !isKnown && !hasProved {
 		return min(view, probeBrief) // a web page may have sent it
 	}
 	return view

@@ -9,10 +9,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/cluster/read"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/cluster/readindex"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // Term implements peerpb.PeerServer. The answer must be the node's present
@@ -37,12 +37,12 @@ func (p *peerServer) Term(context.Context, *peerpb.TermRequest) (*peerpb.TermRes
 }
 
 // askVoter asks another voter for its term and its clock.
-func (c *core) askVoter(ctx context.Context, voter string, term uint64) (read.Answer, error) {
+func (c *core) askVoter(ctx context.Context, voter string, term uint64) (readindex.Answer, error) {
 	r, err := c.askTerm(ctx, voter, &peerpb.TermRequest{Leader: c.node.id, Term: term})
 	if err != nil {
-		return read.Answer{}, err
+		return readindex.Answer{}, err
 	}
-	return read.Answer{Node: r.GetNode(), Term: r.GetTerm(), Wall: time.Unix(0, r.GetWall())}, nil
+	return readindex.Answer{Node: r.GetNode(), Term: r.GetTerm(), Wall: time.Unix(0, r.GetWall())}, nil
 }
 
 // ReadIndex implements peerpb.PeerServer.

@@ -17,10 +17,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 const (
@@ -43,14 +43,14 @@ type recovered struct {
 // start the node brings it into the cluster, where it is good for a day: whoever can write there has
 // the cluster's data and secret too. Errors match hawser.ErrInvalid, or are of the file system.
 func RecoverToken(dir, identity string) (token string, err error) {
-	if err := access.CheckIdentity(identity); err != nil {
+	if err := auth.CheckIdentity(identity); err != nil {
 		return "", err
 	}
 	if _, err := disk.OS.Stat(filepath.Join(dir, "node.json")); err != nil {
 		return "", fmt.Errorf("%s is not the data directory of a node: %w", dir, err)
 	}
-	token = access.NewToken()
-	hash, _ := access.HashToken(token)
+	token = auth.NewToken()
+	hash, _ := auth.HashToken(token)
 	id := make([]byte, 8)
 	_, _ = rand.Read(id) // documented never to fail
 	text, err := json.Marshal(recovered{ID: id, SHA256: hash[:], Identity: identity})
@@ -92,7 +92,7 @@ func (n *Node) recoverAccess(ctx context.Context) {
 			}
 			return
 		}
-		if !sleep.For(ctx, recoverEvery) {
+		if !async.Sleep(ctx, recoverEvery) {
 			return
 		}
 	}

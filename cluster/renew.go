@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // renewEvery is how often the files are looked at that may change while a node runs.

@@ -11,10 +11,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/loop"
-	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/poll"
 )
 
 const (
@@ -36,7 +35,7 @@ const (
 // A complete cluster with a leader therefore sends no questions.
 type roster struct {
 	core  *core
-	loops loop.Group
+	loops async.Group
 	// join has the peer addresses of the start line.
 	join []string
 	// marks has how far the other members have come.
@@ -86,7 +85,7 @@ func openRoster(c *core) (*roster, error) {
 
 // start begins to ask.
 func (r *roster) start() {
-	r.loops.Go(func(ctx context.Context) { loop.Every(ctx, askMembersEvery, func() { r.askMembers(ctx) }) })
+	r.loops.Go(func(ctx context.Context) { async.Every(ctx, askMembersEvery, func() { r.askMembers(ctx) }) })
 	r.loops.Every(findEvery, r.findMembers)
 	r.loops.Every(marksEvery, r.updateMarks)
 }
@@ -127,13 +126,13 @@ func (r *roster) members() (ids []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.toldIndex > configuration.Index {
-		ids = append(ids, poll.Except(r.told, ids...)...)
+		ids = append(ids, async.Except(r.told, ids...)...)
 	}
 	return ids
 }
 
 // others returns the members except this node.
-func (r *roster) others() []string { return poll.Except(r.members(), r.core.node.id) }
+func (r *roster) others() []string { return async.Except(r.members(), r.core.node.id) }
 
 // leaderless returns for how long the node has known no leader, 0 while it knows one. After
 // a start without one it is the age of the newest entry that the node's state reflects.
@@ -164,7 +163,7 @@ func (r *roster) hears(node string) bool {
 func (r *roster) replaced(ids []string) (gone []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	gone, r.own = poll.Except(r.own, ids...), ids
+	gone, r.own = async.Except(r.own, ids...), ids
 	for _, id := range gone {
 		delete(r.heard, id)
 	}
@@ -183,7 +182,7 @@ func (r *roster) askMembers(ctx context.Context) {
 	n := r.core.node
 	r.learnFromGossip()
 	withLeader, leaveOut := 0, 0
-	for a := range poll.Each(ctx, askTime, poll.Except(n.book.IDs(), n.id), func(ctx context.Context, node string) (*peerpb.BookResponse, error) {
+	for a := range async.PollEach(ctx, askTime, async.Except(n.book.IDs(), n.id), func(ctx context.Context, node string) (*peerpb.BookResponse, error) {
 		return ask(ctx, r.core, node, peerpb.PeerClient.Book, &peerpb.BookRequest{})
 	}) {
 		if a.Err != nil {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/gossip"
-	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/poll"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // findEvery is how often members that gossip misses are looked for, findTimeout the
@@ -29,7 +29,7 @@ const (
 // refuses a node of another cluster.
 func (r *roster) findMembers(ctx context.Context) {
 	n := r.core.node
-	for a := range poll.Each(ctx, findTimeout, r.candidates(r.core.members()), r.askWho) {
+	for a := range async.PollEach(ctx, findTimeout, r.candidates(r.core.members()), r.askWho) {
 		addr, foreign := a.Node, errors.Is(a.Err, peer.ErrWrongCluster)
 		if foreign && !r.foreign[addr] {
 			n.part("membership").Warn("an address where a member of this cluster was, or that --join names, belongs to another cluster, or to none yet; it is not used",
@@ -73,7 +73,7 @@ func (r *roster) candidates(gossiped map[string]gossip.Member) []string {
 		addrs = append(addrs, a.Peer)
 	}
 	slices.Sort(addrs)
-	return poll.Except(slices.Compact(addrs), taken...)
+	return async.Except(slices.Compact(addrs), taken...)
 }
 
 // askWho asks the node at addr who it is.

@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/freeport"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/proc/freeport"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // addresses returns n free loopback addresses.
@@ -61,7 +61,7 @@ func wantKept(t *testing.T, c *hawsertest.Cluster) {
 // Nodes that all start again at other addresses find each other by the addresses of
 // their start lines: new ones, or each other's old ones.
 func TestCluster_AllAddressesChange(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	for name, next := range map[string]func(old, free []string) []string{
 		"new":     func(_, free []string) []string { return free },
 		"rotated": func(old, _ []string) []string { return append(slices.Clone(old[1:]), old[0]) },
@@ -92,7 +92,7 @@ func TestCluster_AllAddressesChange(t *testing.T) {
 
 // A member that moves needs no new start line: the others are where it knows them.
 func TestCluster_MemberMovesWithItsOldStartLine(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {
@@ -109,7 +109,7 @@ func TestCluster_MemberMovesWithItsOldStartLine(t *testing.T) {
 // meanwhile finds them again. At an old address there is a node of another cluster
 // then, with the same secret: neither takes the other for its own.
 func TestCluster_AddressesChangeWhileItWorks(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		if _, err := c.Client().Agent("a").Save(t.Context(), []byte("kept")); err != nil {

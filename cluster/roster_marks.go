@@ -16,10 +16,10 @@ import (
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/gossip"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/poll"
 )
 
 // This file keeps a node that forgot what it had acknowledged from counting in a majority. That
@@ -47,7 +47,7 @@ func (r *roster) updateMarks(ctx context.Context) {
 	for _, s := range r.core.replica.Configuration().Servers {
 		ids = append(ids, s.ID)
 	}
-	others := poll.Except(ids, n.id)
+	others := async.Except(ids, n.id)
 	for _, id := range others {
 		if m := gossiped[id]; m.Liveness == gossip.Alive && m.MetaKnown {
 			r.marks.Learn(id, membership.Mark{Index: m.Meta.AppliedIndex, Term: m.Meta.Term})
@@ -57,7 +57,7 @@ func (r *roster) updateMarks(ctx context.Context) {
 		}
 	}
 	// Errors do not matter: raft asks again when it needs the member.
-	poll.All(ctx, askTime, others, func(ctx context.Context, id string) (struct{}, error) { return struct{}{}, r.recall(ctx, id) })
+	async.PollAll(ctx, askTime, others, func(ctx context.Context, id string) (struct{}, error) { return struct{}{}, r.recall(ctx, id) })
 	if len(ids) > 0 {
 		r.marks.Retain(ids)
 	}

@@ -14,12 +14,12 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/cluster/salvage"
+	"github.com/hawserdb/hawser/cluster/recovery"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // saveCopy copies the data directory of node i, which is stopped; the returned function
@@ -87,7 +87,7 @@ func saveStates(t *testing.T, c *hawsertest.Cluster, agent string, n int) {
 // that know what it had acknowledged, also when they were restarted since. It stops for
 // good, and the others go on.
 func TestNode_OldCopyIsRefused(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		saveStates(t, c, "a", 3)
@@ -129,7 +129,7 @@ func TestNode_OldCopyIsRefused(t *testing.T) {
 // node that still has it stops when it comes back, with its directory as it was, and its
 // states can be read from there.
 func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3)
 		saveStates(t, c, "a", 3)
@@ -161,7 +161,7 @@ func TestNode_KeepsWhatTheClusterLost(t *testing.T) {
 		wantStop(t, c, 0, halt.Contradicted)
 
 		for range 2 { // the first time has changed nothing
-			node, err := salvage.Open(t.Context(), disk.OS, c.Config(0).DataDir, t.TempDir(), nil, nil)
+			node, err := recovery.Open(t.Context(), disk.OS, c.Config(0).DataDir, t.TempDir(), nil, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -22,11 +22,11 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/engine"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/simtest"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/storage/engine"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // handMade saves without a client, and so says what it wants of a state.
@@ -75,7 +75,7 @@ func noise(n int) []byte {
 // hash says, is found out: the version is bad on every node and is not served,
 // no delta is taken on it, a keyframe is, and the versions before still restore.
 func TestCluster_LyingClientMakesABadVersion(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.ScrubDelay = 50 * time.Millisecond }))
 		h := newHandMade(t, c, "liar")
@@ -122,7 +122,7 @@ func TestCluster_LyingClientMakesABadVersion(t *testing.T) {
 // A node whose stored bytes were altered while it was down finds that out when
 // the agent saves again, and puts back what the others have.
 func TestCluster_AlteredContentIsRepaired(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) { cfg.Tuning.ScrubDelay = 50 * time.Millisecond }))
 		h := newHandMade(t, c, "honest")

@@ -16,8 +16,8 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/poll"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // secret is the cluster secret. It follows its file: while the secret is changed, that has
@@ -153,7 +153,7 @@ const meetTime = 30 * time.Second
 // meet has every other member learn which secrets this node has.
 func (c *core) meet(ctx context.Context) {
 	// A member that is away learns them when it is back.
-	poll.All(ctx, meetTime, c.otherMembers(), func(ctx context.Context, id string) (struct{}, error) {
+	async.PollAll(ctx, meetTime, c.otherMembers(), func(ctx context.Context, id string) (struct{}, error) {
 		line, err := c.node.port.DialLine(ctx, id)
 		if err == nil {
 			line.Close()
@@ -166,7 +166,7 @@ func (c *core) meet(ctx context.Context) {
 // has one of them, so the file is no mistake, or there is no other member to lose.
 func (c *core) isWelcome(ctx context.Context, read peer.Secret) bool {
 	others, port := c.otherMembers(), c.node.port
-	accepts := poll.All(ctx, meetTime, others, func(ctx context.Context, id string) (bool, error) {
+	accepts := async.PollAll(ctx, meetTime, others, func(ctx context.Context, id string) (bool, error) {
 		return port.TrySecret(ctx, id, read.Value) || read.Other() != nil && port.TrySecret(ctx, id, read.Other()), nil
 	})
 	return len(others) == 0 || slices.ContainsFunc(others, func(id string) bool { return accepts[id] })

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: the secret of a running cluster changes node by node, wherever the leader is in their
@@ -22,7 +22,7 @@ import (
 // others that start again find each other by gossip, too. A file with an unrelated secret
 // changes nothing.
 func TestNode_ChangesTheSecret(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	for place := range 3 {
 		t.Run(fmt.Sprintf("leader is number %d", place+1), func(t *testing.T) {
 			simtest.Run(t, func(t *testing.T) {
@@ -88,7 +88,7 @@ func changeSecret(t *testing.T, place int) {
 // before. Method: two files get the next secret in one step, and a restart brings it into the cluster.
 // The third node is cut off until its file has that secret, too.
 func TestNode_TakesASecretThatAMemberHas(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		first, next := peer.NewSecret(), peer.NewSecret()
 		c := simtest.StartCluster(t, 3, hawsertest.WithConfig(func(cfg *cluster.Config) {

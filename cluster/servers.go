@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/service"
-	"github.com/hawserdb/hawser/internal/exchange"
+	"github.com/hawserdb/hawser/internal/rpc/mux"
 )
 
 const (
@@ -121,7 +121,7 @@ func (n *Node) clientServer(calls *callMetrics, secure ...grpc.ServerOption) *gr
 		grpc.ChainUnaryInterceptor(admitted.unary, path.Unary),
 		grpc.ChainStreamInterceptor(admitted.stream, path.Stream, admitted.shares()),
 	}, secure...)...)
-	n.exchanges = exchange.NewServer(admitted, path.Unary)
+	n.exchanges = mux.NewServer(admitted, path.Unary)
 	n.service.Register(server)
 	n.service.Register(n.exchanges)
 	hawserv1.RegisterWatchServer(server, n.service)

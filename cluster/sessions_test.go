@@ -11,14 +11,14 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: an administrator, and nobody else, ends all sessions of one identity, through any node. The sessions of
 // others stay.
 func TestSessions_AnAdministratorEndsThem(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		c, ctx := simtest.StartCluster(t, 3), t.Context()
 		withAPI(t, c)

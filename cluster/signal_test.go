@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // chat is the receiver of a webhook. It answers no request while hangs is set.

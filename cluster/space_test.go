@@ -25,9 +25,9 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // spaceKept is how many versions stay.
@@ -234,7 +234,7 @@ func (l *latencies) quantiles() (n int, p50, p99 time.Duration) {
 // that stay quick. A few small agents here; HAWSER_SPACE=1000x1000 measures
 // agents and versions, on three nodes, and says what it found.
 func TestCluster_RetentionGivesSpaceBack(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	nodes, agents, versions, size, limit := 1, 40, 150, 40<<10, 2.0
 	options := []hawsertest.Option{hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Tuning.MemTableBytes = 1 << 20

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // A node that joined, and whose raft files are lost before it was ever started
@@ -66,7 +66,7 @@ func TestOpen_FailureLeavesNothingRunning(t *testing.T) {
 // Damage in the engine that only a read meets stops the node, and for good: it
 // neither votes nor serves with that directory again.
 func TestNode_DamagedEngineIsQuarantined(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	c := hawsertest.StartCluster(t, 1)
 	a := c.Client().Agent("a")
 	for range 8 {

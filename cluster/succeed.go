@@ -9,7 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/cluster/salvage"
+	"github.com/hawserdb/hawser/cluster/recovery"
 )
 
 // succeeded is told of a node whose cluster has taken the place of this one's. If this node comes
@@ -20,6 +20,6 @@ func (n *Node) succeeded(by peer.Identity) {
 		return
 	}
 	dir := n.dir.Path()
-	err := salvage.Superseded(dir, n.id, fmt.Sprintf("node %s says that its cluster has taken the place of this node's", by))
+	err := recovery.Superseded(dir, n.id, fmt.Sprintf("node %s says that its cluster has taken the place of this node's", by))
 	n.halt(errors.Join(err, consensus.Quarantine(n.dir.FS(), dir, err)))
 }

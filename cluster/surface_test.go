@@ -31,8 +31,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/openfiles"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/proc/fdlimit"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Garbage on every port, and connections that say nothing, change nothing:
@@ -82,7 +82,7 @@ func TestNode_GarbageOnEveryPort(t *testing.T) {
 func TestNode_HTTPConnectionsAreBounded(t *testing.T) {
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)
 	const beyond = 100
-	closed := make(chan struct{}, openfiles.HTTP(openfiles.Limit())+beyond)
+	closed := make(chan struct{}, fdlimit.HTTP(fdlimit.Limit())+beyond)
 	for range cap(closed) {
 		conn, err := net.Dial("tcp", c.Node(0).HTTPAddr())
 		if err != nil {

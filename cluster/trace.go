@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/propose"
-	"github.com/hawserdb/hawser/internal/tracing"
+	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
 // traceCommand adds to the trace of a call, if there is one, where the time of its command went.

@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	clusteraudit "github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/cluster/condition"
 	"github.com/hawserdb/hawser/cluster/consensus"
-	audit "github.com/hawserdb/hawser/cluster/trail"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
-	"github.com/hawserdb/hawser/internal/peerpb"
 )
 
 // noticed is how long a cluster must have been without a leader for people to hear of it.
@@ -25,10 +25,10 @@ const noticed = 100 * time.Millisecond
 var errNoHistory = errors.New("the cluster has no history yet, as far as this node knows")
 
 // startTrail starts what notes refused calls and reads of this node, and what it has seen happen.
-func (n *Node) startTrail() *audit.Gatherer {
-	g := audit.Start(audit.Config{
+func (n *Node) startTrail() *clusteraudit.Gatherer {
+	g := clusteraudit.Start(clusteraudit.Config{
 		Node: n.id, Logger: n.part("audit"),
-		Send: func(ctx context.Context, r *trail.Record) error {
+		Send: func(ctx context.Context, r *audit.Record) error {
 			switch {
 			case n.machine.Info().Level >= table.Level2:
 			case len(r.Facts) > 0: // they wait: a node starts before it knows its cluster's level
@@ -44,14 +44,14 @@ func (n *Node) startTrail() *audit.Gatherer {
 		},
 		Settings: n.trailSettings,
 	})
-	g.Tell(trail.Fact{Kind: hawser.MomentNodeStarted, Node: n.id, Name: n.cfg.Version, Since: n.started.UnixNano()})
+	g.Tell(audit.Fact{Kind: hawser.MomentNodeStarted, Node: n.id, Name: n.cfg.Version, Since: n.started.UnixNano()})
 	n.board.Told = func(c condition.Condition, ended bool) { g.Tell(factOf(c, ended)) }
 	return g
 }
 
 // factOf is a condition that began or ended, as the history of the cluster has it.
-func factOf(c condition.Condition, ended bool) trail.Fact {
-	f := trail.Fact{Kind: hawser.MomentConditionBegan, Node: c.Node, Name: c.Name, Reason: c.Text, Since: c.Since.UnixNano()}
+func factOf(c condition.Condition, ended bool) audit.Fact {
+	f := audit.Fact{Kind: hawser.MomentConditionBegan, Node: c.Node, Name: c.Name, Reason: c.Text, Since: c.Since.UnixNano()}
 	if ended {
 		f.Kind, f.Reason = hawser.MomentConditionEnded, ""
 	}
@@ -66,9 +66,9 @@ func factOf(c condition.Condition, ended bool) trail.Fact {
 }
 
 // configuredMembers are the nodes of the newest configuration.
-func (c *core) configuredMembers() (members []trail.Member) {
+func (c *core) configuredMembers() (members []audit.Member) {
 	for _, s := range c.replica.Configuration().Servers {
-		members = append(members, trail.Member{Node: s.ID, Voter: s.Voter})
+		members = append(members, audit.Member{Node: s.ID, Voter: s.Voter})
 	}
 	return members
 }
@@ -91,20 +91,20 @@ func (c *core) electionReason() string {
 	return strings.Join(known, "; ")
 }
 
-func (n *Node) trailSettings() (trail.Settings, error) {
+func (n *Node) trailSettings() (audit.Settings, error) {
 	v, err := n.machine.View()
 	if err != nil {
-		return trail.Settings{}, err
+		return audit.Settings{}, err
 	}
-	log, err := trail.Of(v.Snap)
+	log, err := audit.Of(v.Snap)
 	if err = errors.Join(err, v.Close()); err != nil {
-		return trail.Settings{}, err
+		return audit.Settings{}, err
 	}
 	return log.Settings(), nil
 }
 
 // record takes notes to the leader.
-func (c *core) record(ctx context.Context, r *trail.Record) error {
+func (c *core) record(ctx context.Context, r *audit.Record) error {
 	leader := c.replica.Leader()
 	switch leader {
 	case "":
@@ -123,7 +123,7 @@ func (p *peerServer) Record(ctx context.Context, m *peerpb.RecordRequest) (*peer
 	if err != nil {
 		return nil, err
 	}
-	r := &trail.Record{}
+	r := &audit.Record{}
 	if err := table.Decode(m.GetRecord(), r); err != nil {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "audit", Err: err}
 	}

@@ -8,12 +8,12 @@ import (
 	"path/filepath"
 
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/cluster/trend"
+	"github.com/hawserdb/hawser/cluster/monitor"
 )
 
 // openTrend returns the recorder of the node's last day.
-func (n *Node) openTrend() *trend.Recorder {
-	return trend.Open(trend.Config{FS: n.dir.FS(), Path: filepath.Join(n.dir.Path(), "trend"), Disk: n.diskUse, Logger: n.part("trend")})
+func (n *Node) openTrend() *monitor.Recorder {
+	return monitor.Open(monitor.Config{FS: n.dir.FS(), Path: filepath.Join(n.dir.Path(), "trend"), Disk: n.diskUse, Logger: n.part("trend")})
 }
 
 // recordTrend runs the recorder until ctx ends. A node that has stopped itself leaves its disk alone.

@@ -19,8 +19,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // killer kills the leader once a transaction has so many votes, and keeps the
@@ -62,7 +62,7 @@ func (k *killer) intercept(ctx context.Context, method string, req, reply any, c
 // staged can be seen. Method: the votes after the one that is the leader's last wait
 // for its death.
 func TestTransact_CoordinatorDies(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	for after := range 4 {
 		t.Run(fmt.Sprintf("after %d of 3 votes", after), func(t *testing.T) {
 			simtest.Run(t, func(t *testing.T) {

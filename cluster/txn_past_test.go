@@ -11,15 +11,15 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a participant with something to do elsewhere is told what was decided after the
 // transaction is over, too: its database may have failed over to an older copy. Its id is free
 // for another transaction all the same.
 func TestTxnOf_RemembersWhatIsOver(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 1).Client()
 		waitFor(t, "a new cluster has the newest feature level", func() bool {

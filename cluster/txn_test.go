@@ -19,8 +19,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // attend has a participant take part for an agent that it claims, until the test
@@ -171,7 +171,7 @@ func TestTransact_CrossingCommit(t *testing.T) {
 // deadline, and told so within two seconds, also over the loss of the leader; the
 // agent that had voted is free then.
 func TestTransact_DeadlineFreesWhoVoted(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3)
 		c := cluster.Client()
@@ -226,7 +226,7 @@ func TestTransact_ManualLocksUntilDecided(t *testing.T) {
 // it has staged. Method: the answers to votes are held back until the client gives
 // them up.
 func TestTransact_DecisionBeforeTheAnswerToTheVote(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1)
 		late := func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {

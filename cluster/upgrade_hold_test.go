@@ -13,20 +13,20 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/released"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: the data of a release keeps its feature level under a hold, until the command or the time
 // ends the hold. A new cluster is never held.
 func TestNode_HoldsAnUpgrade(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	start := func(t *testing.T, commit string, hold time.Duration) *hawsertest.Cluster {
 		t.Helper()
 		return simtest.StartCluster(t, 1, func(cfg *cluster.Config) {
 			if cfg.HoldUpgrade = hold; commit != "" {
-				cfg.DataDir = released.Data(t, commit)
+				cfg.DataDir = compat.Data(t, commit)
 			}
 		})
 	}

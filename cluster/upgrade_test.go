@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/released"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
 // Claim: the level rises by itself only if every member answers, knows it and holds nothing. The
@@ -42,12 +42,12 @@ func TestUpgrade_Due(t *testing.T) {
 
 // Claim: the id of a cluster tells whether it is new, so that a leader which has just joined keeps the hold too.
 func TestUpgrade_ReleaseIfNew(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	for _, test := range []struct {
 		founder, name string
 		level, due    uint32
 	}{{"4d792ae", "n3", 1, 1}, {"bc06c10a", "n1", 1, fsm.MaxLevel}, {"bc06c10a", "n1", 2, 2}, {"8fa9f673", "n1", 1, fsm.MaxLevel}, {"8fa9f673", "n1", 3, 3}} {
-		state, _, err := membership.InspectDirectory(released.Data(t, test.founder), test.name)
+		state, _, err := membership.InspectDirectory(compat.Data(t, test.founder), test.name)
 		if err != nil {
 			t.Fatal(err)
 		}

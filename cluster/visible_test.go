@@ -23,7 +23,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/cluster/access"
+	"github.com/hawserdb/hawser/cluster/authz"
 	"github.com/hawserdb/hawser/hawsertest"
 )
 
@@ -81,7 +81,7 @@ func TestAccess_ListsShowTheCallersParts(t *testing.T) {
 		return slices.Compact(slices.DeleteFunc(regexp.MustCompile(`"crew[^"]*"`).FindAllString(text, -1), func(name string) bool { return strings.Contains(name, "hidden") }))
 	}
 	all, part, tried := connAs(t, c, 0, root), connAs(t, c, 0, token), 0
-	for _, row := range access.Table {
+	for _, row := range authz.Table {
 		found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(strings.ReplaceAll(row.Method[1:], "/", ".")))
 		m, ok := found.(protoreflect.MethodDescriptor)
 		if err != nil || !ok || m.Input().Fields().ByName("namespace") == nil || m.Input().Fields().ByName("page_token") == nil {

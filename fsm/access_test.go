@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/access"
 	"github.com/hawserdb/hawser/fsm/table"
-	words "github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/auth"
 )
 
 func accessOf(t *testing.T, m *fsm.Machine) *access.Record {
@@ -38,11 +38,11 @@ func TestAccess_KeepsAnAdministrator(t *testing.T) {
 	i.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{9}, Generation: 78})
 	i.must(&fsm.RaiseLevel{Level: table.Level2})
 	token := func(n byte, identity string, expires int64, admin bool) *access.AddToken {
-		return &access.AddToken{ID: access.TokenID{n}, Hash: words.Hash{n}, Identity: identity, Expires: expires, Admin: admin}
+		return &access.AddToken{ID: access.TokenID{n}, Hash: auth.Hash{n}, Identity: identity, Expires: expires, Admin: admin}
 	}
 	now := i.m.Info().Time.UnixNano()
-	admin := &access.SetRule{Rule: words.Rule{Identity: "root", Role: words.Admin}}
-	remove := &access.SetRule{Rule: words.Rule{Identity: "root"}}
+	admin := &access.SetRule{Rule: auth.Rule{Identity: "root", Role: auth.Admin}}
+	remove := &access.SetRule{Rule: auth.Rule{Identity: "root"}}
 	for n, step := range []struct {
 		command fsm.Command
 		want    error
@@ -50,16 +50,16 @@ func TestAccess_KeepsAnAdministrator(t *testing.T) {
 		{&access.Enforce{On: true}, hawser.ErrRefused},
 		{token(1, "root", 0, true), nil},
 		{token(1, "root", 0, true), nil},
-		{&access.AddToken{ID: access.TokenID{1}, Hash: words.Hash{7}, Identity: "eve"}, hawser.ErrRequestMismatch},
+		{&access.AddToken{ID: access.TokenID{1}, Hash: auth.Hash{7}, Identity: "eve"}, hawser.ErrRequestMismatch},
 		{token(2, "ci", now, false), hawser.ErrInvalid},
 		{token(2, "ci", now+int64(time.Hour), false), nil},
 		{token(3, "ci", 0, false), nil}, // both are valid for a while
 		{&access.Enforce{On: true}, nil},
 		{remove, hawser.ErrRefused},
-		{&access.SetRule{Rule: words.Rule{Identity: "other", Role: words.Admin}}, nil},
+		{&access.SetRule{Rule: auth.Rule{Identity: "other", Role: auth.Admin}}, nil},
 		{remove, nil},
 		{admin, nil},
-		{&access.SetRule{Rule: words.Rule{Identity: "ci", Role: words.Admin, Namespace: "default"}}, hawser.ErrInvalid},
+		{&access.SetRule{Rule: auth.Rule{Identity: "ci", Role: auth.Admin, Namespace: "default"}}, hawser.ErrInvalid},
 		{&access.EndTokens{ID: access.TokenID{2}}, nil},
 	} {
 		if res := i.apply(step.command)[0]; !errors.Is(res.Err, step.want) {
@@ -85,9 +85,9 @@ func TestAccess_OutlivesImports(t *testing.T) {
 	i := newImporter(t, g.stamp(0))
 	i.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{9}, Generation: 78})
 	i.must(&fsm.RaiseLevel{Level: table.Level2})
-	i.must(&access.AddToken{ID: access.TokenID{1}, Hash: words.Hash{1}, Identity: "root", Admin: true})
+	i.must(&access.AddToken{ID: access.TokenID{1}, Hash: auth.Hash{1}, Identity: "root", Admin: true})
 	i.start()
-	i.must(&access.AddToken{ID: access.TokenID{2}, Hash: words.Hash{2}, Identity: "ci"})
+	i.must(&access.AddToken{ID: access.TokenID{2}, Hash: auth.Hash{2}, Identity: "ci"})
 	i.fill(rand.New(rand.NewPCG(1, 2)), items)
 	i.must(i.end(items))
 	if r := accessOf(t, i.m); len(r.Tokens) != 2 || len(r.Rules) != 1 {

@@ -6,8 +6,8 @@ package fsm
 import (
 	"fmt"
 
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -146,7 +146,7 @@ func applyCommands(tx *table.Tx, data []byte, out *Applied) error {
 		}
 		out.Results[i].Events = tx.LogEvents()
 		if tx.State.Level >= table.Level2 {
-			if err := trail.Tell(tx, factsOf(cmd, &out.Results[i])...); err != nil {
+			if err := audit.Tell(tx, factsOf(cmd, &out.Results[i])...); err != nil {
 				return err
 			}
 		}
@@ -156,7 +156,7 @@ func applyCommands(tx *table.Tx, data []byte, out *Applied) error {
 		if tx.State.Level < table.Level2 {
 			return levelError(fmt.Errorf("a command with a note, the machine is at level %d", tx.State.Level))
 		}
-		if err := trail.Add(tx, b.Notes[i], &out.Results[i]); err != nil {
+		if err := audit.Add(tx, b.Notes[i], &out.Results[i]); err != nil {
 			return err
 		}
 	}

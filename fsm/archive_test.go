@@ -16,14 +16,13 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/archive"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -77,13 +76,13 @@ func busy(t *testing.T) *fsm.Machine {
 		state := newSave(agentID(agent), txn, txn)
 		one := uint64(1)
 		state.Expect = &one
-		i.must(&commit.VoteTxn{ID: hawser.TxnID{Namespace: "default", ID: txn}, Agent: agentID(agent), Yes: true, State: state})
+		i.must(&twophase.VoteTxn{ID: hawser.TxnID{Namespace: "default", ID: txn}, Agent: agentID(agent), Yes: true, State: state})
 	}
 	begin := func(txn string, agents ...string) {
 		t.Helper()
-		b := &commit.BeginTxn{ID: hawser.TxnID{Namespace: "default", ID: txn}, Deadline: i.stamp + 60e9}
+		b := &twophase.BeginTxn{ID: hawser.TxnID{Namespace: "default", ID: txn}, Deadline: i.stamp + 60e9}
 		for _, name := range agents {
-			b.Participants = append(b.Participants, commit.TxnTask{Agent: agentID(name), Payload: []byte("task")})
+			b.Participants = append(b.Participants, twophase.TxnTask{Agent: agentID(name), Payload: []byte("task")})
 		}
 		i.must(b)
 	}
@@ -210,7 +209,7 @@ func comparableItems(t *testing.T, items [][]byte) (parsed []snapshot.Item) {
 // Claim: 100,000 messages and as many effects are exported and restored in a few MiB of memory: what one
 // agent's journal needs, not what all have. Method: the heap after a collection, now and then.
 func TestArchive_ManyInLittleMemory(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	const agents, each, most = 10, 10_000, 48 << 20
 	var agentItems, work [][]byte
 	add := func(to *[][]byte, item snapshot.Item) { *to = append(*to, snapshot.AppendItem(nil, item)) }
@@ -245,7 +244,7 @@ func TestArchive_ManyInLittleMemory(t *testing.T) {
 	i.fill(rand.New(rand.NewPCG(1, 2)), agentItems)
 	before := heap()
 	for n := 0; n < len(work); n += 500 {
-		i.must(&archive.ImportWork{Archive: i.name, Sequence: uint64(len(agentItems) + n), Items: work[n:min(n+500, len(work))]})
+		i.must(&fsm.ImportWork{Archive: i.name, Sequence: uint64(len(agentItems) + n), Items: work[n:min(n+500, len(work))]})
 		if n%20_000 != 0 {
 			continue
 		}

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
@@ -30,7 +30,7 @@ type Batch struct {
 	Commands []Command
 	// Notes has the note of each command that came with one, at the same place. It is nil
 	// if none did.
-	Notes []*trail.Note
+	Notes []*audit.Note
 }
 
 // kindNoted is the kind of a command that follows its note. It is far from the others, so
@@ -40,7 +40,7 @@ const kindNoted commandKind = 0xff
 // AppendNoted appends a command as [AppendCommand] does, with a note for the audit trail:
 // the kind, level 2 or that of the command, the length of the rest, the note, the command. The
 // cluster must have reached [table.Level2].
-func AppendNoted(dst []byte, n *trail.Note, c Command) []byte {
+func AppendNoted(dst []byte, n *audit.Note, c Command) []byte {
 	dst = append(dst, byte(kindNoted))
 	dst = binary.AppendUvarint(dst, uint64(max(table.Level2, LevelOf(c))))
 	dst = append(dst, 0, 0, 0, 0)
@@ -107,7 +107,7 @@ func DecodeBatch(data []byte) (Batch, error) {
 		b.Commands = append(b.Commands, c)
 		if note != nil {
 			if b.Notes == nil {
-				b.Notes = make([]*trail.Note, n)
+				b.Notes = make([]*audit.Note, n)
 			}
 			b.Notes[i] = note
 		}
@@ -119,7 +119,7 @@ func DecodeBatch(data []byte) (Batch, error) {
 }
 
 // parseCommand returns a command, and its note if it has one.
-func parseCommand(f *table.Fields) (Command, *trail.Note, error) {
+func parseCommand(f *table.Fields) (Command, *audit.Note, error) {
 	var kind byte
 	var level, length uint32
 	f.Byte(&kind)
@@ -149,9 +149,9 @@ func parseCommand(f *table.Fields) (Command, *trail.Note, error) {
 }
 
 // parseNoted reads a note and the command that follows it.
-func parseNoted(body []byte, level uint32) (Command, *trail.Note, error) {
+func parseNoted(body []byte, level uint32) (Command, *audit.Note, error) {
 	f := table.Decoder(body)
-	note := &trail.Note{}
+	note := &audit.Note{}
 	note.Fields(&f)
 	c, another, err := parseCommand(&f)
 	if err != nil {

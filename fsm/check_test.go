@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // CheckStore recounts everything that the machine keeps counted, and reports
@@ -223,7 +223,7 @@ func (k *checker) value(key, value []byte) (err error) {
 		}
 		k.parts[id][binary.BigEndian.Uint32(key[17:])] = value[5:] // after the format and a checksum
 	case key[0] == table.PrefixMetric: // TestMetrics_ counts them
-	case key[0] == table.PrefixSignal: // the tests of cluster/signal count them
+	case key[0] == table.PrefixSignal: // the tests of cluster/leader/alert count them
 	case key[0] == table.PrefixJournal:
 		return k.effects.value(key, value)
 	default:

@@ -9,8 +9,8 @@ import (
 	"maps"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // txnChecker holds what is stored of transactions. What checkTxns has accounted
@@ -33,7 +33,7 @@ type txnChecker struct {
 	places map[string][][]byte
 }
 
-// storedTally decodes the counters of a namespace, as package commit writes them.
+// storedTally decodes the counters of a namespace, as package twophase writes them.
 type storedTally struct{ open, staged, past uint64 }
 
 // Fields implements [table.Record].
@@ -143,14 +143,14 @@ func (k *checker) checkTxns() {
 // checkTxn takes out what belongs to one transaction.
 func (k *checker) checkTxn(t *table.TxnRecord) {
 	k.t.Helper()
-	x, begin := &k.txn, &commit.BeginTxn{ID: t.ID, Manual: t.Manual, Deadline: t.Deadline}
+	x, begin := &k.txn, &twophase.BeginTxn{ID: t.ID, Manual: t.Manual, Deadline: t.Deadline}
 	decided := t.State.Decided()
 	k.equal(t.BegunRev > 0 && t.BegunRev <= k.v.State.Revision && t.DecidedRev <= k.v.State.Revision, true, "%s: revisions", t.ID)
 	k.equal(decided, t.DecidedRev > t.BegunRev, "%s: decided at revision %d", t.ID, t.DecidedRev)
 	for i := range t.Participants {
 		p := &t.Participants[i]
 		payload := string(binary.BigEndian.AppendUint32(append(table.AgentKey(nil, table.PrefixPayload, named(t.ID)), 0), uint32(i)))
-		begin.Participants = append(begin.Participants, commit.TxnTask{Agent: p.Agent, Payload: x.payloads[payload]})
+		begin.Participants = append(begin.Participants, twophase.TxnTask{Agent: p.Agent, Payload: x.payloads[payload]})
 		delete(x.payloads, payload)
 		queue, open := string(orderedKey(table.PrefixQueue, p.Agent, t.BegunRev)), string(orderedKey(table.PrefixOpen, p.Agent, t.DecidedRev))
 		if !decided {

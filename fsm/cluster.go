@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // LeaderStart is the first command of every leader. The first one of all
@@ -77,7 +77,7 @@ func (l *LeaderStart) Apply(tx *table.Tx) (table.Result, error) {
 	if tx.State.Level < table.Level2 {
 		return tx.Result(), nil
 	}
-	return tx.Result(), trail.Tell(tx, trail.Fact{Kind: hawser.MomentLeaderElected, Node: l.Node, Other: before, Number: l.Term, Reason: l.Reason})
+	return tx.Result(), audit.Tell(tx, audit.Fact{Kind: hawser.MomentLeaderElected, Node: l.Node, Other: before, Number: l.Term, Reason: l.Reason})
 }
 
 // Apply raises the feature level; it never falls. A level that this binary
@@ -92,5 +92,5 @@ func (l *RaiseLevel) Apply(tx *table.Tx) (table.Result, error) {
 	if tx.State.Level = l.Level; l.Level < table.Level2 {
 		return tx.Result(), nil
 	}
-	return tx.Result(), trail.Tell(tx, trail.Fact{Kind: hawser.MomentLevelRaised, Number: uint64(l.Level)})
+	return tx.Result(), audit.Tell(tx, audit.Fact{Kind: hawser.MomentLevelRaised, Number: uint64(l.Level)})
 }

@@ -13,21 +13,20 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/access"
-	"github.com/hawserdb/hawser/fsm/archive"
+	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/quota"
-	"github.com/hawserdb/hawser/fsm/signal"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
-	words "github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/record"
 	"github.com/hawserdb/hawser/txn"
 )
 
@@ -68,7 +67,7 @@ var (
 		&history.PruneTombs{Agents: []hawser.AgentID{sampleSave.Agent, sampleRef.Agent}, Before: 1e18},
 		&history.ImportStart{Archive: hawser.Hash{5}, Generation: 300, Revision: 1 << 40},
 		&history.ImportItems{Archive: hawser.Hash{5}, Sequence: 300, Items: [][]byte{{1, 2}, {}, {3}}},
-		&archive.ImportWork{Archive: hawser.Hash{5}, Sequence: 300, Items: [][]byte{{1, 2}, {}, {3}}},
+		&ImportWork{Archive: hawser.Hash{5}, Sequence: 300, Items: [][]byte{{1, 2}, {}, {3}}},
 		&history.ImportEnd{Archive: hawser.Hash{5}, Agents: 300, Versions: 4},
 		&history.ImportAbort{Archive: hawser.Hash{5}},
 		&TrimEvents{Before: 1 << 40},
@@ -78,13 +77,13 @@ var (
 		&claim.Release{Resource: sampleLock, Lease: sampleLease, Token: 300, Ranking: []hawser.LeaseID{{1}}, Generation: 301},
 		&claim.EndClaim{Agent: sampleRef.Agent, Epoch: 300, To: "i", Unclaim: true, Reason: "r", Generation: 301},
 		&claim.Succeed{Resource: sampleLock, Token: 300, Term: 301, Ranking: []hawser.LeaseID{{1}}},
-		&commit.BeginTxn{ID: sampleTxnID, Participants: []commit.TxnTask{{Agent: sampleSave.Agent, Payload: []byte("do")}, {Agent: sampleRef.Agent, Payload: []byte("it")}}, Manual: true, Deadline: 1e18, Generation: 300},
-		&commit.VoteTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Yes: true, Fence: 1 << 40, Quiet: true, State: sampleSave, Generation: 300},
-		&commit.VoteTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Reason: "no wish"},
-		&commit.DecideTxn{ID: sampleTxnID, Commit: true, Reason: "r", Generation: 300},
-		&commit.AcknowledgeTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Committed: true, Fence: 1 << 40, Generation: 300},
-		&commit.ResolveTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Reason: "it is gone", Generation: 300},
-		&commit.ForgetTxn{ID: sampleTxnID, Generation: 300},
+		&twophase.BeginTxn{ID: sampleTxnID, Participants: []twophase.TxnTask{{Agent: sampleSave.Agent, Payload: []byte("do")}, {Agent: sampleRef.Agent, Payload: []byte("it")}}, Manual: true, Deadline: 1e18, Generation: 300},
+		&twophase.VoteTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Yes: true, Fence: 1 << 40, Quiet: true, State: sampleSave, Generation: 300},
+		&twophase.VoteTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Reason: "no wish"},
+		&twophase.DecideTxn{ID: sampleTxnID, Commit: true, Reason: "r", Generation: 300},
+		&twophase.AcknowledgeTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Committed: true, Fence: 1 << 40, Generation: 300},
+		&twophase.ResolveTxn{ID: sampleTxnID, Agent: sampleSave.Agent, Reason: "it is gone", Generation: 300},
+		&twophase.ForgetTxn{ID: sampleTxnID, Generation: 300},
 		&effect.BeginEffect{ID: "pay", Agent: sampleSave.Agent, Nonce: hawser.Nonce{3}, Policy: hawser.OnUnknownSkip, Description: "d", Input: hawser.Hash{4}, Instance: "i", Fence: 1 << 40, Generation: 300},
 		&effect.FinishEffect{Agent: sampleSave.Agent, End: effect.EffectEnd{ID: "pay", Result: []byte("paid")}, Fence: 1 << 40, Generation: 300},
 		&effect.FinishEffect{
@@ -98,34 +97,34 @@ var (
 		&history.Remove{Agent: sampleSave.Agent, Numbers: []uint64{3, 300}},
 		&history.Expire{Agent: sampleSave.Agent, Head: 300, Stamp: 7, Nonce: hawser.Nonce{5}},
 		&history.SetRetention{Namespace: "default", Rules: &hawser.Retention{KeepLast: 1, ExpireAfter: 1 << 60}},
-		&access.AddToken{ID: access.TokenID{1}, Hash: words.Hash{2}, Identity: "ci", Expires: 1e18, Admin: true},
+		&access.AddToken{ID: access.TokenID{1}, Hash: auth.Hash{2}, Identity: "ci", Expires: 1e18, Admin: true},
 		&access.EndTokens{ID: access.TokenID{1}, Identity: "ci"},
-		&access.SetRule{Rule: words.Rule{Identity: "ci", Role: words.Write, Namespace: "default", Prefix: "crew"}},
+		&access.SetRule{Rule: auth.Rule{Identity: "ci", Role: auth.Write, Namespace: "default", Prefix: "crew"}},
 		&access.Enforce{On: true},
 		&claim.OpenLease{Lease: sampleLease, Instance: "i", TTL: time.Second, Owner: "ci"},
 		&inbox.OpenSession{Namespace: "default", Session: hawser.SessionID{1}, Instance: "i", Owner: "ci"},
 		&history.Erase{Segment: 300, Stamp: 7, From: 4, To: 301, Same: []byte{1, 2}, Content: sampleDelta.Content},
 		&CheckDigest{Mark: Mark{Index: 300, Digest: 1 << 63}},
-		&trail.Record{Notes: []trail.Note{*sampleNote, {Action: "log in", Code: hawser.CodeUnauthenticated, Count: 300, Aside: true}}},
-		&trail.Record{Facts: []trail.Fact{{Kind: hawser.MomentConditionEnded, Node: "n1", Name: "disk-slow", Since: 1e18}, {Kind: hawser.MomentWriteRefused, Agent: sampleRef.Agent, Instance: "i", Other: "o", Number: 300, Reason: "r", Count: 301, Until: 1e18}}},
-		&trail.Record{Members: []trail.Member{{Node: "n1", Voter: true}, {Node: "n2"}}},
+		&audit.Record{Notes: []audit.Note{*sampleNote, {Action: "log in", Code: hawser.CodeUnauthenticated, Count: 300, Aside: true}}},
+		&audit.Record{Facts: []audit.Fact{{Kind: hawser.MomentConditionEnded, Node: "n1", Name: "disk-slow", Since: 1e18}, {Kind: hawser.MomentWriteRefused, Agent: sampleRef.Agent, Instance: "i", Other: "o", Number: 300, Reason: "r", Count: 301, Until: 1e18}}},
+		&audit.Record{Members: []audit.Member{{Node: "n1", Voter: true}, {Node: "n2"}}},
 		&quota.SetLimits{Limited: quota.Limited{Namespace: "n", Limits: hawser.Limits{Bytes: 300, Agents: 301, Versions: 302, Requests: 303, Traffic: 304, Streams: 305}}},
 		&quota.SetLimits{Limited: quota.Limited{Namespace: "n", Limits: hawser.Limits{Saves: 306}}},
 		&inbox.DropMessage{Agent: sampleSave.Agent, Number: 300, Generation: 301, Reason: "r", Force: true},
 		&quota.Count{Namespace: "n"},
-		&signal.Set{
-			Begin: []signal.Signal{{Key: signal.Key{Agent: sampleSave.Agent, Kind: signal.Hang, Number: 300}, Text: "t"}},
-			End:   []signal.Key{{Agent: signal.Cluster, Kind: signal.Token, Number: 1e18}}, Sent: []signal.Key{{Agent: sampleRef.Agent, Kind: signal.Question}},
+		&alert.Set{
+			Begin: []alert.Signal{{Key: alert.Key{Agent: sampleSave.Agent, Kind: alert.Hang, Number: 300}, Text: "t"}},
+			End:   []alert.Key{{Agent: alert.Cluster, Kind: alert.Token, Number: 1e18}}, Sent: []alert.Key{{Agent: sampleRef.Agent, Kind: alert.Question}},
 		},
 		&metric.Observe{Agent: sampleSave.Agent, Why: "w", Far: 300, Sets: []metric.Set{{Odd: true, Values: map[string]float64{"a": -1.5, "b": 300}}}},
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Keep: true},
 		&history.Delete{Agent: sampleSave.Agent, Request: sampleSave.Request, Purge: true},
 		&history.Undelete{Agent: sampleSave.Agent},
 		&history.Bury{Agents: []hawser.AgentID{sampleSave.Agent}, Before: 9},
-		&trail.SetTrail{Settings: trail.Settings{MaxAge: time.Hour, MaxBytes: 1 << 40, Reads: true}},
+		&audit.SetTrail{Settings: audit.Settings{MaxAge: time.Hour, MaxBytes: 1 << 40, Reads: true}},
 		&claim.SetHealth{Term: 300, Changes: []claim.HealthChange{{Agent: sampleSave.Agent, Token: 1 << 40, State: hawser.HealthUnhealthy, Reason: "r"}, {Agent: sampleRef.Agent, Token: 1}}},
 		&Note{Agent: sampleSave.Agent, Kind: hawser.EventRuntimeStateBad, Number: 300, Instance: "i", Reason: "r", Generation: 301},
-		&commit.SweepTxns{IDs: []hawser.TxnID{sampleTxnID, {Namespace: "n", ID: "u"}}},
+		&twophase.SweepTxns{IDs: []hawser.TxnID{sampleTxnID, {Namespace: "n", ID: "u"}}},
 		&inbox.OpenSession{Namespace: "default", Session: hawser.SessionID{1}, Instance: "i", Deadline: 1e18, Generation: 300},
 		&inbox.CloseSession{Namespace: "default", Session: hawser.SessionID{1}, Generation: 300},
 		&inbox.ExpireSessions{Sessions: []inbox.SessionRef{{Namespace: "default", Session: hawser.SessionID{1}}, {Namespace: "other", Session: hawser.SessionID{2}}}},
@@ -169,9 +168,9 @@ var (
 	}
 )
 
-var sampleNote = &trail.Note{
+var sampleNote = &audit.Note{
 	Identity: "ci", Proof: "token", Address: "10.0.0.7", Instance: "i", Node: "n", Action: "remove versions",
-	Subject: hawser.AgentID{Namespace: "default", Name: "crew/a"}, Versions: []trail.Range{{First: 3, Last: 300}}, Detail: "d",
+	Subject: hawser.AgentID{Namespace: "default", Name: "crew/a"}, Versions: []audit.Range{{First: 3, Last: 300}}, Detail: "d",
 }
 
 func encodeBatch(commands ...Command) []byte {

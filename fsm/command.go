@@ -7,24 +7,23 @@ import (
 	"reflect"
 
 	"github.com/hawserdb/hawser/fsm/access"
-	"github.com/hawserdb/hawser/fsm/archive"
+	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/quota"
-	"github.com/hawserdb/hawser/fsm/signal"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // Command is something that the machine does: a pointer to one of the command
 // types in commandTypes. Commands that came from [DecodeBatch] alias its
 // argument. All else that concerns a command is an optional method of its own:
-// see [Treated], [trail.Noted] and extended.
+// see [Treated], [audit.Noted] and extended.
 type Command interface {
 	// Fields names what the command says, as it is encoded.
 	table.Record
@@ -68,13 +67,13 @@ var commandTypes = [...]struct {
 	24: {1, newCommand[claim.Release]},
 	25: {1, newCommand[claim.EndClaim]},
 	26: {1, newCommand[claim.Succeed]},
-	27: {1, newCommand[commit.BeginTxn]},
-	28: {1, newCommand[commit.VoteTxn]},
-	29: {1, newCommand[commit.DecideTxn]},
-	30: {1, newCommand[commit.AcknowledgeTxn]},
-	31: {1, newCommand[commit.ResolveTxn]},
-	32: {1, newCommand[commit.ForgetTxn]},
-	33: {1, newCommand[commit.SweepTxns]},
+	27: {1, newCommand[twophase.BeginTxn]},
+	28: {1, newCommand[twophase.VoteTxn]},
+	29: {1, newCommand[twophase.DecideTxn]},
+	30: {1, newCommand[twophase.AcknowledgeTxn]},
+	31: {1, newCommand[twophase.ResolveTxn]},
+	32: {1, newCommand[twophase.ForgetTxn]},
+	33: {1, newCommand[twophase.SweepTxns]},
 	34: {1, newCommand[inbox.OpenSession]},
 	35: {1, newCommand[inbox.CloseSession]},
 	36: {1, newCommand[inbox.ExpireSessions]},
@@ -99,16 +98,16 @@ var commandTypes = [...]struct {
 	55: {table.Level2, newCommand[access.EndTokens]},
 	56: {table.Level2, newCommand[access.SetRule]},
 	57: {table.Level2, newCommand[access.Enforce]},
-	58: {table.Level2, newCommand[trail.Record]},
-	59: {table.Level2, newCommand[trail.SetTrail]},
+	58: {table.Level2, newCommand[audit.Record]},
+	59: {table.Level2, newCommand[audit.SetTrail]},
 	60: {table.Level2, newCommand[quota.SetLimits]},
 	61: {table.Level2, newCommand[quota.Count]},
 	62: {table.Level2, newCommand[history.Undelete]},
 	63: {table.Level2, newCommand[history.Bury]},
-	64: {table.Level2, newCommand[archive.ImportWork]},
+	64: {table.Level2, newCommand[ImportWork]},
 	65: {table.Level3, newCommand[metric.Observe]},
 	66: {table.Level3, newCommand[inbox.DropMessage]},
-	67: {table.Level3, newCommand[signal.Set]},
+	67: {table.Level3, newCommand[alert.Set]},
 }
 
 func newCommand[T any, P interface {

@@ -6,7 +6,7 @@ package fsm
 import (
 	"context"
 
-	"github.com/hawserdb/hawser/internal/engine"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 // Compact frees at once what was removed from the store of this replica. It

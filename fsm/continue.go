@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Continue makes a cluster that was filled from an archive take the place of another
@@ -22,9 +22,9 @@ type Continue struct {
 // Fields implements [table.Record].
 func (t *Continue) Fields(f *table.Fields) { f.Raw(t.Cluster[:]) }
 
-// Note implements [trail.Noted].
-func (t *Continue) Note() *trail.Note {
-	return &trail.Note{Action: "continue cluster", Detail: fmt.Sprintf("%x", t.Cluster)}
+// Note implements [audit.Noted].
+func (t *Continue) Note() *audit.Note {
+	return &audit.Note{Action: "continue cluster", Detail: fmt.Sprintf("%x", t.Cluster)}
 }
 
 // Apply implements [Command].

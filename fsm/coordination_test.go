@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // machine applies commands, many an entry.
@@ -58,7 +58,7 @@ func numbered(n int) (id hawser.LeaseID) {
 // makes a step slow: a step allocates for each place that it looks at, and those
 // of a long queue allocate no more than those of a short one.
 func TestAcquire_LongQueue(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	const waiters = 10_000
 	m := newMachine(t)
 	long := strings.Repeat("long", 20) // a short name is looked at without allocating

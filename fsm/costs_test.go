@@ -13,8 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/costs"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: to apply a save writes no more keys and bytes into the engine, and takes no more
@@ -66,7 +66,7 @@ func TestCosts(t *testing.T) {
 		now[work.name+", bytes of the engine"] = size
 		now[work.name+", allocations"] = int(testing.AllocsPerRun(40, func() { apply(entry(work.content)) }))
 	}
-	costs.Keep(t, "testdata/costs.txt", now)
+	testutil.CheckCosts(t, "testdata/costs.txt", now)
 }
 
 // stored returns all that the machine has stored.

@@ -13,10 +13,10 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // Claim: the largest cut with an owner for each agent is rolled back with at most
@@ -49,9 +49,9 @@ func TestRollbackCut_EventsAreBounded(t *testing.T) {
 	}
 	revision := uint64(apply(made)[0].Revision)
 	begin := func(id string, participants int) {
-		b := &commit.BeginTxn{ID: txnID(id), Deadline: 60e9}
+		b := &twophase.BeginTxn{ID: txnID(id), Deadline: 60e9}
 		for _, name := range made.Agents[:participants] {
-			b.Participants = append(b.Participants, commit.TxnTask{Agent: agentID(name)})
+			b.Participants = append(b.Participants, twophase.TxnTask{Agent: agentID(name)})
 		}
 		apply(b)
 	}
@@ -74,7 +74,7 @@ func TestRollbackCut_EventsAreBounded(t *testing.T) {
 		t.Errorf("the plan says nothing of it: %q, %v", plan.Problem, err)
 	}
 	v.Close()
-	apply(&commit.DecideTxn{ID: txnID("one"), Reason: "enough"})
+	apply(&twophase.DecideTxn{ID: txnID("one"), Reason: "enough"})
 	res := apply(back)[0]
 	if res.Err != nil || len(res.Events) != 1000 || len(res.Rollback.Agents) != hawser.MaxCutAgents {
 		t.Errorf("%v, %d events", res.Err, len(res.Events))

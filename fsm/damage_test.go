@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // rewrite changes the bytes of one file.
@@ -79,7 +79,7 @@ func damages(rng *rand.Rand) map[string]func([]byte) []byte {
 // TestMachine_DamagedFiles: with any file of the state directory damaged or
 // missing, the machine either says so or shows exactly a state that it had.
 func TestMachine_DamagedFiles(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	log := randomLog(t, rng, 200)
 	digests := prefixes(t, log)

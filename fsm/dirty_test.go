@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -27,7 +27,7 @@ var marks = regexp.MustCompile(`«mark \d{6}»`)
 // other vote, and over a random history everything that a view and the answers
 // tell is searched for marks.
 func TestView_ShowsNothingStaged(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	g := newGenerator(t, rand.New(rand.NewPCG(seed, 0)))
 	seen, hidden := 0, 0
 	for n := 0; n < 500 || (seen == 0 || hidden == 0) && n < 10_000; n++ { // few of some histories' votes commit

@@ -47,4 +47,10 @@
 //
 // The package is an internal of the server, although Go can import it: its names may change with
 // any version. Its stored and replicated formats are stable.
+//
+// The package also writes the work of agents into archives and restores it: messages, effects,
+// transactions and cuts. Package history does the same for the agents and their versions.
+//
+// [ExportWork] yields work after all agents. [ImportWork] continues an import after all agents are
+// imported. Each noun knows how to export and import its own records.
 package fsm

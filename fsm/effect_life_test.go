@@ -16,7 +16,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // filler begins the ids of effects that only fill a journal. The model does not follow them.
@@ -33,7 +33,7 @@ func roomy(t *testing.T) *fsm.Machine {
 // and more effects than a journal keeps. The journal decides when it forgets; the model says
 // whether it may.
 func TestEffects_ModelOfALongLife(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	r := newEffectRun(t, table.Level3, roomy(t))
 	names := []hawser.AgentID{agentID("a"), agentID("b"), agentID("c")}
 	n := 0
@@ -213,7 +213,7 @@ func (r *effectRun) journal(id hawser.AgentID) (count int, bytes int64) {
 // Claim: a journal that was full before the upgrade goes on after it, by count, by results and by
 // open effects. It keeps the results that the next step may ask for, and otherwise 16 MiB.
 func TestEffects_FullJournalGoesOn(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	r := newEffectRun(t, table.Level2, roomy(t))
 	many, large, unsettled := agentID("many"), agentID("large"), agentID("unsettled")
 	for _, id := range []hawser.AgentID{many, large, unsettled} {
@@ -253,7 +253,7 @@ func TestEffects_FullJournalGoesOn(t *testing.T) {
 // 10,000 after that. What was rolled back stays, a restore lists 10,000 at most, and a quota counts
 // the rest.
 func TestEffects_RememberedWhileReachable(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	r := newEffectRun(t, table.Level3, roomy(t))
 	a, fork := agentID("a"), agentID("fork")
 	expect := func(when string, want int) {

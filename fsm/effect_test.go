@@ -17,12 +17,11 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // effectModel is what the journals should say: for each agent its effects, shared
@@ -66,7 +65,7 @@ func (a *effectAgent) write(id string, e modelEffect) {
 // the same; and whoever restores a version is told of all that is open and all
 // that ended and is not in it. Method: a model with a map for each agent.
 func TestEffects_Model(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	names := []hawser.AgentID{agentID("a"), agentID("b"), agentID("c"), agentID("d")}
 	all := []string{"begun", "known", "retried", "finished", "saved", "committed", "aborted", "rollback", "fork", "delete", "mismatch"}
 	t.Run("four agents", func(t *testing.T) { testEffectModel(t, table.Level1, names, all...) })
@@ -88,7 +87,7 @@ type effectRun struct {
 
 func newEffectRun(t *testing.T, level uint32, m *fsm.Machine) *effectRun {
 	t.Helper()
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	r := &effectRun{
 		effectModel: &effectModel{agents: map[hawser.AgentID]*effectAgent{}, heads: map[hawser.AgentID]uint64{}, level: level},
 		t:           t, rng: rand.New(rand.NewPCG(seed, 0)), m: m, counts: map[string]int{},
@@ -271,8 +270,8 @@ func (a *effectAgent) transact(
 	txn, state := txnID(fmt.Sprint("t", n)), newSaveAt(id, n, history.Request{})
 	state.Expect = &a.head
 	for _, c := range []fsm.Command{
-		&commit.BeginTxn{ID: txn, Participants: []commit.TxnTask{{Agent: id}}, Manual: true, Deadline: int64(time.Minute)},
-		&commit.VoteTxn{ID: txn, Agent: id, Yes: true, Quiet: true, State: state},
+		&twophase.BeginTxn{ID: txn, Participants: []twophase.TxnTask{{Agent: id}}, Manual: true, Deadline: int64(time.Minute)},
+		&twophase.VoteTxn{ID: txn, Agent: id, Yes: true, Quiet: true, State: state},
 	} {
 		if res := apply(c); res.Err != nil {
 			t.Fatal(res.Err)
@@ -286,7 +285,7 @@ func (a *effectAgent) transact(
 		a.ends(t, res.Err, end, counts, func() { a.pending[end.ID] = true })
 	}
 	wins := rng.IntN(2) == 0
-	if res := apply(&commit.DecideTxn{ID: txn, Commit: wins, Reason: "changed its mind"}); res.Err != nil {
+	if res := apply(&twophase.DecideTxn{ID: txn, Commit: wins, Reason: "changed its mind"}); res.Err != nil {
 		t.Fatal(res.Err)
 	}
 	if !wins {

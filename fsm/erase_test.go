@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: when the janitor has done its work, nothing is in the store that only removed
@@ -69,7 +69,7 @@ func TestErase_LeavesNothing(t *testing.T) {
 // Claim: no version gets a delta that clients and archives refuse, however much differs between
 // the versions beside a removed one.
 func TestErase_LongDelta(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	id := hawser.AgentID{Namespace: "default", Name: "a"}
 	d := newDriver(t)
 	d.must(&RaiseLevel{Level: table.Level2})

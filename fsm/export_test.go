@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/engine"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 // CountKeys counts the stored keys by family.

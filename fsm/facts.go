@@ -7,19 +7,19 @@ import (
 	"errors"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // factsOf returns what the history of the cluster has of a command: how agents lost their owners and got
 // others, and who was kept from writing. A save by the owner has none.
-func factsOf(c Command, res *Result) (facts []trail.Fact) {
+func factsOf(c Command, res *Result) (facts []audit.Fact) {
 	if res.Err != nil {
 		return refusedWrite(c, res.Err)
 	}
 	if _, ok := c.(*history.ImportEnd); ok {
-		return []trail.Fact{{Kind: hawser.MomentArchiveRestored}}
+		return []audit.Fact{{Kind: hawser.MomentArchiveRestored}}
 	}
 	for i := range res.Events {
 		e := &res.Events[i]
@@ -41,40 +41,40 @@ func factsOf(c Command, res *Result) (facts []trail.Fact) {
 }
 
 // tellers make facts of events, by their kinds: the zero Fact of what is no news.
-var tellers = [...]func(e *hawser.Event, res *Result) trail.Fact{
-	hawser.EventClaimEnded: func(e *hawser.Event, res *Result) trail.Fact {
+var tellers = [...]func(e *hawser.Event, res *Result) audit.Fact{
+	hawser.EventClaimEnded: func(e *hawser.Event, res *Result) audit.Fact {
 		if e.Reason == claim.ReasonReleased || e.Reason == claim.ReasonDeleted {
-			return trail.Fact{}
+			return audit.Fact{}
 		}
-		fact := trail.Fact{Kind: hawser.MomentClaimLost, Instance: e.Instance, Reason: e.Reason}
+		fact := audit.Fact{Kind: hawser.MomentClaimLost, Instance: e.Instance, Reason: e.Reason}
 		if res.Silent > 0 {
 			fact.Since = max(res.Time.UnixNano()-int64(res.Silent), 0)
 		}
 		return fact
 	},
-	hawser.EventClaimGranted: func(e *hawser.Event, _ *Result) trail.Fact {
-		return trail.Fact{Kind: hawser.MomentTakenOver, Instance: e.Instance}
+	hawser.EventClaimGranted: func(e *hawser.Event, _ *Result) audit.Fact {
+		return audit.Fact{Kind: hawser.MomentTakenOver, Instance: e.Instance}
 	},
-	hawser.EventHealthChanged: func(e *hawser.Event, _ *Result) trail.Fact {
-		fact := trail.Fact{Kind: hawser.MomentHealthy, Instance: e.Instance, Reason: e.Reason}
+	hawser.EventHealthChanged: func(e *hawser.Event, _ *Result) audit.Fact {
+		fact := audit.Fact{Kind: hawser.MomentHealthy, Instance: e.Instance, Reason: e.Reason}
 		if hawser.HealthState(e.Number) == hawser.HealthUnhealthy {
 			fact.Kind = hawser.MomentUnhealthy
 		}
 		return fact
 	},
-	hawser.EventRuntimeRecovery: func(e *hawser.Event, _ *Result) trail.Fact {
-		return trail.Fact{Kind: hawser.MomentDecision, Instance: e.Instance, Reason: e.Reason}
+	hawser.EventRuntimeRecovery: func(e *hawser.Event, _ *Result) audit.Fact {
+		return audit.Fact{Kind: hawser.MomentDecision, Instance: e.Instance, Reason: e.Reason}
 	},
-	hawser.EventRuntimeStateBad: func(e *hawser.Event, _ *Result) trail.Fact {
-		return trail.Fact{Kind: hawser.MomentStateBad, Instance: e.Instance, Number: e.Number, Reason: e.Reason}
+	hawser.EventRuntimeStateBad: func(e *hawser.Event, _ *Result) audit.Fact {
+		return audit.Fact{Kind: hawser.MomentStateBad, Instance: e.Instance, Number: e.Number, Reason: e.Reason}
 	},
-	hawser.EventVersionBad: func(e *hawser.Event, _ *Result) trail.Fact {
-		return trail.Fact{Kind: hawser.MomentStateBad, Number: e.Number}
+	hawser.EventVersionBad: func(e *hawser.Event, _ *Result) audit.Fact {
+		return audit.Fact{Kind: hawser.MomentStateBad, Number: e.Number}
 	},
 }
 
 // refusedWrite returns that a fence has kept somebody from changing an agent.
-func refusedWrite(c Command, err error) []trail.Fact {
+func refusedWrite(c Command, err error) []audit.Fact {
 	fenced, ok := errors.AsType[*hawser.FencedError](err)
 	if !ok {
 		return nil
@@ -83,5 +83,5 @@ func refusedWrite(c Command, err error) []trail.Fact {
 	if t.Write == "" {
 		return nil
 	}
-	return []trail.Fact{{Kind: hawser.MomentWriteRefused, Agent: fenced.Agent, Instance: t.Instance, Other: fenced.Owner, Name: t.Write}}
+	return []audit.Fact{{Kind: hawser.MomentWriteRefused, Agent: fenced.Agent, Instance: t.Instance, Other: fenced.Owner, Name: t.Write}}
 }

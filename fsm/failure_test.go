@@ -16,7 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // smallEngine flushes often.
@@ -53,7 +53,7 @@ func failingFS(fs vfs.FS, n int64) (vfs.FS, *atomic.Int64) {
 // machine with a halt error, told to Halt too, and what is then on the disk
 // is an exact prefix that holds what Durable had said.
 func TestMachine_DiskError(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	log := randomLog(t, rng, 100)
 	digests := prefixes(t, log)
@@ -148,7 +148,7 @@ func checkDisk(t *testing.T, disk vfs.FS, digests map[uint64]digests, durable ui
 // last, and whatever of the unsynced rest survives, the machine opens with
 // the old state or the new one; with the new one if Swap had returned nil.
 func TestMachine_SwapIsAtomic(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	log := randomLog(t, rng, 60)
 	digests := prefixes(t, log)

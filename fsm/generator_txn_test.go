@@ -10,8 +10,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // transact makes commands of transactions: mostly what is next.
@@ -41,7 +41,7 @@ func (g *generator) transact() []fsm.Command {
 	case n < 3:
 		return []fsm.Command{t.begin}
 	case n < 10:
-		sweep := &commit.SweepTxns{IDs: []hawser.TxnID{id, {Namespace: "default", ID: "unknown"}}}
+		sweep := &twophase.SweepTxns{IDs: []hawser.TxnID{id, {Namespace: "default", ID: "unknown"}}}
 		for _, t := range all {
 			if g.rng.IntN(3) > 0 {
 				sweep.IDs = append(sweep.IDs, t.begin.ID)
@@ -49,13 +49,13 @@ func (g *generator) transact() []fsm.Command {
 		}
 		return []fsm.Command{sweep}
 	case n < 12:
-		return []fsm.Command{&commit.ForgetTxn{ID: id, Generation: generation}}
+		return []fsm.Command{&twophase.ForgetTxn{ID: id, Generation: generation}}
 	case n < 15 || t.state == hawser.TxnPrepared && n < 60:
-		return []fsm.Command{&commit.DecideTxn{ID: id, Commit: g.rng.IntN(3) > 0, Reason: []string{"", "enough"}[min(1, g.rng.IntN(5))], Generation: generation}}
+		return []fsm.Command{&twophase.DecideTxn{ID: id, Commit: g.rng.IntN(3) > 0, Reason: []string{"", "enough"}[min(1, g.rng.IntN(5))], Generation: generation}}
 	case n < 18 || t.state.Decided() && n < 25:
-		return []fsm.Command{&commit.ResolveTxn{ID: id, Agent: agent, Reason: []string{"", "gone"}[min(1, g.rng.IntN(5))], Generation: generation}}
+		return []fsm.Command{&twophase.ResolveTxn{ID: id, Agent: agent, Reason: []string{"", "gone"}[min(1, g.rng.IntN(5))], Generation: generation}}
 	case n < 22 || t.state.Decided() && n < 60:
-		return []fsm.Command{&commit.AcknowledgeTxn{
+		return []fsm.Command{&twophase.AcknowledgeTxn{
 			ID: id, Agent: agent, Committed: (t.state == hawser.TxnCommitted) != (g.rng.IntN(15) == 0), Fence: g.fence(agent), Generation: generation,
 		}}
 	}
@@ -72,16 +72,16 @@ func (g *generator) transact() []fsm.Command {
 }
 
 func (g *generator) beginTxn(generation uint64) fsm.Command {
-	b := &commit.BeginTxn{
+	b := &twophase.BeginTxn{
 		ID: hawser.TxnID{Namespace: "default", ID: fmt.Sprintf("t%d", g.rng.IntN(20))}, Manual: g.rng.IntN(4) == 0,
 		Deadline: g.model.time + (g.rng.Int64N(40+400*g.rng.Int64N(2))-1)*1e6, Generation: generation,
 	}
 	for range 1 + g.rng.IntN(3) {
-		b.Participants = append(b.Participants, commit.TxnTask{Agent: g.name(), Payload: make([]byte, g.rng.IntN(3))})
+		b.Participants = append(b.Participants, twophase.TxnTask{Agent: g.name(), Payload: make([]byte, g.rng.IntN(3))})
 	}
-	slices.SortFunc(b.Participants, func(a, b commit.TxnTask) int { return cmp.Compare(a.Agent.Name, b.Agent.Name) })
+	slices.SortFunc(b.Participants, func(a, b twophase.TxnTask) int { return cmp.Compare(a.Agent.Name, b.Agent.Name) })
 	if g.rng.IntN(20) > 0 {
-		b.Participants = slices.CompactFunc(b.Participants, func(a, b commit.TxnTask) bool { return a.Agent == b.Agent })
+		b.Participants = slices.CompactFunc(b.Participants, func(a, b twophase.TxnTask) bool { return a.Agent == b.Agent })
 	}
 	g.rng.Shuffle(len(b.Participants), func(i, j int) { b.Participants[i], b.Participants[j] = b.Participants[j], b.Participants[i] })
 	return b
@@ -90,7 +90,7 @@ func (g *generator) beginTxn(generation uint64) fsm.Command {
 // voteTxn votes. The state that comes with it, and all that is said of that, bears
 // a mark by which it is told from what was saved.
 func (g *generator) voteTxn(t *modelTxn, id hawser.AgentID, generation uint64) []fsm.Command {
-	v := &commit.VoteTxn{
+	v := &twophase.VoteTxn{
 		ID: t.begin.ID, Agent: id, Yes: g.rng.IntN(8) > 0, Fence: g.fence(id), Quiet: g.rng.IntN(3) == 0, Generation: generation,
 	}
 	if !v.Yes {

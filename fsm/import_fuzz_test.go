@@ -13,11 +13,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/archive"
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -147,7 +146,7 @@ func materialiseAll(t *testing.T, m *fsm.Machine, items [][]byte) {
 // Claim: that of FuzzImport. Method: random edits of random histories, and those
 // that once broke it: a segment that an agent has twice, and an item of an unknown type.
 func TestImport_Mangled(t *testing.T) {
-	for _, seed := range []uint64{testseed.Of(t), 18323725650863098409, 14685386920476969023} {
+	for _, seed := range []uint64{testutil.Seed(t), 18323725650863098409, 14685386920476969023} {
 		testMangled(t, seed)
 	}
 }
@@ -203,7 +202,7 @@ func FuzzImportWork(f *testing.F) {
 		i.fill(rand.New(rand.NewPCG(1, 2)), agents)
 		var res table.Result
 		for n, item := range work {
-			if res = i.apply(&archive.ImportWork{Archive: i.name, Sequence: uint64(len(agents) + n), Items: [][]byte{item}})[0]; res.Err != nil {
+			if res = i.apply(&fsm.ImportWork{Archive: i.name, Sequence: uint64(len(agents) + n), Items: [][]byte{item}})[0]; res.Err != nil {
 				break
 			}
 		}

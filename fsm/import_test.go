@@ -18,10 +18,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/archive"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -105,7 +104,7 @@ func (i *importer) fill(rng *rand.Rand, items [][]byte) {
 		}
 		var command fsm.Command = &history.ImportItems{Archive: i.name, Sequence: uint64(from), Items: items[from:to]}
 		if snapshot.IsWork(items[from]) {
-			command = &archive.ImportWork{Archive: i.name, Sequence: uint64(from), Items: items[from:to]}
+			command = &fsm.ImportWork{Archive: i.name, Sequence: uint64(from), Items: items[from:to]}
 		}
 		results := i.apply(
 			command,
@@ -143,7 +142,7 @@ func (i *importer) end(items [][]byte) *history.ImportEnd {
 // right, and goes on as the first one would: deltas, forks, prunes, deletes.
 // Method: random histories and the model that they are compared with.
 func TestImport_IsWhatWasExported(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	for round := range uint64(3) {
 		rng := rand.New(rand.NewPCG(seed, round))
 		g := newGenerator(t, rng)
@@ -403,7 +402,7 @@ func TestExport_Stops(t *testing.T) {
 // are grouped into deliveries. Method: the same entries one at a time and in
 // random groups, compared by answers and digest.
 func TestImport_AbortWithinADelivery(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 5))
 	g := newGenerator(t, rng)
 	g.run(0, 60)

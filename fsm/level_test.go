@@ -12,8 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/record"
 )
 
 // extendedPin is a [history.Pin] as a later version could have it: with one more field.

@@ -13,10 +13,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/engine"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 // Options configures [Open]. The zero value is ready to use.
@@ -36,7 +36,7 @@ type Options struct {
 	// FS is the file system; nil for the machine's.
 	FS engine.FS
 	// Keys encrypt the state; nil leaves it plain.
-	Keys *seal.Keys
+	Keys *encryption.Keys
 }
 
 // Machine is the state machine of one node.

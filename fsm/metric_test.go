@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // metricKeys counts the keys of all metrics and their bytes.
@@ -74,7 +74,7 @@ func TestMetrics_NewestAreKept(t *testing.T) {
 // Claim: the metrics of a namespace take 64 MiB at most. The agent that was idle for longest loses its
 // sets, and other namespaces lose none.
 func TestMetrics_MakeRoom(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	d, apart := newDriver(t), hawser.AgentID{Namespace: "other", Name: "a"}
 	d.now = int64(1e18)
 	d.must(&RaiseLevel{Level: table.Level3})

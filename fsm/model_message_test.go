@@ -14,13 +14,12 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // messageModel is what inboxes and sessions should be, told in the simplest way.
@@ -110,8 +109,8 @@ func (m *messageModel) save(c *history.Save) hawser.Code {
 // Sends, saves that consume and emit, deletes and repeats leave what the model
 // has, however the commands were grouped and whatever restarts lay between.
 func TestMessages_Model(t *testing.T) {
-	long.Test(t)
-	first := testseed.Of(t)
+	testutil.Long(t)
+	first := testutil.Seed(t)
 	for seed := range uint64(4) {
 		seed += first
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { messageRun(t, rand.New(rand.NewPCG(seed, 1))) })
@@ -262,7 +261,7 @@ func messageSave(rng *rand.Rand, model *messageModel, name string, names []strin
 // An agent that has voted in a transaction gets messages, and consumes none; a
 // vote does not either. What a save sends counts against the inbox as a whole.
 func TestMessages_BesideATransaction(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	index := uint64(0)
 	apply := func(c fsm.Command, want hawser.Code) {
@@ -282,8 +281,8 @@ func TestMessages_BesideATransaction(t *testing.T) {
 	apply(newSave(agentID("b"), "one", "1"), hawser.CodeOK)
 	apply(&inbox.OpenSession{Namespace: "default", Session: session, Deadline: 1e15 + 1}, hawser.CodeOK)
 	apply(&inbox.SendMessage{Agent: agentID("a"), ID: hawser.MessageID{Session: session, Sequence: 1}}, hawser.CodeOK)
-	apply(&commit.BeginTxn{ID: id, Participants: []commit.TxnTask{{Agent: agentID("a")}}, Manual: true, Deadline: 1e15 + 1e9}, hawser.CodeOK)
-	vote := &commit.VoteTxn{ID: id, Agent: agentID("a"), Yes: true, State: newSave(agentID("a"), "two", "2")}
+	apply(&twophase.BeginTxn{ID: id, Participants: []twophase.TxnTask{{Agent: agentID("a")}}, Manual: true, Deadline: 1e15 + 1e9}, hawser.CodeOK)
+	vote := &twophase.VoteTxn{ID: id, Agent: agentID("a"), Yes: true, State: newSave(agentID("a"), "two", "2")}
 	one := uint64(1)
 	vote.State.Expect, vote.State.Consume = &one, []uint64{1}
 	apply(vote, hawser.CodeInvalid)
@@ -293,7 +292,7 @@ func TestMessages_BesideATransaction(t *testing.T) {
 	save := newSave(agentID("a"), "three", "3")
 	save.Request.Seen, save.Consume = 1, []uint64{1}
 	apply(save, hawser.CodeTxnLocked)
-	apply(&commit.DecideTxn{ID: id, Commit: true}, hawser.CodeOK)
+	apply(&twophase.DecideTxn{ID: id, Commit: true}, hawser.CodeOK)
 	save.Request.Seen = 2
 	apply(save, hawser.CodeOK)
 

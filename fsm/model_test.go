@@ -14,10 +14,10 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // model is what a machine should be, told in the simplest way: every number of
@@ -219,7 +219,7 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 		case *claim.OpenLease, *claim.Acquire, *claim.EndClaim:
 			repeated = m.revision == before
 		}
-	case *commit.BeginTxn, *commit.VoteTxn, *commit.DecideTxn, *commit.AcknowledgeTxn, *commit.ResolveTxn, *commit.ForgetTxn, *commit.SweepTxns:
+	case *twophase.BeginTxn, *twophase.VoteTxn, *twophase.DecideTxn, *twophase.AcknowledgeTxn, *twophase.ResolveTxn, *twophase.ForgetTxn, *twophase.SweepTxns:
 		code, repeated = m.transact(c, res)
 	case *cut.MakeCut, *cut.RollbackCut, *cut.DeleteCut, *history.SaveAll:
 		code, repeated = m.several(c, res, states)

@@ -12,14 +12,14 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // modelTxn is what a transaction should be.
 type modelTxn struct {
-	begin        *commit.BeginTxn
+	begin        *twophase.BeginTxn
 	state        hawser.TxnState
 	participants []modelParticipant
 	// begun and decided are revisions.
@@ -79,20 +79,20 @@ func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, rep
 	var id hawser.TxnID
 	generation := uint64(0)
 	switch c := c.(type) {
-	case *commit.BeginTxn:
+	case *twophase.BeginTxn:
 		return m.begin(c)
-	case *commit.SweepTxns:
+	case *twophase.SweepTxns:
 		m.sweep(c, res)
 		return hawser.CodeOK, false
-	case *commit.VoteTxn:
+	case *twophase.VoteTxn:
 		id, generation = c.ID, c.Generation
-	case *commit.DecideTxn:
+	case *twophase.DecideTxn:
 		id, generation = c.ID, c.Generation
-	case *commit.AcknowledgeTxn:
+	case *twophase.AcknowledgeTxn:
 		id, generation = c.ID, c.Generation
-	case *commit.ResolveTxn:
+	case *twophase.ResolveTxn:
 		id, generation = c.ID, c.Generation
-	case *commit.ForgetTxn:
+	case *twophase.ForgetTxn:
 		id, generation = c.ID, c.Generation
 	}
 	if generation != 0 && generation != m.generation {
@@ -104,11 +104,11 @@ func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, rep
 	}
 	m.expire(t)
 	switch c := c.(type) {
-	case *commit.VoteTxn:
+	case *twophase.VoteTxn:
 		code, repeated = m.vote(t, c, hawser.CodeOf(res.Err))
-	case *commit.DecideTxn:
+	case *twophase.DecideTxn:
 		code = m.decide(t, c)
-	case *commit.AcknowledgeTxn:
+	case *twophase.AcknowledgeTxn:
 		code = m.acknowledge(t, c.Agent, res, func() hawser.Code {
 			code := m.fence(c.Agent, c.Fence, false)
 			if code == hawser.CodeOK && t.participant(c.Agent) != nil && t.state.Decided() && c.Committed != (t.state == hawser.TxnCommitted) {
@@ -116,7 +116,7 @@ func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, rep
 			}
 			return code
 		})
-	case *commit.ResolveTxn:
+	case *twophase.ResolveTxn:
 		code = m.acknowledge(t, c.Agent, res, func() hawser.Code {
 			switch {
 			case m.resource(claimOf(c.Agent)).live() != nil:
@@ -128,7 +128,7 @@ func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, rep
 			}
 			return hawser.CodeOK
 		})
-	case *commit.ForgetTxn:
+	case *twophase.ForgetTxn:
 		if !t.done() || m.time < t.begin.Deadline {
 			code = hawser.CodeRefused
 			break
@@ -142,12 +142,12 @@ func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, rep
 	return code, repeated
 }
 
-func (m *model) begin(c *commit.BeginTxn) (code hawser.Code, repeated bool) {
+func (m *model) begin(c *twophase.BeginTxn) (code hawser.Code, repeated bool) {
 	if c.Generation != 0 && c.Generation != m.generation {
 		return hawser.CodeWrongGeneration, false
 	}
 	if t := m.txns[c.ID]; t != nil {
-		same := t.begin.Deadline == c.Deadline && t.begin.Manual == c.Manual && slices.EqualFunc(t.begin.Participants, c.Participants, func(a, b commit.TxnTask) bool {
+		same := t.begin.Deadline == c.Deadline && t.begin.Manual == c.Manual && slices.EqualFunc(t.begin.Participants, c.Participants, func(a, b twophase.TxnTask) bool {
 			return a.Agent == b.Agent && bytes.Equal(a.Payload, b.Payload)
 		})
 		if !same {
@@ -211,7 +211,7 @@ func (m *model) commit(t *modelTxn, before uint64) {
 	m.outcomes["committed"]++
 }
 
-func (m *model) vote(t *modelTxn, c *commit.VoteTxn, got hawser.Code) (code hawser.Code, repeated bool) {
+func (m *model) vote(t *modelTxn, c *twophase.VoteTxn, got hawser.Code) (code hawser.Code, repeated bool) {
 	before := m.revision
 	p, vote := t.participant(c.Agent), hawser.VoteNo
 	if c.Yes {
@@ -259,7 +259,7 @@ func (m *model) vote(t *modelTxn, c *commit.VoteTxn, got hawser.Code) (code haws
 	return hawser.CodeOK, false
 }
 
-func (m *model) decide(t *modelTxn, c *commit.DecideTxn) hawser.Code {
+func (m *model) decide(t *modelTxn, c *twophase.DecideTxn) hawser.Code {
 	switch {
 	case !c.Commit && c.Reason == "":
 		return hawser.CodeInvalid
@@ -297,7 +297,7 @@ func (m *model) acknowledge(t *modelTxn, id hawser.AgentID, res table.Result, al
 	return hawser.CodeOK
 }
 
-func (m *model) sweep(c *commit.SweepTxns, res table.Result) {
+func (m *model) sweep(c *twophase.SweepTxns, res table.Result) {
 	m.t.Helper()
 	before, pruned := m.revision, uint64(0)
 	for _, id := range c.IDs {

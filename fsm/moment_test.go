@@ -11,24 +11,24 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // moments returns what a query finds, each moment as "kind about instance other count", without
 // what is empty.
-func (d *driver) moments(q trail.MomentQuery) (found []string) {
+func (d *driver) moments(q audit.MomentQuery) (found []string) {
 	d.tb.Helper()
 	d.view(func(v *View) {
-		log, err := trail.Of(v.Snap)
+		log, err := audit.Of(v.Snap)
 		if err != nil {
 			d.tb.Fatal(err)
 		}
 		for more := true; more; {
-			var moments []*trail.Moment
+			var moments []*audit.Moment
 			if moments, q.After, more, err = log.Moments(q, 2+len(found)); err != nil {
 				d.tb.Fatal(err)
 			}
@@ -107,8 +107,8 @@ func TestMoments_OfAgents(t *testing.T) {
 			one.apply(one.entries(noted{c, nil}))
 			log = append(log, Entry{Index: one.index, Term: 1, Kind: EntryCommand, Data: AppendBatch(nil, BatchID{}, one.now, [][]byte{AppendCommand(nil, c)})})
 		}
-		if want = append(want, step.told...); !slices.Equal(one.moments(trail.MomentQuery{}), want) {
-			t.Fatalf("after step %d: %q, want %q", i, one.moments(trail.MomentQuery{}), want)
+		if want = append(want, step.told...); !slices.Equal(one.moments(audit.MomentQuery{}), want) {
+			t.Fatalf("after step %d: %q, want %q", i, one.moments(audit.MomentQuery{}), want)
 		}
 		if step.told == nil && one.book() != before {
 			t.Errorf("step %d has told nothing, and written something", i)
@@ -122,15 +122,15 @@ func TestMoments_OfAgents(t *testing.T) {
 	}
 	CheckStore(t, one.m)
 	for name, test := range map[string]struct {
-		q    trail.MomentQuery
+		q    audit.MomentQuery
 		want int
 	}{
-		"an agent":           {trail.MomentQuery{Agent: id}, 7},
-		"below a name":       {trail.MomentQuery{Agent: inDefault("crew/")}, 7},
-		"another name":       {trail.MomentQuery{Agent: inDefault("crew")}, 0},
-		"somebody else":      {trail.MomentQuery{Sees: func(hawser.AgentID) bool { return false }}, 2},
-		"the first minute":   {trail.MomentQuery{Since: 1000 * second, Before: 1060 * second}, 8},
-		"after all of these": {trail.MomentQuery{Since: one.now + 1}, 0},
+		"an agent":           {audit.MomentQuery{Agent: id}, 7},
+		"below a name":       {audit.MomentQuery{Agent: inDefault("crew/")}, 7},
+		"another name":       {audit.MomentQuery{Agent: inDefault("crew")}, 0},
+		"somebody else":      {audit.MomentQuery{Sees: func(hawser.AgentID) bool { return false }}, 2},
+		"the first minute":   {audit.MomentQuery{Since: 1000 * second, Before: 1060 * second}, 8},
+		"after all of these": {audit.MomentQuery{Since: one.now + 1}, 0},
 	} {
 		if got := one.moments(test.q); len(got) != test.want {
 			t.Errorf("%s: %d moments, want %d: %q", name, len(got), test.want, got)
@@ -141,7 +141,7 @@ func TestMoments_OfAgents(t *testing.T) {
 // Claim: agents that lose their owners again and again push out the oldest of their own moments and no
 // election, take no more room than they may, and leave nothing behind.
 func TestMoments_AreBounded(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	d := newDriver(t)
 	d.now = int64(time.Hour)
 	d.must(&RaiseLevel{Level: table.Level2})
@@ -157,15 +157,15 @@ func TestMoments_AreBounded(t *testing.T) {
 		}
 		d.results(commands...)
 	}
-	left := d.moments(trail.MomentQuery{})
+	left := d.moments(audit.MomentQuery{})
 	if n := len(left); left[0] != "LEVEL_RAISED" || left[1] != "LEADER_ELECTED n1" || n < 3000 || n > 9000 {
 		t.Errorf("%d moments are left, the oldest are %.50q, %.50q", n, left[0], left[1])
 	}
 	d.now += int64(91 * 24 * time.Hour)
 	for more := true; more; {
-		more = d.must(&trail.Record{}).More
+		more = d.must(&audit.Record{}).More
 	}
-	if left := d.moments(trail.MomentQuery{}); left != nil {
+	if left := d.moments(audit.MomentQuery{}); left != nil {
 		t.Errorf("%d moments are too old", len(left))
 	}
 	d.view(func(v *View) {
@@ -188,25 +188,25 @@ func TestMoments_OfNodes(t *testing.T) {
 	d := newDriver(t)
 	d.now = int64(time.Hour)
 	d.must(&RaiseLevel{Level: table.Level2})
-	for _, members := range [][]trail.Member{
+	for _, members := range [][]audit.Member{
 		{{Node: "n1", Voter: true}, {Node: "n2", Voter: true}},
 		{{Node: "n1", Voter: true}, {Node: "n2", Voter: true}, {Node: "n3"}},
 		{{Node: "n1", Voter: true}, {Node: "n2", Voter: true}, {Node: "n3"}},
 		{{Node: "n1", Voter: true}, {Node: "n3", Voter: true}},
 	} {
-		d.must(&trail.Record{Members: members})
+		d.must(&audit.Record{Members: members})
 	}
-	d.must(&trail.Record{Facts: []trail.Fact{{Kind: hawser.MomentConditionBegan, Node: "n1", Name: "disk-slow"}}})
+	d.must(&audit.Record{Facts: []audit.Fact{{Kind: hawser.MomentConditionBegan, Node: "n1", Name: "disk-slow"}}})
 	want := []string{"LEVEL_RAISED", "NODE_JOINED n3", "NODE_PROMOTED n3", "NODE_REMOVED n2", "CONDITION_BEGAN n1"}
-	if got := d.moments(trail.MomentQuery{}); !slices.Equal(got, want) {
+	if got := d.moments(audit.MomentQuery{}); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := d.moments(trail.MomentQuery{Sees: func(hawser.AgentID) bool { return false }}); !slices.Equal(got, want[:4]) {
+	if got := d.moments(audit.MomentQuery{Sees: func(hawser.AgentID) bool { return false }}); !slices.Equal(got, want[:4]) {
 		t.Errorf("somebody without rights hears of %q", got)
 	}
 	for _, bad := range []Command{
-		&trail.Record{Facts: []trail.Fact{{Kind: hawser.MomentClaimLost, Agent: inDefault("a")}}},
-		&trail.Record{Members: make([]trail.Member, 257)},
+		&audit.Record{Facts: []audit.Fact{{Kind: hawser.MomentClaimLost, Agent: inDefault("a")}}},
+		&audit.Record{Members: make([]audit.Member, 257)},
 	} {
 		if res := d.results(bad)[0]; hawser.CodeOf(res.Err) != hawser.CodeInvalid {
 			t.Errorf("%T: %v", bad, res.Err)

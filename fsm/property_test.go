@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // TestMachine_OneLogOneDigest: one log gives the same answers and the same
 // state whatever the batching, and with restarts, power cuts and swaps in
 // between. The seed is printed; each run takes another one.
 func TestMachine_OneLogOneDigest(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	for round := range uint64(3) {
 		rng := rand.New(rand.NewPCG(seed, round))
 		log := randomLog(t, rng, 300)
@@ -46,7 +46,7 @@ func TestMachine_OneLogOneDigest(t *testing.T) {
 // to its exact bytes, every other one says why not, and a recount of all that
 // is stored finds what the machine counted, and nothing that nothing leads to.
 func TestMachine_Model(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	g := newGenerator(t, rand.New(rand.NewPCG(seed, 0)))
 	g.newer = true
 	done := map[string]int{}
@@ -95,7 +95,7 @@ func (r *replica) applied() uint64 {
 // is exactly that of the applied index it names, which is not older than what
 // Durable said. The digest of every prefix is known from another replica.
 func TestMachine_PowerCutKeepsPrefix(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	log := randomLog(t, rng, 250)
 	first := newReplica(t, rng, log, nil)

@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // purges returns how many there were.
@@ -121,7 +121,7 @@ func TestPurges_DeletedBefore(t *testing.T) {
 // Claim: however many agents are purged, each purge is remembered at least for as long as the tomb, also
 // that of an agent that only archives know. 65,536 are remembered for good.
 func TestPurges_Many(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	const kept, more, group = 1 << 16, 300, 512
 	i := &importer{t: t, m: open(t, "state", fsm.Options{FS: vfs.NewMem()}), stamp: 1e18}
 	i.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{8}, Generation: 77})

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 func saveOf(a *table.Agent, state []byte) *history.Save {
@@ -41,7 +41,7 @@ func (d *driver) agent(id hawser.AgentID) (a *table.Agent) {
 // Method: 2,300 agents are made at level 1; then there are random changes among the steps of the
 // count. CheckStore counts anew.
 func TestQuota_CountsExactly(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	one, many := newDriver(t), newDriver(t)
 	one.now, many.now = 1e18, 1e18

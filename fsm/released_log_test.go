@@ -17,8 +17,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/released"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
 // releasedLogs holds the entries that the scripts made of the release, up to 48 KiB of
@@ -37,7 +37,7 @@ type releasedEntry struct {
 // Claim: this binary takes the entries that the released one wrote, and makes of each the
 // same state: they run side by side during a rolling upgrade.
 func TestReleased_Logs(t *testing.T) {
-	if released.Writing() {
+	if compat.Writing() {
 		writeLogs(t)
 	}
 	for name, log := range readLogs(t) {
@@ -60,8 +60,8 @@ func TestReleased_Logs(t *testing.T) {
 // Claim: whoever raises a limit of the public packages changes no rule of the machine.
 // Method: the tests of the rules and logs, with all of those limits twice as high.
 func TestReleased_LimitsMayRise(t *testing.T) {
-	long.Test(t)
-	if released.Writing() {
+	testutil.Long(t)
+	if compat.Writing() {
 		t.Skip("it runs the other tests again")
 	}
 	overlay, dir := map[string]string{}, t.TempDir()
@@ -134,15 +134,15 @@ func writeLogs(t *testing.T) {
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
-	released.Write(t, releasedLogs, packed.Bytes())
+	compat.Write(t, releasedLogs, packed.Bytes())
 }
 
 // readLogs returns the logs of all releases, by commit and script.
 func readLogs(t *testing.T) map[string][]releasedEntry {
 	t.Helper()
 	all := map[string][]releasedEntry{}
-	for _, file := range released.Files(t, releasedLogs) {
-		r, err := gzip.NewReader(bytes.NewReader(released.Read(t, file)))
+	for _, file := range compat.Files(t, releasedLogs) {
+		r, err := gzip.NewReader(bytes.NewReader(compat.Read(t, file)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -151,7 +151,7 @@ func readLogs(t *testing.T) map[string][]releasedEntry {
 			t.Fatal(err)
 		}
 		for name, log := range logs {
-			all[released.Commit(file)+"/"+name] = log
+			all[compat.Commit(file)+"/"+name] = log
 		}
 	}
 	return all

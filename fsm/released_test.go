@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/released"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
 // notRules are constants that may differ between replicas: they bound what one reads,
@@ -33,7 +33,7 @@ var notRules = []string{
 // level, as a constant beside the old one. Method: a constant of a package below fsm
 // counts as one of fsm, exported or not, so that it may move.
 func TestReleased_Rules(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	var lines []string
 	below, err := filepath.Glob("*/doc.go")
 	if err != nil {
@@ -42,8 +42,8 @@ func TestReleased_Rules(t *testing.T) {
 	for i, file := range below {
 		below[i] = "./" + filepath.Dir(file)
 	}
-	for _, dir := range append(below, ".", "../txn", "../internal/record") {
-		scope := released.Load(t, dir).Package.Scope()
+	for _, dir := range append(below, ".", "../txn", "../internal/codec/record") {
+		scope := compat.Load(t, dir).Package.Scope()
 		for _, name := range scope.Names() {
 			c, ok := scope.Lookup(name).(*types.Const)
 			if !ok || slices.Contains(notRules, name) {
@@ -51,7 +51,7 @@ func TestReleased_Rules(t *testing.T) {
 			}
 			if slices.Contains(below, dir) {
 				lines = append(lines, fmt.Sprintf("rule fsm.%s = %s", strings.ToLower(name[:1])+name[1:], c.Val().ExactString()))
-				if !released.Writing() {
+				if !compat.Writing() {
 					lines = append(lines, fmt.Sprintf("rule fsm.%s = %s", name, c.Val().ExactString()))
 				}
 				continue
@@ -62,7 +62,7 @@ func TestReleased_Rules(t *testing.T) {
 	for typ, kind := range kinds { // constants in the releases
 		lines = append(lines, fmt.Sprintf("rule fsm.kind%s = %d", releasedName(typ.Elem()), kind))
 	}
-	released.Keep(t, "rules.txt", lines)
+	compat.Keep(t, "rules.txt", lines)
 }
 
 // releasedName returns the name of a command's type in the recordings. The log holds only its number.
@@ -74,7 +74,10 @@ func releasedName(command reflect.Type) string {
 }
 
 // inFSM finds the packages below fsm in the name of a type: each was part of fsm in the release.
-var inFSM = regexp.MustCompile(`\b(claim|commit|cut|effect|history|inbox|table)\.`)
+var inFSM = regexp.MustCompile(`\b(claim|cut|effect|history|inbox|table|twophase)\.`)
+
+// releasedPackages replaces the names of renamed packages with their names in the recordings.
+var releasedPackages = strings.NewReplacer("alert.", "signal.", "audit.", "trail.", "auth.", "access.")
 
 // releasedLevels has the MaxLevel of each release.
 var releasedLevels = map[string]uint32{"4d792ae": table.Level1, "bc06c10a": table.Level2, "8fa9f673": table.Level3}
@@ -101,18 +104,18 @@ func TestReleased_Commands(t *testing.T) {
 				v = filled(v).FieldByIndex(f.Index)
 			}
 			filled(v)
-			line += " " + inFSM.ReplaceAllString(v.Type().String(), "fsm.")
+			line += " " + releasedPackages.Replace(inFSM.ReplaceAllString(v.Type().String(), "fsm."))
 			lines, examples[line] = append(lines, line), c
 		})
 	}
-	released.Keep(t, "commands.txt", lines)
-	for _, file := range released.Files(t, "commands.txt") {
-		commit := released.Commit(file)
+	compat.Keep(t, "commands.txt", lines)
+	for _, file := range compat.Files(t, "commands.txt") {
+		commit := compat.Commit(file)
 		known, ok := releasedLevels[commit]
-		if !ok && !released.Writing() {
+		if !ok && !compat.Writing() {
 			t.Fatalf("add commit %s to releasedLevels", commit)
 		}
-		for _, line := range released.Missing([]byte(strings.Join(lines, "\n")), strings.Split(string(released.Read(t, file)), "\n")) {
+		for _, line := range compat.Missing([]byte(strings.Join(lines, "\n")), strings.Split(string(compat.Read(t, file)), "\n")) {
 			if level := LevelOf(examples[line]); level <= known {
 				t.Errorf("%s: a node of commit %s does not know it and would stop, and it has feature level %d: see Levels in doc.go", line, commit, level)
 			}

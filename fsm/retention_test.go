@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // driver applies commands to a machine, an entry each.
@@ -106,7 +106,7 @@ func inDefault(name string) hawser.AgentID {
 // with pins, bad versions, gaps, and saves after a delete, against a plain
 // reading of the rules.
 func TestView_PrunableIsWhatRulesDoNotKeep(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 2))
 	due := 0
 	for round := range 12 {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // several reads commands about several agents:
@@ -49,7 +49,7 @@ func (p *parser) several() fsm.Command {
 		}
 		return all
 	case "vote":
-		v := &commit.VoteTxn{ID: txnID(names[0]), Agent: agentID(names[1]), Yes: names[2] == "yes", Fence: p.fence(), Quiet: p.values["quiet"] > 0}
+		v := &twophase.VoteTxn{ID: txnID(names[0]), Agent: agentID(names[1]), Yes: names[2] == "yes", Fence: p.fence(), Quiet: p.values["quiet"] > 0}
 		if word := p.texts["state"]; word != "" {
 			v.State = newSave(v.Agent, word, "vote "+word)
 			v.State.Expect = p.expect

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/record"
 )
 
 // TestScripts runs the protocols in testdata: each directive is one log entry

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 func txnID(id string) hawser.TxnID { return hawser.TxnID{Namespace: "default", ID: id} }
@@ -45,17 +45,17 @@ func (p *parser) transaction() fsm.Command {
 	case "yes":
 		return p.yes(id, w[2:])
 	case "no":
-		return &commit.VoteTxn{ID: id, Agent: agentID(w[2]), Reason: reason, Fence: p.fence(), Generation: generation}
+		return &twophase.VoteTxn{ID: id, Agent: agentID(w[2]), Reason: reason, Fence: p.fence(), Generation: generation}
 	case "commit", "cancel":
-		return &commit.DecideTxn{ID: id, Commit: w[0] == "commit", Reason: reason, Generation: generation}
+		return &twophase.DecideTxn{ID: id, Commit: w[0] == "commit", Reason: reason, Generation: generation}
 	case "ack", "undone":
-		return &commit.AcknowledgeTxn{ID: id, Agent: agentID(w[2]), Committed: w[0] == "ack", Fence: p.fence(), Generation: generation}
+		return &twophase.AcknowledgeTxn{ID: id, Agent: agentID(w[2]), Committed: w[0] == "ack", Fence: p.fence(), Generation: generation}
 	case "resolve":
-		return &commit.ResolveTxn{ID: id, Agent: agentID(w[2]), Reason: reason, Generation: generation}
+		return &twophase.ResolveTxn{ID: id, Agent: agentID(w[2]), Reason: reason, Generation: generation}
 	case "forget":
-		return &commit.ForgetTxn{ID: id, Generation: generation}
+		return &twophase.ForgetTxn{ID: id, Generation: generation}
 	case "sweep":
-		sweep := &commit.SweepTxns{}
+		sweep := &twophase.SweepTxns{}
 		for _, word := range w[1:] {
 			sweep.IDs = append(sweep.IDs, txnID(word))
 		}
@@ -75,7 +75,7 @@ func (p *parser) plain() (words []string) {
 }
 
 func (p *parser) begin(id hawser.TxnID, participants []string) fsm.Command {
-	b := &commit.BeginTxn{ID: id, Manual: p.values["manual"] > 0, Deadline: p.s.time + int64(10*time.Second), Generation: p.values["generation"]}
+	b := &twophase.BeginTxn{ID: id, Manual: p.values["manual"] > 0, Deadline: p.s.time + int64(10*time.Second), Generation: p.values["generation"]}
 	if p.texts["until"] != "" {
 		seconds, err := strconv.ParseInt(p.texts["until"], 10, 64)
 		if err != nil {
@@ -88,7 +88,7 @@ func (p *parser) begin(id hawser.TxnID, participants []string) fsm.Command {
 	}
 	for _, word := range participants {
 		name, payload, _ := strings.Cut(word, ":")
-		task := commit.TxnTask{Agent: agentID(name)}
+		task := twophase.TxnTask{Agent: agentID(name)}
 		if payload != "" {
 			task.Payload = state(payload)
 		}
@@ -99,7 +99,7 @@ func (p *parser) begin(id hawser.TxnID, participants []string) fsm.Command {
 
 func (p *parser) yes(id hawser.TxnID, w []string) fsm.Command {
 	p.s.t.Helper()
-	v := &commit.VoteTxn{ID: id, Agent: agentID(w[0]), Yes: true, Quiet: p.values["quiet"] > 0, Fence: p.fence(), Generation: p.values["generation"]}
+	v := &twophase.VoteTxn{ID: id, Agent: agentID(w[0]), Yes: true, Quiet: p.values["quiet"] > 0, Fence: p.fence(), Generation: p.values["generation"]}
 	if len(w) == 1 {
 		return v
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/fsm/signal"
+	"github.com/hawserdb/hawser/fsm/alert"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -56,17 +56,17 @@ func (v *View) maySignalIn(from []byte, limit int) (found []hawser.AgentID, next
 		}
 		head, err := table.ReadVersion(&w.versions, &w.key, id, rec.Live)
 		if head != nil && maySignal(id.Name, head.Labels) {
-			found = append(found, signal.Subject(id))
+			found = append(found, alert.Subject(id))
 		}
 		return next == nil, err
 	})
 	return found, next, errors.Join(err, w.close())
 }
 
-func maySignal(name string, labels signal.Labels) bool {
+func maySignal(name string, labels alert.Labels) bool {
 	_, asks := labels.Question(name)
 	_, isDue := labels.Due()
-	return asks || isDue && strings.HasPrefix(name, signal.Runs) || labels.IsQuarantine() && strings.HasPrefix(name, signal.Records)
+	return asks || isDue && strings.HasPrefix(name, alert.Runs) || labels.IsQuarantine() && strings.HasPrefix(name, alert.Records)
 }
 
 // withInbox is the part of MaySignal that returns agents with messages. Such an agent may have no version.

@@ -6,7 +6,7 @@ package fsm
 import (
 	"sync/atomic"
 
-	"github.com/hawserdb/hawser/internal/engine"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 // store is an engine with a count of its users: the machine while it is the

@@ -8,8 +8,8 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/engine"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 // Checkpoint makes a consistent and durable copy of the state in dir, which

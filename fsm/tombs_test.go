@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: no number of a namespace is given twice to one name and no request is
@@ -23,7 +23,7 @@ import (
 // deletes, reclaims, removals and late repeats, applied one at a time by one
 // machine and in random groups by another.
 func TestPruneTombs_NothingHappensTwice(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 3))
 	removed := 0
 	for range 4 {

@@ -11,15 +11,15 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // noted is a command with its note.
 type noted struct {
 	Command
-	note *trail.Note
+	note *audit.Note
 }
 
 // entries encodes commands as log entries of their own.
@@ -43,15 +43,15 @@ func (d *driver) apply(entries []Entry) {
 }
 
 // trail returns what a query finds, each entry as "action subject versions code".
-func (d *driver) trail(q trail.Query) (found []string) {
+func (d *driver) trail(q audit.Query) (found []string) {
 	d.tb.Helper()
 	d.view(func(v *View) {
-		log, err := trail.Of(v.Snap)
+		log, err := audit.Of(v.Snap)
 		if err != nil {
 			d.tb.Fatal(err)
 		}
 		for more := true; more; {
-			var entries []*trail.Entry
+			var entries []*audit.Entry
 			if entries, q.After, more, err = log.Read(q, 2); err != nil {
 				d.tb.Fatal(err)
 			}
@@ -70,15 +70,15 @@ func (d *driver) trail(q trail.Query) (found []string) {
 func TestTrail_ChangesAndEntriesAreOne(t *testing.T) {
 	one, many := newDriver(t), newDriver(t)
 	archive, id := hawser.Hash{1}, inDefault("crew/a")
-	note := func(action string) *trail.Note {
-		return &trail.Note{Identity: "ci", Address: "10.0.0.7", Action: action, Subject: id}
+	note := func(action string) *audit.Note {
+		return &audit.Note{Identity: "ci", Address: "10.0.0.7", Action: action, Subject: id}
 	}
 	save := func(seen uint64) noted {
 		return noted{Command: &history.Save{Agent: id, Request: history.Request{Nonce: hawser.Nonce{byte(seen + 1)}, Seen: seen}, Content: sampleSave.Content}}
 	}
 	gone := &history.Delete{Agent: id, Request: history.Request{Nonce: hawser.Nonce{9}, Seen: 4}}
 	all := note("delete agent")
-	all.Versions = []trail.Range{{First: 1, Last: 4}}
+	all.Versions = []audit.Range{{First: 1, Last: 4}}
 	log := []noted{
 		{&RaiseLevel{Level: table.Level2}, nil},
 		{&history.ImportStart{Archive: archive}, note("restore archive")},
@@ -101,18 +101,18 @@ func TestTrail_ChangesAndEntriesAreOne(t *testing.T) {
 	}
 	CheckStore(t, one.m)
 	for name, test := range map[string]struct {
-		q    trail.Query
+		q    audit.Query
 		want []string
 	}{
-		"all": {trail.Query{}, []string{
+		"all": {audit.Query{}, []string{
 			"restore archive crew/a [] ok", "abort restore crew/a [] ok", "remove versions crew/a [{1 2}] ok",
 			"remove the newest crew/a [] refused", "pin version crew/a [] ok", "delete agent crew/a [{1 4}] ok",
 		}},
-		"version 2":     {trail.Query{Subject: id, Version: 2}, []string{"remove versions crew/a [{1 2}] ok", "delete agent crew/a [{1 4}] ok"}},
-		"refused":       {trail.Query{Refused: true}, []string{"remove the newest crew/a [] refused"}},
-		"below a name":  {trail.Query{Subject: inDefault("crew/"), Version: 3}, []string{"delete agent crew/a [{1 4}] ok"}},
-		"another name":  {trail.Query{Subject: inDefault("crew")}, nil},
-		"somebody else": {trail.Query{Identity: "c"}, nil},
+		"version 2":     {audit.Query{Subject: id, Version: 2}, []string{"remove versions crew/a [{1 2}] ok", "delete agent crew/a [{1 4}] ok"}},
+		"refused":       {audit.Query{Refused: true}, []string{"remove the newest crew/a [] refused"}},
+		"below a name":  {audit.Query{Subject: inDefault("crew/"), Version: 3}, []string{"delete agent crew/a [{1 4}] ok"}},
+		"another name":  {audit.Query{Subject: inDefault("crew")}, nil},
+		"somebody else": {audit.Query{Identity: "c"}, nil},
 	} {
 		if got := many.trail(test.q); !slices.Equal(got, test.want) {
 			t.Errorf("%s: %q", name, got)
@@ -126,28 +126,28 @@ func TestTrail_IsBounded(t *testing.T) {
 	d := newDriver(t)
 	d.now = int64(time.Hour)
 	d.must(&RaiseLevel{Level: table.Level2})
-	d.must(&trail.SetTrail{Settings: trail.Settings{MaxAge: 24 * time.Hour, MaxBytes: 1 << 20}})
-	d.must(&trail.Record{Notes: []trail.Note{{Action: "remove node"}}})
-	refused := make([]trail.Note, 64)
+	d.must(&audit.SetTrail{Settings: audit.Settings{MaxAge: 24 * time.Hour, MaxBytes: 1 << 20}})
+	d.must(&audit.Record{Notes: []audit.Note{{Action: "remove node"}}})
+	refused := make([]audit.Note, 64)
 	for i := range refused {
-		refused[i] = trail.Note{Action: "log in", Detail: strings.Repeat("x", 500), Code: hawser.CodeUnauthenticated, Aside: true}
+		refused[i] = audit.Note{Action: "log in", Detail: strings.Repeat("x", 500), Code: hawser.CodeUnauthenticated, Aside: true}
 	}
 	for range 40 {
-		d.must(&trail.Record{Notes: refused})
+		d.must(&audit.Record{Notes: refused})
 	}
-	left := d.trail(trail.Query{})
+	left := d.trail(audit.Query{})
 	if n := len(left); n < 500 || n > 1024 || left[0] != "remove node  [] ok" {
 		t.Errorf("%d entries are left, the oldest is %q", n, left[0])
 	}
 	d.now += int64(25 * time.Hour)
 	for more := true; more; {
-		more = d.must(&trail.Record{}).More
+		more = d.must(&audit.Record{}).More
 	}
-	if left := d.trail(trail.Query{}); left != nil {
+	if left := d.trail(audit.Query{}); left != nil {
 		t.Errorf("%d entries are too old", len(left))
 	}
 	CheckStore(t, d.m)
-	for _, bad := range []Command{&trail.SetTrail{}, &trail.Record{Notes: make([]trail.Note, 257)}} {
+	for _, bad := range []Command{&audit.SetTrail{}, &audit.Record{Notes: make([]audit.Note, 257)}} {
 		if res := d.results(bad)[0]; hawser.CodeOf(res.Err) != hawser.CodeInvalid {
 			t.Errorf("%T: %v", bad, res.Err)
 		}

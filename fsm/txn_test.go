@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // at applies commands in one entry at a time in seconds, and fails if one is
@@ -58,19 +58,19 @@ func (m *machine) view() *fsm.View {
 }
 
 // newTxn begins a transaction of agents that lasts until a second.
-func newTxn(id string, until int64, agents ...string) *commit.BeginTxn {
-	b := &commit.BeginTxn{ID: txnID(id), Deadline: until * 1e9}
+func newTxn(id string, until int64, agents ...string) *twophase.BeginTxn {
+	b := &twophase.BeginTxn{ID: txnID(id), Deadline: until * 1e9}
 	for _, name := range agents {
-		b.Participants = append(b.Participants, commit.TxnTask{Agent: agentID(name), Payload: []byte("do " + name)})
+		b.Participants = append(b.Participants, twophase.TxnTask{Agent: agentID(name), Payload: []byte("do " + name)})
 	}
 	return b
 }
 
 // newVote is a yes with a state that follows on version n.
-func newVote(id, agent, state string, n uint64) *commit.VoteTxn {
+func newVote(id, agent, state string, n uint64) *twophase.VoteTxn {
 	s := newSave(agentID(agent), state, id+agent)
 	s.Expect = &n
-	return &commit.VoteTxn{ID: txnID(id), Agent: agentID(agent), Yes: true, State: s}
+	return &twophase.VoteTxn{ID: txnID(id), Agent: agentID(agent), Yes: true, State: s}
 }
 
 // An agent takes part in 1,000 undecided transactions, a namespace has 10,000
@@ -88,7 +88,7 @@ func TestTxn_Limits(t *testing.T) {
 	if err := m.try(1, newTxn("more", 100, "b", "a")); !errors.Is(err, hawser.ErrOverloaded) {
 		t.Errorf("one more for an agent: %v", err)
 	}
-	m.at(1, &commit.DecideTxn{ID: txnID("t0500"), Reason: "room"}, newTxn("more", 100, "b", "a"))
+	m.at(1, &twophase.DecideTxn{ID: txnID("t0500"), Reason: "room"}, newTxn("more", 100, "b", "a"))
 
 	for _, c := range []struct {
 		open uint64
@@ -129,7 +129,7 @@ func TestTxn_LongQueue(t *testing.T) {
 	begins, votes := make([]fsm.Command, n), make([]fsm.Command, n)
 	for i := range n {
 		begins[i] = newTxn(fmt.Sprintf("t%04d", n-i), 100, "a")
-		votes[i] = &commit.VoteTxn{ID: txnID(fmt.Sprintf("t%04d", n-i)), Agent: agentID("a"), Yes: true, Quiet: true}
+		votes[i] = &twophase.VoteTxn{ID: txnID(fmt.Sprintf("t%04d", n-i)), Agent: agentID("a"), Yes: true, Quiet: true}
 	}
 	m.at(1, begins...)
 	if err := m.try(1, votes[1]); !errors.Is(err, hawser.ErrTxnLocked) || !strings.Contains(err.Error(), fmt.Sprintf("t%04d", n)) {
@@ -161,10 +161,10 @@ func TestSweepTxns_InPieces(t *testing.T) {
 	}
 	m.at(1, commands...)
 	m.at(2, newVote("t000", "a00", "bound", 1))
-	if err := m.try(10, &commit.SweepTxns{IDs: make([]hawser.TxnID, 257)}); !errors.Is(err, hawser.ErrInvalid) {
+	if err := m.try(10, &twophase.SweepTxns{IDs: make([]hawser.TxnID, 257)}); !errors.Is(err, hawser.ErrInvalid) {
 		t.Errorf("257 of them: %v", err)
 	}
-	if err := m.try(10, &commit.SweepTxns{IDs: []hawser.TxnID{txnID("t000"), {}}}); !errors.Is(err, hawser.ErrInvalid) {
+	if err := m.try(10, &twophase.SweepTxns{IDs: []hawser.TxnID{txnID("t000"), {}}}); !errors.Is(err, hawser.ErrInvalid) {
 		t.Errorf("one without a name: %v", err)
 	}
 	if info, err := m.view().Txns().Info(txnID("t000")); err != nil || info.State != hawser.TxnPending {
@@ -182,7 +182,7 @@ func TestSweepTxns_InPieces(t *testing.T) {
 		if len(ids) == 0 {
 			break
 		}
-		res := m.at(10, &commit.SweepTxns{IDs: ids})[0]
+		res := m.at(10, &twophase.SweepTxns{IDs: ids})[0]
 		if len(res.Events) > 1000 || res.Pruned == 0 || res.Pruned < uint64(len(ids)) && !res.More {
 			t.Fatalf("swept %d of %d, more %t, %d events", res.Pruned, len(ids), res.More, len(res.Events))
 		}
@@ -191,7 +191,7 @@ func TestSweepTxns_InPieces(t *testing.T) {
 	if infos, err := m.view().Txns().List("default", "", 0); swept != 300+299 || err != nil || len(infos) != 1 {
 		t.Errorf("swept %d, left %+v, %v", swept, infos, err)
 	}
-	m.at(10, &commit.AcknowledgeTxn{ID: txnID("t000"), Agent: agentID("a00")}, &commit.SweepTxns{IDs: []hawser.TxnID{txnID("t000")}})
+	m.at(10, &twophase.AcknowledgeTxn{ID: txnID("t000"), Agent: agentID("a00")}, &twophase.SweepTxns{IDs: []hawser.TxnID{txnID("t000")}})
 	if counts := fsm.CountKeys(t, m.m); counts['x']+counts['q']+counts['k']+counts['y']+counts['z']+counts['b'] != 0 {
 		t.Errorf("left of transactions: %v", counts)
 	}
@@ -210,13 +210,13 @@ func TestView_Voted(t *testing.T) {
 	}{
 		{"before", nil, false},
 		{"after", []fsm.Command{vote}, true},
-		{"when decided", []fsm.Command{&commit.DecideTxn{ID: txnID("t"), Reason: "r"}}, true},
+		{"when decided", []fsm.Command{&twophase.DecideTxn{ID: txnID("t"), Reason: "r"}}, true},
 	} {
 		m.at(1, c.do...)
 		if got, err := m.view().Txns().Voted(vote); got != c.want || err != nil {
 			t.Errorf("%s: %t, %v", c.when, got, err)
 		}
-		for _, v := range []*commit.VoteTxn{other, unknown, {ID: txnID("t"), Agent: agentID("a")}} {
+		for _, v := range []*twophase.VoteTxn{other, unknown, {ID: txnID("t"), Agent: agentID("a")}} {
 			if got, err := m.view().Txns().Voted(v); got || err != nil {
 				t.Errorf("another one, %s: %t, %v", c.when, got, err)
 			}
@@ -290,12 +290,12 @@ func TestTxns_Begun(t *testing.T) {
 	if info, err := m.view().Txns().Begun(b); err != nil || info.State != hawser.TxnPending {
 		t.Errorf("%+v, %v", info, err)
 	}
-	for name, change := range map[string]func(*commit.BeginTxn){
-		"another deadline": func(b *commit.BeginTxn) { b.Deadline++ },
-		"another payload": func(b *commit.BeginTxn) {
-			b.Participants = []commit.TxnTask{{Agent: agentID("a"), Payload: []byte("other")}}
+	for name, change := range map[string]func(*twophase.BeginTxn){
+		"another deadline": func(b *twophase.BeginTxn) { b.Deadline++ },
+		"another payload": func(b *twophase.BeginTxn) {
+			b.Participants = []twophase.TxnTask{{Agent: agentID("a"), Payload: []byte("other")}}
 		},
-		"another generation": func(b *commit.BeginTxn) { b.Generation = 1e9 },
+		"another generation": func(b *twophase.BeginTxn) { b.Generation = 1e9 },
 	} {
 		other := *b
 		change(&other)

@@ -15,8 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // lives drives a name whose agents are deleted and made anew.
@@ -152,8 +151,8 @@ func TestUndelete_GraveOfLevel2(t *testing.T) {
 
 // Claim: as TestMachine_Model, at level 3 and with many deletes and undeletes.
 func TestUndelete_Model(t *testing.T) {
-	long.Medium(t)
-	g := newGenerator(t, rand.New(rand.NewPCG(testseed.Of(t), 0)))
+	testutil.Medium(t)
+	g := newGenerator(t, rand.New(rand.NewPCG(testutil.Seed(t), 0)))
 	g.newer, g.raised = true, true
 	g.apply(g.stamp(0), &fsm.RaiseLevel{Level: table.Level3})
 	for n := range 600 {

@@ -12,14 +12,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: versions that have one content are rebuilt once, and a large state from which no
 // other version starts is never in memory whole.
 func TestView_VerifyRebuildsOnce(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	s, id := newSaver(t, m), agentID("a")
 	state := make([]byte, 200*record.PartSize)

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/engine"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 // saver saves versions as a client does, by delta where the machine takes it.

@@ -10,12 +10,11 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/access"
-	"github.com/hawserdb/hawser/fsm/archive"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/cut"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/engine"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -76,9 +75,9 @@ func (v *View) Close() error {
 func (v *View) Info() Info { return infoOf(&v.State) }
 
 // Txns returns the transactions of the view's moment. It is for one goroutine.
-func (v *View) Txns() commit.Txns { return commit.Of(v.Tx()) }
+func (v *View) Txns() twophase.Txns { return twophase.Of(v.Tx()) }
 
-// DueTxns is [commit.Txns.Due].
+// DueTxns is [twophase.Txns.Due].
 func (v *View) DueTxns(from, now time.Time) ([]hawser.TxnID, error) { return v.Txns().Due(from, now) }
 
 // Cuts returns the cuts of the view's moment. It is for one goroutine.
@@ -96,9 +95,9 @@ func (v *View) ExportAll(ctx context.Context, namespace, prefix string, yield fu
 	return v.ExportWork(ctx, namespace, prefix, yield)
 }
 
-// ExportWork is [archive.Export].
+// ExportWork calls the function [ExportWork] on the view.
 func (v *View) ExportWork(ctx context.Context, namespace, prefix string, yield func(snapshot.Item) error) error {
-	return archive.Export(ctx, v.Cuts(), namespace, prefix, yield)
+	return ExportWork(ctx, v.Cuts(), namespace, prefix, yield)
 }
 
 // ExportAccess returns the tokens and rules that an archive of everything holds. It holds none below

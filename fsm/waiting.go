@@ -9,13 +9,13 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/alert"
 	"github.com/hawserdb/hawser/fsm/claim"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/inbox"
-	"github.com/hawserdb/hawser/fsm/signal"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/engine"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 const (
@@ -61,7 +61,7 @@ type waits struct {
 	claims   claim.Claims
 	journals effect.Journals
 	inboxes  inbox.Inboxes
-	txns     commit.Txns
+	txns     twophase.Txns
 	// messages is how many more may be looked at.
 	messages int
 }
@@ -72,7 +72,7 @@ func newWaits(v *View) *waits {
 	reads := forward{Snapshot: v.Snap}
 	return &waits{
 		v: v, tx: tx, versions: reads, boxes: reads,
-		claims: claims, journals: effect.Journals{Claims: claims}, inboxes: inbox.Inboxes{Tx: tx}, txns: commit.Of(tx),
+		claims: claims, journals: effect.Journals{Claims: claims}, inboxes: inbox.Inboxes{Tx: tx}, txns: twophase.Of(tx),
 		messages: allMessages,
 	}
 }
@@ -179,7 +179,7 @@ func (w *waits) asks(id hawser.AgentID, number uint64) ([]hawser.Waiting, error)
 	if version == nil {
 		return nil, table.DamagedKey("record", id, number)
 	}
-	question, asks := signal.Labels(version.Labels).Question(id.Name)
+	question, asks := alert.Labels(version.Labels).Question(id.Name)
 	if !asks {
 		return nil, nil
 	}
@@ -190,9 +190,9 @@ func (w *waits) asks(id hawser.AgentID, number uint64) ([]hawser.Waiting, error)
 
 // quarantine tells if nobody is to run an agent.
 func (w *waits) quarantine(id hawser.AgentID) ([]hawser.Waiting, error) {
-	record := hawser.AgentID{Namespace: id.Namespace, Name: signal.Records + id.Name}
+	record := hawser.AgentID{Namespace: id.Namespace, Name: alert.Records + id.Name}
 	version, err := w.v.Version(record, 0)
-	if err != nil || !signal.Labels(version.Labels).IsQuarantine() {
+	if err != nil || !alert.Labels(version.Labels).IsQuarantine() {
 		return nil, err
 	}
 	return []hawser.Waiting{{Kind: hawser.WaitingQuarantine, Agent: id, Since: version.CreatedAt, Instance: version.Instance}}, nil
@@ -211,7 +211,7 @@ func (w *waits) questions(id hawser.AgentID) (found []hawser.Waiting, err error)
 			continue
 		}
 		found = append(found, hawser.Waiting{
-			Kind: hawser.WaitingMessage, Agent: id, Number: m.Number, Since: m.SentAt, Text: signal.FirstLine(m.Payload), Instance: m.Labels[hawser.LabelAnswerTo],
+			Kind: hawser.WaitingMessage, Agent: id, Number: m.Number, Since: m.SentAt, Text: alert.FirstLine(m.Payload), Instance: m.Labels[hawser.LabelAnswerTo],
 		})
 	}
 	return found, err

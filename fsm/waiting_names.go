@@ -8,9 +8,9 @@ import (
 	"errors"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/fsm/signal"
+	"github.com/hawserdb/hawser/fsm/alert"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/engine"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 // visitName receives an agent and reports whether to continue. rec is zero for an agent that only a
@@ -28,7 +28,7 @@ func (v *View) eachName(s table.Selection, after string, visit visitName) error 
 		}
 		var live, tombs, records nameCursor
 		defer func() { err = errors.Join(err, live.close(), tombs.close(), records.close()) }()
-		root, recordRoot := hawser.AgentID{Namespace: s.Namespace}, hawser.AgentID{Namespace: s.Namespace, Name: signal.Records}
+		root, recordRoot := hawser.AgentID{Namespace: s.Namespace}, hawser.AgentID{Namespace: s.Namespace, Name: alert.Records}
 		err = errors.Join(
 			live.open(v.Snap, table.AgentKey(nil, table.PrefixAgent, root), lower, upper),
 			tombs.open(v.Snap, table.AgentKey(nil, table.PrefixTomb, root), lower, upper),

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -154,7 +154,7 @@ func parsedItem(t *testing.T, encoded []byte) snapshot.Item {
 
 // Claim: agents can be taken out of an archive of random histories, with forks of each other.
 func TestWithout_RandomHistories(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	for round := range uint64(4) {
 		g := newGenerator(t, rand.New(rand.NewPCG(seed, round)))
 		g.newer = true

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 type accessRequest struct {
@@ -16,14 +16,14 @@ type accessRequest struct {
 }
 
 type accessAnswer struct {
-	Enforced bool               `json:"enforced" doc:"callers need a rule for what they do"`
-	Tokens   []view.AccessToken `json:"tokens"`
-	Rules    []view.AccessRule  `json:"rules"`
+	Enforced bool                   `json:"enforced" doc:"callers need a rule for what they do"`
+	Tokens   []jsonview.AccessToken `json:"tokens"`
+	Rules    []jsonview.AccessRule  `json:"rules"`
 }
 
 func (s *Server) showAccess(ctx context.Context, in *accessRequest) (*accessAnswer, error) {
 	found, err := s.client.Access().Show(ctx, in.Identity)
-	return &accessAnswer{found.Enforced, view.All(found.Tokens, view.OfAccessToken), view.All(found.Rules, view.OfAccessRule)}, err
+	return &accessAnswer{found.Enforced, jsonview.All(found.Tokens, jsonview.OfAccessToken), jsonview.All(found.Rules, jsonview.OfAccessRule)}, err
 }
 
 type grantRequest struct {
@@ -65,7 +65,7 @@ type createTokenRequest struct {
 }
 
 type createTokenAnswer struct {
-	view.AccessToken
+	jsonview.AccessToken
 
 	Token string `json:"token" doc:"for the header Authorization: Bearer; keep it, nobody can show it again"`
 }
@@ -76,7 +76,7 @@ func (s *Server) createToken(ctx context.Context, in *createTokenRequest) (*crea
 		create = s.client.Access().CreateAdminToken
 	}
 	secret, token, err := create(ctx, in.Token.Identity, time.Duration(in.Token.TTL)*time.Millisecond)
-	return &createTokenAnswer{view.OfAccessToken(token), secret}, err
+	return &createTokenAnswer{jsonview.OfAccessToken(token), secret}, err
 }
 
 type revokeTokensRequest struct {
@@ -101,9 +101,9 @@ type explainRequest struct {
 	Name     string `query:"name" doc:"of the agent"`
 }
 
-func (s *Server) explain(ctx context.Context, in *explainRequest) (*view.Explanation, error) {
+func (s *Server) explain(ctx context.Context, in *explainRequest) (*jsonview.Explanation, error) {
 	x, err := in.client.Access().Explain(ctx, in.Identity, in.Action, in.Name)
-	return new(view.OfExplanation(x)), err
+	return new(jsonview.OfExplanation(x)), err
 }
 
 type enforceRequest struct {
@@ -117,12 +117,12 @@ func (s *Server) enforce(ctx context.Context, in *enforceRequest) (*nothing, err
 }
 
 type strangersAnswer struct {
-	Strangers []view.Stranger `json:"strangers"`
+	Strangers []jsonview.Stranger `json:"strangers"`
 	// Silent are nodes that did not answer: who called only them is missing.
 	Silent []string `json:"silent"`
 }
 
 func (s *Server) strangers(ctx context.Context, _ *struct{}) (*strangersAnswer, error) {
 	found, silent, err := s.client.Access().Strangers(ctx)
-	return &strangersAnswer{view.All(found, view.OfStranger), append([]string{}, silent...)}, err
+	return &strangersAnswer{jsonview.All(found, jsonview.OfStranger), append([]string{}, silent...)}, err
 }

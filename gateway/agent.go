@@ -10,7 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // space names a namespace.
@@ -45,7 +45,7 @@ func (in *named) open(s *Server, instance string) (err error) {
 func (in *named) agent() *client.Agent { return in.client.Agent(in.Name) }
 
 // openRef opens an agent that a body names. The agent is in the request's namespace, unless ref names another.
-func (in *space) openRef(s *Server, ref view.Ref, instance string) (named, error) {
+func (in *space) openRef(s *Server, ref jsonview.Ref, instance string) (named, error) {
 	n := named{space: space{Namespace: cmp.Or(ref.Namespace, in.Namespace)}, Name: ref.Agent}
 	err := n.open(s, instance)
 	return n, err
@@ -111,7 +111,7 @@ func (s *Server) agents(ctx context.Context, in *agentsRequest) (*agentsAnswer, 
 				return nil, err
 			}
 			if strings.Contains(strings.ToLower(a.ID.Name), strings.ToLower(in.Contains)) {
-				found = append(found, listedAgent{agent: view.OfAgent(a)})
+				found = append(found, listedAgent{agent: jsonview.OfAgent(a)})
 			}
 		}
 		if len(out.Agents)+len(found) > in.size() { // the next page begins with these
@@ -152,16 +152,16 @@ type versionsRequest struct {
 }
 
 type versionsAnswer struct {
-	Versions []view.Version `json:"versions"`
-	Next     string         `json:"next" doc:"the page to ask for next, empty after the last"`
+	Versions []jsonview.Version `json:"versions"`
+	Next     string             `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 func (s *Server) versions(ctx context.Context, in *versionsRequest) (*versionsAnswer, error) {
-	out := &versionsAnswer{Versions: []view.Version{}, Next: in.Page}
+	out := &versionsAnswer{Versions: []jsonview.Version{}, Next: in.Page}
 	options := append(in.listOptions(in.paged, &out.Next), in.Labels.options()...)
 	options = append(options, client.Before(in.Before))
 	var err error
-	out.Versions, err = collect(in.agent().Versions(ctx, options...), view.OfVersion)
+	out.Versions, err = collect(in.agent().Versions(ctx, options...), jsonview.OfVersion)
 	return out, err
 }
 
@@ -177,7 +177,7 @@ type showAnswer struct {
 
 func (s *Server) show(ctx context.Context, in *showRequest) (*showAnswer, error) {
 	found, err := in.agent().Show(ctx, in.Consistency.options()...)
-	return &showAnswer{view.OfAgent(found), seen{s.client.Generation(), found.Head}}, err
+	return &showAnswer{jsonview.OfAgent(found), seen{s.client.Generation(), found.Head}}, err
 }
 
 type removeRequest struct {
@@ -208,9 +208,9 @@ func (s *Server) remove(ctx context.Context, in *removeRequest) (*removeAnswer, 
 	return &removeAnswer{seenBy(a)}, err
 }
 
-func (s *Server) undelete(ctx context.Context, in *named) (*view.Version, error) {
+func (s *Server) undelete(ctx context.Context, in *named) (*jsonview.Version, error) {
 	v, err := in.agent().Undelete(ctx)
-	return new(view.OfVersion(v)), err
+	return new(jsonview.OfVersion(v)), err
 }
 
 func invalid(what, why string) error {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/view"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 type observeRequest struct {
@@ -58,8 +58,8 @@ type anomaliesRequest struct {
 }
 
 type anomaliesAnswer struct {
-	Anomalies []view.Anomaly `json:"anomalies" doc:"of up to 100 agents, by their names; a page may be empty although another one follows"`
-	Next      string         `json:"next" doc:"the page to ask for next, empty after the last"`
+	Anomalies []jsonview.Anomaly `json:"anomalies" doc:"of up to 100 agents, by their names; a page may be empty although another one follows"`
+	Next      string             `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 // anomalies asks the node for one page: package client would go on through all agents.
@@ -73,9 +73,9 @@ func (s *Server) anomalies(ctx context.Context, in *anomaliesRequest) (*anomalie
 	if err != nil {
 		return nil, err
 	}
-	out := &anomaliesAnswer{Anomalies: []view.Anomaly{}, Next: resp.GetNextPageToken()}
+	out := &anomaliesAnswer{Anomalies: []jsonview.Anomaly{}, Next: resp.GetNextPageToken()}
 	for _, m := range resp.GetAgents() {
-		out.Anomalies = append(out.Anomalies, view.OfAnomalies(wire.FindingsFromProto(m))...)
+		out.Anomalies = append(out.Anomalies, jsonview.OfAnomalies(wire.FindingsFromProto(m))...)
 	}
 	return out, nil
 }

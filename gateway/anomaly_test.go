@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // teach gives an agent usual sets, and returns how many of them were odd.

@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 type auditRequest struct {
@@ -22,7 +22,7 @@ type auditRequest struct {
 }
 
 type auditAnswer struct {
-	Entries []view.AuditEntry `json:"entries" doc:"the oldest first"`
+	Entries []jsonview.AuditEntry `json:"entries" doc:"the oldest first"`
 }
 
 // audit lists who did what.
@@ -35,12 +35,12 @@ func (s *Server) audit(ctx context.Context, in *auditRequest) (*auditAnswer, err
 		return nil, err
 	}
 	limit := paged{Limit: in.Limit}.size()
-	out := &auditAnswer{Entries: []view.AuditEntry{}}
+	out := &auditAnswer{Entries: []jsonview.AuditEntry{}}
 	for e, err := range s.client.Cluster().Audit(ctx, q) {
 		if err != nil {
 			return nil, err
 		}
-		if out.Entries = append(out.Entries, view.OfAuditEntry(e, codeName)); len(out.Entries) == limit {
+		if out.Entries = append(out.Entries, jsonview.OfAuditEntry(e, codeName)); len(out.Entries) == limit {
 			break
 		}
 	}

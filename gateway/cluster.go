@@ -6,12 +6,12 @@ package gateway
 import (
 	"context"
 
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-func (s *Server) status(ctx context.Context, _ *struct{}) (*view.Status, error) {
+func (s *Server) status(ctx context.Context, _ *struct{}) (*jsonview.Status, error) {
 	found, err := s.client.Cluster().Status(ctx)
-	out := view.OfStatus(found)
+	out := jsonview.OfStatus(found)
 	for i := range out.Conditions {
 		c := &out.Conditions[i]
 		a := s.cfg.Advice[c.Name]

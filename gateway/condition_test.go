@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: reads evaluate If-Match, If-None-Match and If-Range as RFC 9110 has them, in this order, so that

@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 type cutName struct {
@@ -25,18 +25,18 @@ type cutRequest struct {
 }
 
 // makeCut notes which versions are the newest now. A cut that is there stays as it is.
-func (s *Server) makeCut(ctx context.Context, in *cutRequest) (*view.Cut, error) {
+func (s *Server) makeCut(ctx context.Context, in *cutRequest) (*jsonview.Cut, error) {
 	options := []client.CutOption{client.CutAgents(in.Of.Agents...), client.CutLabel(in.Of.Label)}
 	if in.Of.Prefix != nil {
 		options = append(options, client.CutPrefix(*in.Of.Prefix))
 	}
 	made, err := in.client.Cut(ctx, in.Name, options...)
-	return new(view.OfCut(made)), err
+	return new(jsonview.OfCut(made)), err
 }
 
-func (s *Server) showCut(ctx context.Context, in *cutName) (*view.Cut, error) {
+func (s *Server) showCut(ctx context.Context, in *cutName) (*jsonview.Cut, error) {
 	found, err := in.client.ShowCut(ctx, in.Name)
-	return new(view.OfCut(found)), err
+	return new(jsonview.OfCut(found)), err
 }
 
 func (s *Server) deleteCut(ctx context.Context, in *cutName) (*nothing, error) {
@@ -50,13 +50,13 @@ type listRequest struct {
 }
 
 type cutsAnswer struct {
-	Cuts []view.Cut `json:"cuts"`
-	Next string     `json:"next" doc:"the page to ask for next, empty after the last"`
+	Cuts []jsonview.Cut `json:"cuts"`
+	Next string         `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 func (s *Server) cuts(ctx context.Context, in *listRequest) (*cutsAnswer, error) {
 	next := in.Page
-	found, err := collect(in.client.Cuts(ctx, in.listOptions(in.paged, &next)...), view.OfCut)
+	found, err := collect(in.client.Cuts(ctx, in.listOptions(in.paged, &next)...), jsonview.OfCut)
 	return &cutsAnswer{found, next}, err
 }
 
@@ -70,7 +70,7 @@ type rollbackToRequest struct {
 	} `body:"options"`
 }
 
-func (s *Server) rollbackTo(ctx context.Context, in *rollbackToRequest) (*view.RollbackReport, error) {
+func (s *Server) rollbackTo(ctx context.Context, in *rollbackToRequest) (*jsonview.RollbackReport, error) {
 	options := []client.RollbackOption{client.BecauseOf(in.How.Reason)}
 	if in.How.DryRun {
 		options = append(options, client.DryRun())
@@ -79,5 +79,5 @@ func (s *Server) rollbackTo(ctx context.Context, in *rollbackToRequest) (*view.R
 		options = append(options, client.LeaveOut())
 	}
 	r, err := in.client.RollbackTo(ctx, in.Name, options...)
-	return new(view.OfRollbackReport(r)), err
+	return new(jsonview.OfRollbackReport(r)), err
 }

@@ -14,7 +14,7 @@
 // parameters, and a method that receives the decoded struct and returns the response. openapi.json
 // is generated from the struct's tags, and a test checks that the file is current. A struct that embeds
 // space or named comes with a client for the caller's namespace. A response that the command line gives
-// too belongs in internal/view.
+// too belongs in internal/rpc/jsonview.
 //
 // # Who may call
 //
@@ -26,6 +26,6 @@
 //
 // The server limits the number and total size of the requests that carry states. It refuses a
 // request above these limits with hawser.CodeOverloaded, before reading the body. It abandons a
-// body that stalls. Every request needs a slot from internal/httproom. A route that waits must take
+// body that stalls. Every request needs a slot from internal/flowcontrol/connlimit. A route that waits must take
 // wait_ms or embed lasting, so that httproom counts it as a stream.
 package gateway

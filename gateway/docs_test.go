@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: the commands in docs/http.md work as they stand there, against

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // onUnknown is what happens with an effect of which nobody knows whether it has run.
@@ -31,8 +31,8 @@ func (p *onUnknown) UnmarshalText(text []byte) error {
 
 type effectName struct {
 	named
-	ID    string     `query:"id" required:"true" doc:"names the effect within the agent"`
-	Fence view.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which it runs"`
+	ID    string         `query:"id" required:"true" doc:"names the effect within the agent"`
+	Fence jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which it runs"`
 }
 
 type beginRequest struct {
@@ -47,7 +47,7 @@ type beginRequest struct {
 
 type beginAnswer struct {
 	Run bool `json:"run" doc:"whether the caller runs it now; else the rest says what is known"`
-	view.Effect
+	jsonview.Effect
 }
 
 func (s *Server) beginEffect(ctx context.Context, in *beginRequest) (*beginAnswer, error) {
@@ -56,7 +56,7 @@ func (s *Server) beginEffect(ctx context.Context, in *beginRequest) (*beginAnswe
 		options = append(options, client.EffectInput(in.Input))
 	}
 	e, run, err := in.agent().BeginEffect(ctx, in.ID, hawser.EffectPolicy(cmp.Or(in.Policy, onUnknown(hawser.OnUnknownAsk))), options...)
-	return &beginAnswer{run, view.OfEffectWithResult(e)}, err
+	return &beginAnswer{run, jsonview.OfEffectWithResult(e)}, err
 }
 
 type finishRequest struct {
@@ -66,7 +66,7 @@ type finishRequest struct {
 	Result []byte         `body:"bytes" doc:"what to record, up to 1,000,000 bytes"`
 }
 
-func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*view.Effect, error) {
+func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*jsonview.Effect, error) {
 	a := in.agent()
 	// A nonce that began nothing only allows a long result.
 	options := []client.EffectOption{client.WithFence(uint64(in.Fence)), client.EffectNonce(cmp.Or(hawser.Nonce(in.Key), hawser.NewNonce()))}
@@ -77,7 +77,7 @@ func (s *Server) finishEffect(ctx context.Context, in *finishRequest) (*view.Eff
 	} else {
 		e, err = a.FinishEffect(ctx, in.ID, in.Result, options...)
 	}
-	return new(view.OfEffectWithResult(e)), err
+	return new(jsonview.OfEffectWithResult(e)), err
 }
 
 type effectsRequest struct {
@@ -102,18 +102,18 @@ func (in *effectsRequest) of(items iter.Seq2[hawser.Effect, error]) iter.Seq2[ha
 }
 
 type effectsAnswer struct {
-	Effects []view.Effect `json:"effects" doc:"by their ids, without results"`
-	Next    string        `json:"next" doc:"the page to ask for next, empty after the last"`
+	Effects []jsonview.Effect `json:"effects" doc:"by their ids, without results"`
+	Next    string            `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 func (s *Server) effects(ctx context.Context, in *effectsRequest) (*effectsAnswer, error) {
 	a := in.agent()
 	if in.ID != "" {
 		e, err := a.ShowEffect(ctx, in.ID)
-		return &effectsAnswer{Effects: []view.Effect{view.OfEffectWithResult(e)}}, err
+		return &effectsAnswer{Effects: []jsonview.Effect{jsonview.OfEffectWithResult(e)}}, err
 	}
 	next := in.Page
-	found, err := collect(in.of(a.Effects(ctx, in.listOptions(in.paged, &next)...)), view.OfEffect)
+	found, err := collect(in.of(a.Effects(ctx, in.listOptions(in.paged, &next)...)), jsonview.OfEffect)
 	return &effectsAnswer{found, next}, err
 }
 
@@ -124,12 +124,12 @@ type resolveRequest struct {
 		State  string `json:"state" schema:"required" enum:"done,failed,retry" doc:"retry: it did not happen, and the next one that begins it runs it"`
 		Reason string `json:"reason" schema:"required" doc:"how it was found out"`
 		Force  bool   `json:"force,omitempty" doc:"also while the one that began it still owns the agent"`
-		view.Result
+		jsonview.Result
 	} `body:"json"`
 }
 
 // resolveEffect records what somebody has found out about an effect that was unknown.
-func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*view.Effect, error) {
+func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*jsonview.Effect, error) {
 	r := client.Resolution{Reason: in.Resolution.Reason, Force: in.Resolution.Force}
 	switch in.Resolution.State {
 	case "done":
@@ -142,5 +142,5 @@ func (s *Server) resolveEffect(ctx context.Context, in *resolveRequest) (*view.E
 		return nil, invalid("state", "must be done, failed or retry")
 	}
 	e, err := in.agent().ResolveEffect(ctx, in.Resolution.ID, r)
-	return new(view.OfEffectWithResult(e)), err
+	return new(jsonview.OfEffectWithResult(e)), err
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // kinds are kinds of events, separated by commas.
@@ -98,7 +98,7 @@ func (s *stream) write(w http.ResponseWriter, _ *http.Request) {
 			if i == len(batch.Events)-1 {
 				fmt.Fprintf(&text, "id: %s\n", batch.Cursor)
 			}
-			fmt.Fprintf(&text, "event: %s\ndata: %s\n", e.Kind, encode(view.OfEvent(e)))
+			fmt.Fprintf(&text, "event: %s\ndata: %s\n", e.Kind, encode(jsonview.OfEvent(e)))
 		}
 		switch {
 		case err != nil && hawser.CodeOf(err) == hawser.CodeCanceled: // one of both ends is closing

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const (
@@ -55,9 +55,9 @@ type groupsRequest struct {
 }
 
 type groupsAnswer struct {
-	Groups  []group      `json:"groups" doc:"those of up to 20000 agents; a group that comes again in the next page has more agents there"`
-	Largest []view.Agent `json:"largest" doc:"the 50 of these agents that store most"`
-	Next    string       `json:"next" doc:"the page to ask for next, empty after the last"`
+	Groups  []group          `json:"groups" doc:"those of up to 20000 agents; a group that comes again in the next page has more agents there"`
+	Largest []jsonview.Agent `json:"largest" doc:"the 50 of these agents that store most"`
+	Next    string           `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 // groups sums up agents by the segment that follows the prefix.
@@ -85,7 +85,7 @@ func (s *Server) groups(ctx context.Context, in *groupsRequest) (*groupsAnswer, 
 			break
 		}
 	}
-	out.Largest = view.All(largest, view.OfAgent)
+	out.Largest = jsonview.All(largest, jsonview.OfAgent)
 	return out, nil
 }
 
@@ -141,9 +141,9 @@ type namespacesRequest struct {
 }
 
 type namespacesAnswer struct {
-	Namespaces []string             `json:"namespaces"`
-	Sizes      []view.NamespaceSize `json:"sizes,omitempty" doc:"of the namespaces that the caller may read entirely"`
-	Next       string               `json:"next" doc:"the page to ask for next, empty after the last"`
+	Namespaces []string                 `json:"namespaces"`
+	Sizes      []jsonview.NamespaceSize `json:"sizes,omitempty" doc:"of the namespaces that the caller may read entirely"`
+	Next       string                   `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 func (s *Server) namespaces(ctx context.Context, in *namespacesRequest) (*namespacesAnswer, error) {
@@ -156,7 +156,7 @@ func (s *Server) namespaces(ctx context.Context, in *namespacesRequest) (*namesp
 	}
 	out.Namespaces, err = collect(s.client.NamespaceSizes(ctx, options...), func(size client.NamespaceSize) string {
 		if !size.CountedAt.IsZero() {
-			out.Sizes = append(out.Sizes, view.NamespaceSize(size))
+			out.Sizes = append(out.Sizes, jsonview.NamespaceSize(size))
 		}
 		return size.Namespace
 	})

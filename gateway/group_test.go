@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: agents are summed up by the next segment of their names, whatever stands between those of

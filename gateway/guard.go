@@ -10,8 +10,8 @@ import (
 	"net/http"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // secure has browsers treat whatever follows as data. A state may be a page with a script,
@@ -74,7 +74,7 @@ func onBehalf(r *http.Request) context.Context {
 	b := wire.Behalf{Authorization: r.Header.Values("Authorization")}
 	b.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
 	if r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
-		b.Name = access.CertificateName(r.TLS.VerifiedChains[0][0])
+		b.Name = auth.CertificateName(r.TLS.VerifiedChains[0][0])
 	}
 	return wire.OnBehalf(context.WithValue(r.Context(), proofKey{}, wire.Behalf{Authorization: b.Authorization, Name: b.Name}), b)
 }
@@ -84,7 +84,7 @@ type proofKey struct{}
 
 // checkHost refuses the name of another host.
 func (s *Server) checkHost(r *http.Request) error {
-	host, isKnown := access.KnownHost(r.Host, s.cfg.Hosts)
+	host, isKnown := auth.KnownHost(r.Host, s.cfg.Hosts)
 	if isKnown {
 		return nil
 	}

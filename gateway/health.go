@@ -12,8 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/view"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // report is what an instance says of how it does. It comes with a renewal.
@@ -64,8 +64,8 @@ func (s *healthStates) UnmarshalText(text []byte) error {
 }
 
 type healthAnswer struct {
-	Instances []view.Health  `json:"instances" doc:"up to 10000"`
-	Owners    map[string]int `json:"owners" doc:"how many agents have an owner in each state, whichever states were asked for"`
+	Instances []jsonview.Health `json:"instances" doc:"up to 10000"`
+	Owners    map[string]int    `json:"owners" doc:"how many agents have an owner in each state, whichever states were asked for"`
 }
 
 // mostInstances bounds the health of one answer.
@@ -76,7 +76,7 @@ func (s *Server) health(ctx context.Context, in *healthRequest) (*healthAnswer, 
 	if err != nil {
 		return nil, err
 	}
-	out := &healthAnswer{Instances: []view.Health{}, Owners: map[string]int{}}
+	out := &healthAnswer{Instances: []jsonview.Health{}, Owners: map[string]int{}}
 	for h, err := range in.client.Health(ctx, prefix) {
 		if err != nil {
 			return nil, err
@@ -85,7 +85,7 @@ func (s *Server) health(ctx context.Context, in *healthRequest) (*healthAnswer, 
 			out.Owners[h.State.String()]++
 		}
 		if (in.States == nil || slices.Contains(in.States, h.State)) && len(out.Instances) < mostInstances {
-			out.Instances = append(out.Instances, view.OfHealth(h))
+			out.Instances = append(out.Instances, jsonview.OfHealth(h))
 		}
 	}
 	return out, nil

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 type rollbackRequest struct {
@@ -40,10 +40,10 @@ type forkRequest struct {
 	Key      *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts of one fork"`
 	Seen     *seen           `header:"Hawser-Seen" doc:"that of the newest answer about the new agent, if there was one before"`
 	Attempt  uint64          `header:"Hawser-Attempt" doc:"2 and more for a repetition"`
-	Fence    view.Fence      `header:"Hawser-Fence" doc:"that of a claim of the new agent"`
+	Fence    jsonview.Fence  `header:"Hawser-Fence" doc:"that of a claim of the new agent"`
 	Instance string          `header:"Hawser-Instance" doc:"the process that does it"`
 	Fork     struct {
-		From view.Ref `json:"from" required:"true" doc:"the agent, and the version or 0 for the newest"`
+		From jsonview.Ref `json:"from" required:"true" doc:"the agent, and the version or 0 for the newest"`
 	} `body:"json"`
 }
 
@@ -68,7 +68,7 @@ func (s *Server) fork(ctx context.Context, in *forkRequest) (*madeAnswer, error)
 	if err != nil {
 		return nil, err
 	}
-	return &madeAnswer{view.OfVersion(v), etag(v.Number), seen{s.client.Generation(), v.Number}}, nil
+	return &madeAnswer{jsonview.OfVersion(v), etag(v.Number), seen{s.client.Generation(), v.Number}}, nil
 }
 
 type pinRequest struct {
@@ -79,14 +79,14 @@ type pinRequest struct {
 	} `body:"json"`
 }
 
-func (s *Server) pin(ctx context.Context, in *pinRequest) (*view.Version, error) {
+func (s *Server) pin(ctx context.Context, in *pinRequest) (*jsonview.Version, error) {
 	a := in.agent()
 	change := a.Unpin
 	if in.Pin.Pinned {
 		change = a.Pin
 	}
 	v, err := change(ctx, in.Pin.Version)
-	return new(view.OfVersion(v)), err
+	return new(jsonview.OfVersion(v)), err
 }
 
 type removeVersionsRequest struct {
@@ -108,7 +108,7 @@ type diffRequest struct {
 	To   uint64 `query:"to" required:"true" doc:"a version; 0 is the newest"`
 }
 
-func (s *Server) diff(ctx context.Context, in *diffRequest) (*view.Difference, error) {
+func (s *Server) diff(ctx context.Context, in *diffRequest) (*jsonview.Difference, error) {
 	d, err := in.agent().Diff(ctx, in.From, in.To, in.Consistency.options()...)
-	return new(view.OfDifference(d)), err
+	return new(jsonview.OfDifference(d)), err
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: versions are compared, pinned, rolled back to and forked over HTTP, each once for all

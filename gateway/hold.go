@@ -8,9 +8,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/internal/view"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 const (
@@ -36,12 +36,12 @@ type lockRequest struct {
 }
 
 type holdAnswer struct {
-	Granted  bool          `json:"granted"`
-	Fence    view.Fence    `json:"fence" doc:"for Hawser-Fence; 0 if it is not granted"`
-	Head     uint64        `json:"head" doc:"claims: the number of the agent's newest version, 0 for none"`
-	Version  *view.Version `json:"version,omitempty" doc:"claims: that version"`
-	Position uint32        `json:"position" doc:"how many wait before this lease"`
-	Seen     seen          `json:"-" header:"Hawser-Seen"`
+	Granted  bool              `json:"granted"`
+	Fence    jsonview.Fence    `json:"fence" doc:"for Hawser-Fence; 0 if it is not granted"`
+	Head     uint64            `json:"head" doc:"claims: the number of the agent's newest version, 0 for none"`
+	Version  *jsonview.Version `json:"version,omitempty" doc:"claims: that version"`
+	Position uint32            `json:"position" doc:"how many wait before this lease"`
+	Seen     seen              `json:"-" header:"Hawser-Seen"`
 }
 
 func (s *Server) claim(ctx context.Context, in *acquireRequest) (*holdAnswer, error) {
@@ -77,12 +77,12 @@ func (s *Server) acquire(ctx context.Context, kind hawserv1.ResourceKind, in *ac
 }
 
 func viewGrant(got *hawserv1.AcquireResponse) *holdAnswer {
-	out := &holdAnswer{Granted: got.GetGranted(), Fence: view.Fence(got.GetToken()), Position: got.GetPosition()}
+	out := &holdAnswer{Granted: got.GetGranted(), Fence: jsonview.Fence(got.GetToken()), Position: got.GetPosition()}
 	if out.Granted {
 		out.Seen = seen{hawser.Generation(got.GetHeader().GetGeneration()), got.GetSeen()}
 	}
 	if got.GetHead() != nil {
-		head := view.OfVersion(wire.VersionFromProto(got.GetHead()))
+		head := jsonview.OfVersion(wire.VersionFromProto(got.GetHead()))
 		out.Head, out.Version = head.Version, &head
 	}
 	return out
@@ -103,14 +103,14 @@ func (s *Server) await(ctx context.Context, of *hawserv1.Resource, lease nonce) 
 	if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever && hawser.CodeOf(err) != hawser.CodeDeadline {
 		return err
 	}
-	sleep.For(ctx, firstPause) // whoever asks again meets the node, or its successor, in a moment
+	async.Sleep(ctx, firstPause) // whoever asks again meets the node, or its successor, in a moment
 	return ctx.Err()
 }
 
 type releaseRequest struct {
 	named
-	Lease nonce      `query:"lease" required:"true" doc:"the lease that holds it or waits for it"`
-	Fence view.Fence `query:"fence" doc:"what is given back; default: whatever the lease has there"`
+	Lease nonce          `query:"lease" required:"true" doc:"the lease that holds it or waits for it"`
+	Fence jsonview.Fence `query:"fence" doc:"what is given back; default: whatever the lease has there"`
 }
 
 func (s *Server) release(ctx context.Context, kind hawserv1.ResourceKind, in *releaseRequest) (*nothing, error) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 type held struct {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/view"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 type holdingsRequest struct {
@@ -21,8 +21,8 @@ type holdingsRequest struct {
 }
 
 type holdingsAnswer struct {
-	Holdings []view.Holding `json:"holdings"`
-	Next     string         `json:"next" doc:"the page to ask for next, empty after the last"`
+	Holdings []jsonview.Holding `json:"holdings"`
+	Next     string             `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 // holdings lists what is held or waited for.
@@ -38,7 +38,7 @@ func (s *Server) holdings(ctx context.Context, kind hawserv1.ResourceKind, in *h
 		return nil, err
 	}
 	return &holdingsAnswer{
-		view.All(resp.GetHoldings(), func(h *hawserv1.Holding) view.Holding { return view.OfHolding(wire.HoldingFromProto(h)) }), resp.GetNextPageToken(),
+		jsonview.All(resp.GetHoldings(), func(h *hawserv1.Holding) jsonview.Holding { return jsonview.OfHolding(wire.HoldingFromProto(h)) }), resp.GetNextPageToken(),
 	}, nil
 }
 
@@ -51,19 +51,19 @@ func (s *Server) lockList(ctx context.Context, in *holdingsRequest) (*holdingsAn
 }
 
 // holding shows one claim or lock, whether somebody holds it or not.
-func (s *Server) holding(ctx context.Context, kind hawserv1.ResourceKind, in *named) (*view.Holding, error) {
+func (s *Server) holding(ctx context.Context, kind hawserv1.ResourceKind, in *named) (*jsonview.Holding, error) {
 	resp, err := ask(ctx, s.observeOnce, &hawserv1.ObserveRequest{Resource: in.resource(kind), Read: &hawserv1.ReadOptions{}})
 	if err != nil {
 		return nil, err
 	}
-	return new(view.OfHolding(wire.HoldingFromProto(resp.GetHolding()))), nil
+	return new(jsonview.OfHolding(wire.HoldingFromProto(resp.GetHolding()))), nil
 }
 
-func (s *Server) showClaim(ctx context.Context, in *named) (*view.Holding, error) {
+func (s *Server) showClaim(ctx context.Context, in *named) (*jsonview.Holding, error) {
 	return s.holding(ctx, claims, in)
 }
 
-func (s *Server) showLock(ctx context.Context, in *named) (*view.Holding, error) {
+func (s *Server) showLock(ctx context.Context, in *named) (*jsonview.Holding, error) {
 	return s.holding(ctx, locks, in)
 }
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/view"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 type nothing struct{}
@@ -60,12 +60,12 @@ type renewAnswer struct {
 
 // loss is a lease that has ended, or one thing under it that was taken away.
 type loss struct {
-	Lease     nonce      `json:"lease"`
-	Kind      string     `json:"kind,omitempty" enum:"claim,lock" doc:"missing if the lease is over, and all with it"`
-	Namespace string     `json:"namespace,omitempty"`
-	Name      string     `json:"name,omitempty" doc:"of the agent or the lock"`
-	Fence     view.Fence `json:"fence,omitzero"`
-	Reason    string     `json:"reason"`
+	Lease     nonce          `json:"lease"`
+	Kind      string         `json:"kind,omitempty" enum:"claim,lock" doc:"missing if the lease is over, and all with it"`
+	Namespace string         `json:"namespace,omitempty"`
+	Name      string         `json:"name,omitempty" doc:"of the agent or the lock"`
+	Fence     jsonview.Fence `json:"fence,omitzero"`
+	Reason    string         `json:"reason"`
 }
 
 // mostRenewed is the most leases of one message to a node.
@@ -100,7 +100,7 @@ func (s *Server) renew(ctx context.Context, in *renewRequest) (*renewAnswer, err
 		of := wire.ResourceFromNode(e.GetResource())
 		out.Lost = append(out.Lost, loss{
 			Lease: nonceOf(e.GetLease()), Kind: of.Kind.String(), Namespace: of.Name.Namespace, Name: of.Name.Name,
-			Fence: view.Fence(e.GetToken()), Reason: e.GetReason(),
+			Fence: jsonview.Fence(e.GetToken()), Reason: e.GetReason(),
 		})
 	}
 	return out, nil

@@ -7,16 +7,16 @@ import (
 	"context"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 type limitsAnswer struct {
-	Limited []view.Limited `json:"limited"`
+	Limited []jsonview.Limited `json:"limited"`
 }
 
 func (s *Server) limits(ctx context.Context, _ *struct{}) (*limitsAnswer, error) {
 	found, err := s.client.Cluster().Limits(ctx)
-	return &limitsAnswer{view.All(found, view.OfLimited)}, err
+	return &limitsAnswer{jsonview.All(found, jsonview.OfLimited)}, err
 }
 
 type limitsRequest struct {
@@ -26,7 +26,7 @@ type limitsRequest struct {
 
 type setLimitsRequest struct {
 	limitsRequest
-	Limits view.LimitValues `body:"json"`
+	Limits jsonview.LimitValues `body:"json"`
 }
 
 func (s *Server) setLimits(ctx context.Context, in *setLimitsRequest) (*nothing, error) {

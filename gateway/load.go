@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	shares "github.com/hawserdb/hawser/internal/share"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
 const (
@@ -40,14 +40,14 @@ const (
 
 // load bounds what requests hold together. One identity gets seven eighths of what the others have left.
 type load struct {
-	requests, bytes *shares.Places
+	requests, bytes *flowcontrol.Places
 	// large counts the bytes of those that hold more than a piece once more, against a lower bound.
-	large *shares.Places
+	large *flowcontrol.Places
 }
 
 func newLoad(requests, bytes int) *load {
 	const weight = 7
-	return &load{shares.New(requests, weight), shares.New(bytes, weight), shares.New(bytes-bytes/smallShare, weight)}
+	return &load{flowcontrol.NewPlaces(requests, weight), flowcontrol.NewPlaces(bytes, weight), flowcontrol.NewPlaces(bytes-bytes/smallShare, weight)}
 }
 
 // share is what one request holds of a load. It is for the request's goroutine.

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/httproom"
+	"github.com/hawserdb/hawser/internal/flowcontrol/connlimit"
 )
 
 // failing is a body that ends with an error.
@@ -276,7 +276,7 @@ func TestServer_NobodyTakesAllStates(t *testing.T) {
 			statuses := make(chan int, 21)
 			call := func(identity, method, path, body string) {
 				calls.Go(func() {
-					r := httptest.NewRequestWithContext(httproom.WithCaller(ctx, httproom.Caller{Identity: identity}), method, "http://localhost"+path, strings.NewReader(body))
+					r := httptest.NewRequestWithContext(connlimit.WithCaller(ctx, connlimit.Caller{Identity: identity}), method, "http://localhost"+path, strings.NewReader(body))
 					w := httptest.NewRecorder()
 					s.ServeHTTP(w, r)
 					statuses <- w.Code

@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	runner "github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 type reason struct {
@@ -54,9 +54,9 @@ type retentionRequest struct {
 	Prefix string `query:"prefix" doc:"the first segments of the names; default: the whole namespace"`
 }
 
-func (s *Server) retention(ctx context.Context, in *retentionRequest) (*view.Retention, error) {
+func (s *Server) retention(ctx context.Context, in *retentionRequest) (*jsonview.Retention, error) {
 	r, err := in.client.Retention(ctx, in.Prefix)
-	return new(view.OfRetention(r)), err
+	return new(jsonview.OfRetention(r)), err
 }
 
 type changeRetentionRequest struct {
@@ -73,10 +73,10 @@ func (in *changeRetentionRequest) options() []client.RetentionOption {
 
 type setRetentionRequest struct {
 	changeRetentionRequest
-	Rules view.Rules `body:"json"`
+	Rules jsonview.Rules `body:"json"`
 }
 
-func (s *Server) setRetention(ctx context.Context, in *setRetentionRequest) (*view.Pruning, error) {
+func (s *Server) setRetention(ctx context.Context, in *setRetentionRequest) (*jsonview.Pruning, error) {
 	within, err := time.ParseDuration(cmp.Or(in.Rules.KeepWithin, "0s"))
 	if err != nil {
 		return nil, invalid("keep_within", "is no duration such as 720h")
@@ -89,10 +89,10 @@ func (s *Server) setRetention(ctx context.Context, in *setRetentionRequest) (*vi
 		KeepLast: in.Rules.KeepLast, KeepWithin: within, KeepHourly: in.Rules.KeepHourly, KeepDaily: in.Rules.KeepDaily, KeepWeekly: in.Rules.KeepWeekly,
 		ExpireAfter: expire,
 	}, in.options()...)
-	return new(view.OfPruning(p, in.DryRun)), err
+	return new(jsonview.OfPruning(p, in.DryRun)), err
 }
 
-func (s *Server) removeRetention(ctx context.Context, in *changeRetentionRequest) (*view.Pruning, error) {
+func (s *Server) removeRetention(ctx context.Context, in *changeRetentionRequest) (*jsonview.Pruning, error) {
 	p, err := in.client.RemoveRetention(ctx, in.Prefix, in.options()...)
-	return new(view.OfPruning(p, in.DryRun)), err
+	return new(jsonview.OfPruning(p, in.DryRun)), err
 }

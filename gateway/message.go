@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 type sendRequest struct {
@@ -95,14 +95,14 @@ type receiveRequest struct {
 }
 
 type receiveAnswer struct {
-	Messages []view.Message `json:"messages" doc:"the oldest that no save has consumed; ask again after the last of them"`
+	Messages []jsonview.Message `json:"messages" doc:"the oldest that no save has consumed; ask again after the last of them"`
 }
 
 // receive returns what an inbox has, and waits if that is nothing.
 func (s *Server) receive(ctx context.Context, in *receiveRequest) (*receiveAnswer, error) {
 	req := &hawserv1.InboxRequest{Agent: wire.AgentToProto(in.id), After: in.After}
 	found, err := poll(ctx, s, in.Wait, func(waiting context.Context) ([]*hawserv1.Message, error) { return s.inbox(ctx, waiting, req) })
-	return &receiveAnswer{view.All(view.All(found, wire.MessageFromProto), view.OfMessage)}, err
+	return &receiveAnswer{jsonview.All(jsonview.All(found, wire.MessageFromProto), jsonview.OfMessage)}, err
 }
 
 // inbox returns the oldest messages, or the first that come while waiting lasts.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 type momentsRequest struct {
@@ -21,8 +21,8 @@ type momentsRequest struct {
 }
 
 type momentsAnswer struct {
-	Moments []view.Moment `json:"moments" doc:"the oldest first"`
-	More    bool          `json:"more" doc:"whether there are others: ask for those after the last sequence"`
+	Moments []jsonview.Moment `json:"moments" doc:"the oldest first"`
+	More    bool              `json:"more" doc:"whether there are others: ask for those after the last sequence"`
 }
 
 // moments lists what happened by itself.
@@ -36,7 +36,7 @@ func (s *Server) moments(ctx context.Context, in *momentsRequest) (*momentsAnswe
 		return nil, err
 	}
 	limit := paged{Limit: in.Limit}.size()
-	out := &momentsAnswer{Moments: []view.Moment{}}
+	out := &momentsAnswer{Moments: []jsonview.Moment{}}
 	for m, err := range s.client.Cluster().History(ctx, q) {
 		if err != nil {
 			return nil, err
@@ -45,7 +45,7 @@ func (s *Server) moments(ctx context.Context, in *momentsRequest) (*momentsAnswe
 			out.More = true
 			break
 		}
-		out.Moments = append(out.Moments, view.OfMoment(m))
+		out.Moments = append(out.Moments, jsonview.OfMoment(m))
 	}
 	return out, nil
 }

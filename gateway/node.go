@@ -11,8 +11,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // Leases belong to the caller, not to this process, which may end at any time. Calls about them
@@ -36,7 +36,7 @@ func ask[Req, Resp any](ctx context.Context, call func(context.Context, Req, ...
 			return resp, nil
 		}
 		err = wire.FromStatus(err)
-		if hawser.CodeOf(err).Retry() == hawser.RetryNever || !sleep.For(ctx, pause) {
+		if hawser.CodeOf(err).Retry() == hawser.RetryNever || !async.Sleep(ctx, pause) {
 			return resp, err
 		}
 	}
@@ -51,7 +51,7 @@ func poll[T any](ctx context.Context, s *Server, d millis, look func(waiting con
 		if err == nil {
 			return found, nil
 		}
-		if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever || !sleep.For(waiting, firstPause) {
+		if err = wire.FromStatus(err); hawser.CodeOf(err).Retry() == hawser.RetryNever || !async.Sleep(waiting, firstPause) {
 			return found, err
 		}
 	}

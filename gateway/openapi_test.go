@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 var writeReference = flag.Bool("reference.write", false, "write openapi.json from the routes")
@@ -67,7 +67,7 @@ type document struct {
 }
 
 // inBothDirections are the types of both requests and responses. Each has a second schema for requests.
-var inBothDirections = []reflect.Type{reflect.TypeFor[view.LimitValues](), reflect.TypeFor[view.Rules](), reflect.TypeFor[view.Ref]()}
+var inBothDirections = []reflect.Type{reflect.TypeFor[jsonview.LimitValues](), reflect.TypeFor[jsonview.Rules](), reflect.TypeFor[jsonview.Ref]()}
 
 func (d document) request(t reflect.Type) object {
 	d.isRequest = true

@@ -19,7 +19,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/strictjson"
+	"github.com/hawserdb/hawser/internal/config/strictjson"
 )
 
 // parameter is a field of an In that a path, a query or a header fills.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/strictjson"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/config/strictjson"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // Several states in one body are parts: each is a line of JSON, whose size says how many bytes
@@ -28,11 +28,11 @@ type savePart struct {
 	Size        int               `json:"size" required:"true" doc:"how many bytes of the state follow the line"`
 	Match       *uint64           `json:"if_match,omitempty" doc:"the number of the newest version, 0 for none; missing for any"`
 	Seen        *seen             `json:"seen,omitzero" doc:"as Hawser-Seen; with an Idempotency-Key either this or if_match is needed"`
-	Fence       view.Fence        `json:"fence,omitzero"`
+	Fence       jsonview.Fence    `json:"fence,omitzero"`
 	Labels      map[string]string `json:"labels,omitempty"`
 	ContentType string            `json:"content_type,omitempty"`
 	Schema      string            `json:"schema,omitempty"`
-	DerivedFrom []view.Ref        `json:"derived_from,omitempty" doc:"the versions that the state was computed from"`
+	DerivedFrom []jsonview.Ref    `json:"derived_from,omitempty" doc:"the versions that the state was computed from"`
 	Consume     []uint64          `json:"consume,omitempty" doc:"numbers of messages that leave the agent's inbox"`
 	Send        []sendPart        `json:"send,omitempty" doc:"messages that go out with the save"`
 	Effects     []effectPart      `json:"effects,omitempty" doc:"effects of which the end is recorded"`
@@ -41,13 +41,13 @@ type savePart struct {
 type sendPart struct {
 	Agent  string            `json:"agent" required:"true" exact:"true"`
 	Labels map[string]string `json:"labels,omitempty"`
-	view.Payload
+	jsonview.Payload
 }
 
 type effectPart struct {
 	ID     string `json:"id" schema:"required"`
 	Failed string `json:"failed,omitempty" doc:"why it is certain that it did not happen"`
-	view.Result
+	jsonview.Result
 }
 
 type saveAllRequest struct {
@@ -84,14 +84,14 @@ func (s *Server) saveAll(ctx context.Context, in *saveAllRequest) (*saveAllAnswe
 		}
 		if agents = append(agents, a); len(agents) == 1 && len(rest) == 0 {
 			v, err := a.Save(ctx, state, options...)
-			return &saveAllAnswer{[]savedPart{{view.OfVersion(v), seenBy(a)}}}, err
+			return &saveAllAnswer{[]savedPart{{jsonview.OfVersion(v), seenBy(a)}}}, err
 		}
 		saves = append(saves, client.SaveOf(a, state, options...))
 	}
 	versions, err := in.client.SaveAll(ctx, saves...)
 	out := &saveAllAnswer{Versions: make([]savedPart, len(versions))}
 	for i, v := range versions {
-		out.Versions[i] = savedPart{view.OfVersion(v), seenBy(agents[i])}
+		out.Versions[i] = savedPart{jsonview.OfVersion(v), seenBy(agents[i])}
 	}
 	return out, err
 }
@@ -146,15 +146,15 @@ type statesRequest struct {
 	reading
 	carrying
 	Which struct {
-		Get    []view.Ref `json:"get" doc:"up to 1000 agents, each with a version or 0 for the newest. Versions of one agent take least work together, the oldest first"`
-		Deltas bool       `json:"deltas,omitempty" doc:"sends only the difference to the state before, where that is an earlier version of the same agent. Compare the sha256 of what it gives"`
+		Get    []jsonview.Ref `json:"get" doc:"up to 1000 agents, each with a version or 0 for the newest. Versions of one agent take least work together, the oldest first"`
+		Deltas bool           `json:"deltas,omitempty" doc:"sends only the difference to the state before, where that is an earlier version of the same agent. Compare the sha256 of what it gives"`
 	} `body:"options"`
 }
 
 // restoredPart is the line before a state.
 type restoredPart struct {
 	version
-	Delta   int      `json:"delta,omitempty" doc:"so many bytes follow instead of the state: the difference to the state before (internal/delta/FORMAT.md, with the format 0x10)"`
+	Delta   int      `json:"delta,omitempty" doc:"so many bytes follow instead of the state: the difference to the state before (internal/codec/delta/FORMAT.md, with the format 0x10)"`
 	Seen    seen     `json:"seen,omitzero" doc:"the Hawser-Seen for the next write"`
 	Problem *problem `json:"problem,omitempty" doc:"why there is no state; its size is then 0"`
 }
@@ -249,9 +249,9 @@ func (p *parts) fetch(ctx context.Context, i int) (restoredPart, []byte, error) 
 	}
 	if err != nil {
 		why := describe(err)
-		return restoredPart{version: view.OfVersion(hawser.Version{Agent: hawser.AgentID{Namespace: in.Namespace, Name: of.Agent}, Number: of.Version}), Problem: &why}, nil, err
+		return restoredPart{version: jsonview.OfVersion(hawser.Version{Agent: hawser.AgentID{Namespace: in.Namespace, Name: of.Agent}, Number: of.Version}), Problem: &why}, nil, err
 	}
-	part, body := restoredPart{version: view.OfVersion(out.found), Seen: out.Seen, Delta: len(out.delta)}, out.state
+	part, body := restoredPart{version: jsonview.OfVersion(out.found), Seen: out.Seen, Delta: len(out.delta)}, out.state
 	if part.Delta > 0 {
 		body = out.delta
 	}

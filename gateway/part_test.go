@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/delta"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/codec/delta"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // part is a line of JSON, to which the size is added, and a state.

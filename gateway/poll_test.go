@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/openfiles"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/proc/fdlimit"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 var inboxes = regexp.MustCompile(`(?m)^(\d+) @(?:.*\n#)*.*gateway\.\(\*Server\)\.inbox`)
@@ -49,7 +49,7 @@ func memory() uint64 {
 // included, and all of them get it.
 func TestReceive_AThousandWait(t *testing.T) {
 	const polls, most = 1000, 200 << 20
-	if openfiles.HTTP(openfiles.Limit()) < polls+100 {
+	if fdlimit.HTTP(fdlimit.Limit()) < polls+100 {
 		t.Skip("this process may not open files enough for a thousand connections")
 	}
 	c := hawsertest.StartCluster(t, 1, simtest.Alone)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // fault is how a code of the root package looks over HTTP.
@@ -83,12 +83,12 @@ type problem struct {
 	Retry  string `json:"retry" enum:"never,elsewhere,backoff,same-id" doc:"whether to repeat the request: at another node, after a pause, or with the same Idempotency-Key only, because it may have been executed"`
 	Detail string `json:"detail" doc:"what was wrong and what to do, for people"`
 
-	Head    *uint64       `json:"head,omitempty" doc:"conflict: the number of the version that was found, 0 for none"`
-	Version *view.Version `json:"version,omitempty" doc:"conflict: that version"`
-	Agent   string        `json:"agent,omitempty" doc:"not_found: the agent to which the save could not send a message"`
-	Owner   string        `json:"owner,omitempty" doc:"fenced: the instance that owns the agent"`
-	Key     string        `json:"idempotency_key,omitempty" doc:"outcome_unknown: the Idempotency-Key for the repetition, if the request had none"`
-	Seen    string        `json:"seen,omitempty" doc:"outcome_unknown: the Hawser-Seen for the repetition"`
+	Head    *uint64           `json:"head,omitempty" doc:"conflict: the number of the version that was found, 0 for none"`
+	Version *jsonview.Version `json:"version,omitempty" doc:"conflict: that version"`
+	Agent   string            `json:"agent,omitempty" doc:"not_found: the agent to which the save could not send a message"`
+	Owner   string            `json:"owner,omitempty" doc:"fenced: the instance that owns the agent"`
+	Key     string            `json:"idempotency_key,omitempty" doc:"outcome_unknown: the Idempotency-Key for the repetition, if the request had none"`
+	Seen    string            `json:"seen,omitempty" doc:"outcome_unknown: the Hawser-Seen for the repetition"`
 }
 
 // describe returns err as a problem.
@@ -102,7 +102,7 @@ func describe(err error) problem {
 	if e, ok := errors.AsType[*hawser.ConflictError](err); ok {
 		p.Head = &e.Head.Number
 		if e.Head.Number != 0 {
-			v := view.OfVersion(e.Head)
+			v := jsonview.OfVersion(e.Head)
 			p.Version = &v
 		}
 	}

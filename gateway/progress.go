@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // A caller cannot see whether its request moves: buffers on the way take megabytes at once, and a node

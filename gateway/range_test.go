@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/gateway"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // countedConn counts the bytes that are read.

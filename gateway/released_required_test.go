@@ -6,22 +6,28 @@ package gateway
 import (
 	"bytes"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/released"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// requiredFile is the recording of what the requests of a release must contain.
-const requiredFile = "http-required.txt"
+// requiredFile returns the file that lists what the requests of a release must contain.
+// It is derived from the release's openapi.json.
+func requiredFile(commit string) string {
+	return filepath.Join("testdata", "required", commit+".txt")
+}
 
 // Claim: no request needs a parameter, body or key that a release did not require.
 func TestReleased_HTTPRequiresNothingNew(t *testing.T) {
 	now := listRequired(readOpenAPI(t, description))
-	if released.Writing() {
-		released.Write(t, requiredFile, now.text())
+	if compat.Writing() {
+		if err := os.WriteFile(requiredFile(compat.Recording()), now.text(), 0o644); err != nil {
+			t.Fatal(err)
+		}
 		return
 	}
 	for commit, was := range releasedRequirements(t) {
@@ -33,7 +39,7 @@ func TestReleased_HTTPRequiresNothingNew(t *testing.T) {
 
 // Claim: the comparison with each release fails for anything newly required. Method: changes to openapi.json.
 func TestReleased_HTTPFindsNewRequirements(t *testing.T) {
-	if released.Writing() {
+	if compat.Writing() {
 		return // the recording is incomplete
 	}
 	require := func(schema, key string) func(*httpLister) {
@@ -142,13 +148,13 @@ func (r requirements) text() []byte {
 func releasedRequirements(t *testing.T) map[string]requirements {
 	t.Helper()
 	releases := map[string]requirements{}
-	for _, file := range released.Files(t, "http.txt") {
+	for _, file := range compat.Files(t, "http.txt") {
 		r := requirements{}
-		for line := range strings.Lines(string(released.Read(t, filepath.Join(filepath.Dir(file), requiredFile)))) {
+		for line := range strings.Lines(string(compat.Read(t, requiredFile(compat.Commit(file))))) {
 			where, names, _ := strings.Cut(line, ":")
 			r[where] = strings.Fields(names)
 		}
-		releases[released.Commit(file)] = r
+		releases[compat.Commit(file)] = r
 	}
 	return releases
 }

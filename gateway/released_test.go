@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/released"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
 // Claim: a program that was written for the released HTTP API still works. Method: a line for
 // each route, parameter, status, error code and field in openapi.json, which TestReference_OpenAPI
 // holds to the handlers.
 func TestReleased_HTTP(t *testing.T) {
-	released.Keep(t, "http.txt", listHTTP(t, description))
+	compat.Keep(t, "http.txt", listHTTP(t, description))
 }
 
 // Claim: the list tells the changes that break programs, and no others.
@@ -45,7 +45,7 @@ func TestReleased_HTTPFindsBreaks(t *testing.T) {
 		{`"200"`, `"201"`, true},
 		{`busy, `, ``, true},
 	} {
-		missing := released.Missing(list, listHTTP(t, []byte(strings.Replace(was, tc.from, tc.to, 1))))
+		missing := compat.Missing(list, listHTTP(t, []byte(strings.Replace(was, tc.from, tc.to, 1))))
 		if breaks := len(missing) > 0; breaks != tc.breaks {
 			t.Errorf("%s becomes %s: %q is missing", tc.from, tc.to, missing)
 		}

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: all attempts under one key make one version, whichever nodes they come through, also
@@ -19,7 +19,7 @@ import (
 // leader meet at random moments; it comes through the leader itself or through another node,
 // with a condition or without. The next attempts take turns at the nodes that are left.
 func TestSave_RepeatWhileTheLeaderDies(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		c := simtest.StartCluster(t, 3, simtest.InMemory)
 		nodes := []*api{serve(t, c, 0), serve(t, c, 1), serve(t, c, 2)}

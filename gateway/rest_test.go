@@ -13,8 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/delta"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/codec/delta"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a body can be the difference to the version in If-Match, through any node. One that

@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/httproom"
-	shares "github.com/hawserdb/hawser/internal/share"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/flowcontrol/connlimit"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // route is one line of the table of routes.
@@ -54,7 +54,7 @@ func on[In, Out any](
 			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				in := new(In)
 				waits := isStream(in, r)
-				leave, err := httproom.Enter(w, r, waits)
+				leave, err := connlimit.Enter(w, r, waits)
 				if err != nil {
 					fail(w, r, err)
 					return
@@ -62,7 +62,7 @@ func on[In, Out any](
 				defer leave()
 				held := &share{}
 				if _, carries := any(in).(carrier); carries || takes.body != nil {
-					if held, err = s.states.begin(httproom.CallerOf(r.Context()).Identity); err != nil {
+					if held, err = s.states.begin(connlimit.CallerOf(r.Context()).Identity); err != nil {
 						fail(w, r, err)
 						return
 					}
@@ -87,7 +87,7 @@ func on[In, Out any](
 					held.end() // it carries no state, and may wait for minutes
 				}
 				if held.load != nil {
-					r = r.WithContext(shares.WithRoom(r.Context(), held))
+					r = r.WithContext(flowcontrol.WithRoom(r.Context(), held))
 				}
 				out, err := do(s, r.Context(), in)
 				if err != nil {
@@ -165,6 +165,6 @@ func send(w http.ResponseWriter, r *http.Request, status int, body []byte) {
 
 // These aliases are for embedding: a field named Version would hide the field Version of a view.
 type (
-	version = view.Version
-	agent   = view.Agent
+	version = jsonview.Version
+	agent   = jsonview.Agent
 )

@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // description is the API for programs. "make reference" writes it from the routes.
@@ -168,5 +168,5 @@ type Route struct {
 
 // Routes returns all routes.
 func Routes() []Route {
-	return view.All(routes, func(r route) Route { return Route{r.method, r.path, r.call} })
+	return jsonview.All(routes, func(r route) Route { return Route{r.method, r.path, r.call} })
 }

@@ -24,8 +24,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
 	clienttracing "github.com/hawserdb/hawser/client/tracing"
-	"github.com/hawserdb/hawser/console"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/gateway/console"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // Config says which node a [Server] stands on. Endpoint is required.

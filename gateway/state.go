@@ -14,8 +14,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/delta"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/codec/delta"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 type saveRequest struct {
@@ -27,7 +27,7 @@ type saveRequest struct {
 	Schema      string `header:"Hawser-Schema" doc:"what wrote the state, for later readers"`
 	ContentType string `header:"Content-Type" doc:"what the state is; it is given back with it"`
 	Digest      digest `header:"Repr-Digest" doc:"sha-256=:BASE64: of the state; the node refuses another one"`
-	DeltaOf     string `header:"Hawser-Content-Type" doc:"what the state is, where the body is a delta: with the Content-Type application/vnd.hawser.delta, it is the difference to the version in If-Match (internal/delta/FORMAT.md)"`
+	DeltaOf     string `header:"Hawser-Content-Type" doc:"what the state is, where the body is a delta: with the Content-Type application/vnd.hawser.delta, it is the difference to the version in If-Match (internal/codec/delta/FORMAT.md)"`
 	State       []byte `body:"state"`
 }
 
@@ -39,7 +39,7 @@ type madeAnswer struct {
 }
 
 func made(a *client.Agent, v hawser.Version) *madeAnswer {
-	return &madeAnswer{view.OfVersion(v), etag(v.Number), seenBy(a)}
+	return &madeAnswer{jsonview.OfVersion(v), etag(v.Number), seenBy(a)}
 }
 
 func (s *Server) save(ctx context.Context, in *saveRequest) (*madeAnswer, error) {

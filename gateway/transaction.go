@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 type transactRequest struct {
@@ -24,11 +24,11 @@ type transactRequest struct {
 
 type participates struct {
 	Agent string `json:"agent" required:"true" exact:"true"`
-	view.Payload
+	jsonview.Payload
 }
 
 // transact begins a transaction and answers when it is decided.
-func (s *Server) transact(ctx context.Context, in *transactRequest) (*view.Transaction, error) {
+func (s *Server) transact(ctx context.Context, in *transactRequest) (*jsonview.Transaction, error) {
 	if (in.Txn.ID == "") != in.Txn.Deadline.IsZero() {
 		return nil, invalid("transaction", "give an id and a deadline together: the cluster needs both to recognise a retry")
 	}
@@ -36,11 +36,11 @@ func (s *Server) transact(ctx context.Context, in *transactRequest) (*view.Trans
 	defer end()
 	t, err := in.client.Transact(ctx, client.Txn{
 		ID: in.Txn.ID, Deadline: in.Txn.Deadline,
-		Participants: view.All(in.Txn.Participants, func(p participates) client.TxnTask {
+		Participants: jsonview.All(in.Txn.Participants, func(p participates) client.TxnTask {
 			return client.TxnTask{Agent: p.Agent, Payload: p.Data()}
 		}),
 	})
-	return new(view.OfTransaction(t)), err
+	return new(jsonview.OfTransaction(t)), err
 }
 
 type txnRequest struct {
@@ -48,9 +48,9 @@ type txnRequest struct {
 	ID string `path:"id"`
 }
 
-func (s *Server) showTxn(ctx context.Context, in *txnRequest) (*view.Transaction, error) {
+func (s *Server) showTxn(ctx context.Context, in *txnRequest) (*jsonview.Transaction, error) {
 	t, err := in.client.Txn(ctx, in.ID)
-	return new(view.OfTransaction(t)), err
+	return new(jsonview.OfTransaction(t)), err
 }
 
 type abortRequest struct {
@@ -58,9 +58,9 @@ type abortRequest struct {
 	Reason string `query:"reason" doc:"why, for people"`
 }
 
-func (s *Server) abortTxn(ctx context.Context, in *abortRequest) (*view.Transaction, error) {
+func (s *Server) abortTxn(ctx context.Context, in *abortRequest) (*jsonview.Transaction, error) {
 	t, err := in.client.AbortTxn(ctx, in.ID, in.Reason)
-	return new(view.OfTransaction(t)), err
+	return new(jsonview.OfTransaction(t)), err
 }
 
 type resolveTxnRequest struct {
@@ -72,21 +72,21 @@ type resolveTxnRequest struct {
 }
 
 // resolveTxn acknowledges a decision in the place of a participant that nobody owns.
-func (s *Server) resolveTxn(ctx context.Context, in *resolveTxnRequest) (*view.Transaction, error) {
+func (s *Server) resolveTxn(ctx context.Context, in *resolveTxnRequest) (*jsonview.Transaction, error) {
 	if strings.TrimSpace(in.Resolution.Reason) == "" {
 		return nil, invalid("reason", "is missing: say how the agent's part of the transaction was handled")
 	}
 	t, err := in.client.ResolveTxn(ctx, in.ID, in.Resolution.Agent, in.Resolution.Reason)
-	return new(view.OfTransaction(t)), err
+	return new(jsonview.OfTransaction(t)), err
 }
 
 type txnsAnswer struct {
-	Transactions []view.Transaction `json:"transactions"`
-	Next         string             `json:"next" doc:"the page to ask for next, empty after the last"`
+	Transactions []jsonview.Transaction `json:"transactions"`
+	Next         string                 `json:"next" doc:"the page to ask for next, empty after the last"`
 }
 
 func (s *Server) txns(ctx context.Context, in *listRequest) (*txnsAnswer, error) {
 	next := in.Page
-	found, err := collect(in.client.Txns(ctx, in.listOptions(in.paged, &next)...), view.OfTransaction)
+	found, err := collect(in.client.Txns(ctx, in.listOptions(in.paged, &next)...), jsonview.OfTransaction)
 	return &txnsAnswer{found, next}, err
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 type dutiesRequest struct {
@@ -21,10 +21,10 @@ type dutiesRequest struct {
 
 // dutiesAnswer is what transactions want of an agent.
 type dutiesAnswer struct {
-	Turn *view.Transaction `json:"turn,omitempty" doc:"the transaction in which the agent votes now; missing for none"`
-	view.Payload
-	Head    uint64             `json:"head" doc:"the number of the agent's newest version, on which the next state is based; 0 for none"`
-	Decided []view.Transaction `json:"decided" doc:"decisions that the agent has not acknowledged, in their order"`
+	Turn *jsonview.Transaction `json:"turn,omitempty" doc:"the transaction in which the agent votes now; missing for none"`
+	jsonview.Payload
+	Head    uint64                 `json:"head" doc:"the number of the agent's newest version, on which the next state is based; 0 for none"`
+	Decided []jsonview.Transaction `json:"decided" doc:"decisions that the agent has not acknowledged, in their order"`
 }
 
 // duties returns what transactions want of an agent, and waits if that is nothing.
@@ -62,11 +62,13 @@ func (s *Server) news(ctx, waiting context.Context, id hawser.AgentID) (*dutiesA
 }
 
 func viewDuties(m *hawserv1.ParticipateResponse, id hawser.AgentID) *dutiesAnswer {
-	out := &dutiesAnswer{Head: m.GetHead().GetNumber(), Decided: view.All(m.GetOpen(), func(t *hawserv1.Transaction) view.Transaction { return view.OfTransaction(wire.TxnFromProto(t)) })}
+	out := &dutiesAnswer{Head: m.GetHead().GetNumber(), Decided: jsonview.All(m.GetOpen(), func(t *hawserv1.Transaction) jsonview.Transaction {
+		return jsonview.OfTransaction(wire.TxnFromProto(t))
+	})}
 	turn := wire.TxnFromProto(m.GetTurn())
 	voted := slices.ContainsFunc(turn.Participants, func(p hawser.TxnParticipant) bool { return p.Agent == id && p.Vote != hawser.VoteNone })
 	if m.GetTurn() != nil && !turn.State.Decided() && !voted {
-		out.Turn, out.Payload = new(view.OfTransaction(turn)), view.OfPayload(m.GetPayload())
+		out.Turn, out.Payload = new(jsonview.OfTransaction(turn)), jsonview.OfPayload(m.GetPayload())
 	}
 	return out
 }
@@ -104,7 +106,7 @@ func (s *Server) voteState(ctx context.Context, in *voteStateRequest) (*nothing,
 
 type voteRequest struct {
 	inTxn
-	Fence view.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the agent votes"`
+	Fence jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the agent votes"`
 	Vote  struct {
 		Yes          bool `json:"yes,omitempty" doc:"the state stays as it is; a no needs a reason"`
 		Acknowledges bool `json:"acknowledges,omitempty" doc:"the agent has something to do after the decision, and acknowledges it"`
@@ -126,8 +128,8 @@ func (s *Server) vote(ctx context.Context, in *voteRequest) (*nothing, error) {
 
 type acknowledgeRequest struct {
 	inTxn
-	Committed bool       `query:"committed" doc:"what the agent has done: refused if that was not decided"`
-	Fence     view.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the agent acts"`
+	Committed bool           `query:"committed" doc:"what the agent has done: refused if that was not decided"`
+	Fence     jsonview.Fence `header:"Hawser-Fence" doc:"the fence of the claim under which the agent acts"`
 }
 
 // acknowledge ends a duty of an agent.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // lookTime is how long a request looks for what waits before it answers with what it has.
@@ -22,9 +22,9 @@ type waitingRequest struct {
 }
 
 type waitingAnswer struct {
-	Waiting  []view.Waiting `json:"waiting" doc:"by the names of the agents"`
-	Next     string         `json:"next" doc:"the page to ask for next, empty after the last; a page before the last may be short or empty"`
-	LookedTo string         `json:"looked_to,omitempty" doc:"the last agent that was looked at, if another page follows"`
+	Waiting  []jsonview.Waiting `json:"waiting" doc:"by the names of the agents"`
+	Next     string             `json:"next" doc:"the page to ask for next, empty after the last; a page before the last may be short or empty"`
+	LookedTo string             `json:"looked_to,omitempty" doc:"the last agent that was looked at, if another page follows"`
 }
 
 // waits lists what waits for a person.
@@ -35,7 +35,7 @@ func (s *Server) waits(ctx context.Context, in *waitingRequest) (*waitingAnswer,
 		return time.Since(begun) < lookTime
 	})
 	var err error
-	answer.Waiting, err = collect(in.client.Waiting(ctx, in.Prefix, append(in.listOptions(in.paged, &answer.Next), looked)...), view.OfWaiting)
+	answer.Waiting, err = collect(in.client.Waiting(ctx, in.Prefix, append(in.listOptions(in.paged, &answer.Next), looked)...), jsonview.OfWaiting)
 	if answer.Next == "" {
 		answer.LookedTo = ""
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const (
@@ -27,7 +27,7 @@ type writing struct {
 	Key       *idempotencyKey `header:"Idempotency-Key" doc:"32 random hex digits or a UUID, the same for all attempts of one write; with it come If-Match, If-None-Match or Hawser-Seen"`
 	Seen      *seen           `header:"Hawser-Seen" doc:"that of the newest answer about the agent before the first attempt, the same for all attempts"`
 	Attempt   uint64          `header:"Hawser-Attempt" doc:"2 and more for a repetition: errors then tell what became of all attempts"`
-	Fence     view.Fence      `header:"Hawser-Fence" doc:"the fence of the claim under which this is written"`
+	Fence     jsonview.Fence  `header:"Hawser-Fence" doc:"the fence of the claim under which this is written"`
 }
 
 // perform calls write under the preconditions. The cluster knows only one condition: that the newest

@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/logbridge"
+	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
 const (
@@ -139,7 +139,7 @@ func (c *Config) library(d *delegate) *memberlist.Config {
 	// A restarted node may come back on another address. Until it was found
 	// dead it is refused there; the next push and pull tries again.
 	m.DeadNodeReclaimTime = time.Millisecond
-	m.Logger = logbridge.Std(newThrottled(c.Logger.Handler()))
+	m.Logger = logging.Std(newThrottled(c.Logger.Handler()))
 	m.LogOutput = nil
 	m.Delegate, m.Events, m.Alive, m.Conflict, m.Ping = d, d, d, d, d
 	return m

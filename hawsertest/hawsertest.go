@@ -40,7 +40,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/consensus"
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/internal/freeport"
+	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
 // readyTime bounds every wait for the cluster. It is long enough for a machine that

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // A cluster of one takes a save and gives it back.
@@ -30,7 +30,7 @@ func TestStart_SavesAndRestores(t *testing.T) {
 // What was saved before and after the leader died is there at every node,
 // and the killed node catches up when it comes back.
 func TestCluster_SurvivesItsLeader(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, 3)
 	a := cluster.Client().Agent("crew/one")
 	save := func(state string) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // at returns a client that knows one node only, until the test ends.
@@ -47,7 +47,7 @@ func save(t *testing.T, c *client.Client, state string) {
 // Claim: a frozen leader answers neither clients nor nodes, so another one leads; mended, it
 // has what was saved meanwhile. One that is killed while it is frozen starts again.
 func TestCluster_Freeze(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, 3)
 	save(t, cluster.Client(), "before")
 	for _, kill := range []bool{false, true} {
@@ -76,7 +76,7 @@ func TestCluster_Freeze(t *testing.T) {
 // Claim: a leader that is cut off from the others answers clients, and takes no saves; the
 // others go on without it. Cut off from one of them only, it goes on itself.
 func TestCluster_CutOff(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, 3)
 	save(t, cluster.Client(), "before")
 	cut := cluster.Leader()

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/jepsen/mutant"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // maxRuns bounds the runs in which a mutant must be found.
@@ -95,14 +95,14 @@ func noticed(m mutant.Mutant, report *Report, failure error) (by string, others 
 		}
 		others = append(others, v.Name)
 	}
-	if ended, ok := errors.AsType[*rig.EndedError](failure); ok {
+	if ended, ok := errors.AsType[*testcluster.EndedError](failure); ok {
 		how := fmt.Sprintf("%s with code %d", mutant.Ended, ended.Code)
 		if slices.Contains(m.By, mutant.Ended) {
 			return how, nil
 		}
 		others = append(others, how)
 	}
-	if shown, ok := errors.AsType[*rig.ShownError](failure); ok {
+	if shown, ok := errors.AsType[*testcluster.ShownError](failure); ok {
 		if slices.ContainsFunc(m.By, func(part string) bool { return strings.Contains(shown.What, part) }) {
 			return fmt.Sprintf("%q", shown.What), nil
 		}

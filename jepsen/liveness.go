@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/nemesis"
-	"github.com/hawserdb/hawser/jepsen/rig"
-	"github.com/hawserdb/hawser/jepsen/trial"
+	"github.com/hawserdb/hawser/jepsen/runner"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -111,7 +111,7 @@ type holding struct {
 func (h *holding) all(ctx context.Context, faults []nemesis.Lasting) (err error) {
 	cfg := h.rig()
 	cfg.Secure = false
-	r, err := rig.Start(ctx, cfg)
+	r, err := testcluster.Start(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func lasting(names []string) (chosen []nemesis.Lasting, err error) {
 }
 
 // live lets clients save while a fault lasts, and heals it.
-func (h *holding) live(ctx context.Context, r *rig.Rig, f nemesis.Lasting, rng *rand.Rand) lived {
+func (h *holding) live(ctx context.Context, r *testcluster.Rig, f nemesis.Lasting, rng *rand.Rand) lived {
 	l := lived{name: f.Name, within: max(f.Within, progressWithin)}
 	saving, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -170,7 +170,7 @@ func (h *holding) live(ctx context.Context, r *rig.Rig, f nemesis.Lasting, rng *
 		cancel()
 		return l
 	}
-	sleep.For(ctx, time.Second)
+	async.Sleep(ctx, time.Second)
 	injury, err := f.Begin(ctx, r, rng)
 	if err != nil {
 		cancel()
@@ -181,7 +181,7 @@ func (h *holding) live(ctx context.Context, r *rig.Rig, f nemesis.Lasting, rng *
 	}
 	begin := h.recorder.Now()
 	l.what = injury.What
-	sleep.For(ctx, max(h.hold, l.within+time.Second))
+	async.Sleep(ctx, max(h.hold, l.within+time.Second))
 	l.saves, l.first, l.gap = p.gaps(begin, h.recorder.Now())
 	cancel()
 	if injury.Proof != nil {
@@ -204,7 +204,7 @@ type probing struct {
 // answered is a save that was, by the clock of the recorder.
 type answered struct{ call, end time.Duration }
 
-func (p *probing) start(ctx context.Context, r *rig.Rig) error {
+func (p *probing) start(ctx context.Context, r *testcluster.Rig) error {
 	p.saves = make([][]answered, probes)
 	for id := range p.saves {
 		conn, err := r.Dial(client.Config{})
@@ -221,7 +221,7 @@ func (p *probing) start(ctx context.Context, r *rig.Rig) error {
 
 // run saves until ctx ends.
 func (p *probing) run(ctx context.Context, id int, agent *client.Agent) {
-	for sleep.For(ctx, probePause) {
+	for async.Sleep(ctx, probePause) {
 		if op := workload.Save(ctx, p.recorder, id, agent); op.Outcome == history.OK {
 			p.mu.Lock()
 			p.saves[id] = append(p.saves[id], answered{op.Call, p.recorder.Now()})
@@ -256,8 +256,8 @@ func (p *probing) gaps(from, to time.Duration) (saves int, first, gap time.Durat
 }
 
 // steady waits until all nodes are well again.
-func steady(ctx context.Context, r *rig.Rig) error {
-	ctx, cancel := context.WithTimeout(ctx, trial.RecoverTime)
+func steady(ctx context.Context, r *testcluster.Rig) error {
+	ctx, cancel := context.WithTimeout(ctx, runner.RecoverTime)
 	defer cancel()
 	for {
 		if err := (rigged{r}).Ready(ctx); err != nil {

@@ -24,8 +24,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hawserdb/hawser/jepsen/crew"
-	"github.com/hawserdb/hawser/jepsen/guarded"
+	"github.com/hawserdb/hawser/jepsen/clientproc"
+	"github.com/hawserdb/hawser/jepsen/fencedresource"
 	"github.com/hawserdb/hawser/jepsen/nemesis"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
@@ -52,7 +52,7 @@ const (
 
 // processes are what the executable also is, when a run starts it.
 var processes = map[string]func(ctx context.Context, task string, in io.Reader, out io.Writer) error{
-	crew.Command: crew.Main, guarded.Command: guarded.Main,
+	clientproc.Command: clientproc.Main, fencedresource.Command: fencedresource.Main,
 }
 
 func command(ctx context.Context, args []string) (code int, err error) {

@@ -8,17 +8,17 @@ import (
 	"context"
 	"time"
 
-	"github.com/hawserdb/hawser/jepsen/rig"
-	"github.com/hawserdb/hawser/jepsen/trial"
+	"github.com/hawserdb/hawser/jepsen/runner"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
-// rigged is a rig as a trial.Cluster.
-type rigged struct{ rig *rig.Rig }
+// rigged is a rig as a runner.Cluster.
+type rigged struct{ rig *testcluster.Rig }
 
-// Nodes implements trial.Cluster.
-func (r rigged) Nodes() (nodes []trial.Node) {
+// Nodes implements runner.Cluster.
+func (r rigged) Nodes() (nodes []runner.Node) {
 	for _, n := range r.rig.Nodes()[:r.rig.Size()] {
-		node := trial.Node{Name: n.Name, Client: n.Client}
+		node := runner.Node{Name: n.Name, Client: n.Client}
 		if r.rig.Previous == "" { // which does not have the API
 			node.API = n.HTTP
 		}
@@ -27,7 +27,7 @@ func (r rigged) Nodes() (nodes []trial.Node) {
 	return nodes
 }
 
-// Metric implements trial.Cluster.
+// Metric implements runner.Cluster.
 func (r rigged) Metric(ctx context.Context, i int, name string) (float64, error) {
 	value, err := r.rig.Metric(ctx, i, name)
 	if err != nil && !r.rig.Running(i) {
@@ -36,7 +36,7 @@ func (r rigged) Metric(ctx context.Context, i int, name string) (float64, error)
 	return value, err
 }
 
-// Ready implements trial.Cluster. Nodes that end themselves meanwhile,
+// Ready implements runner.Cluster. Nodes that end themselves meanwhile,
 // because of what their disks did before, are started again.
 func (r rigged) Ready(ctx context.Context) error {
 	for {

@@ -15,13 +15,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/jepsen/check"
-	"github.com/hawserdb/hawser/jepsen/crew"
+	"github.com/hawserdb/hawser/jepsen/clientproc"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/nemesis"
-	"github.com/hawserdb/hawser/jepsen/rig"
-	"github.com/hawserdb/hawser/jepsen/trial"
+	"github.com/hawserdb/hawser/jepsen/runner"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -69,7 +69,7 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	if err != nil {
 		return report, err
 	}
-	r, err := rig.Start(ctx, p.rig())
+	r, err := testcluster.Start(ctx, p.rig())
 	if err != nil {
 		_, closeErr := recorder.Close()
 		return report, errors.Join(err, closeErr)
@@ -77,10 +77,10 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	end := sync.OnceValue(func() error { return r.Close(ctx) })
 	defer func() { _ = end() }() // after a panic
 	report.Level = level(r)
-	run := &run{Plan: p, rig: r, recorder: recorder, report: report, trial: &trial.Trial{
+	run := &run{Plan: p, rig: r, recorder: recorder, report: report, trial: &runner.Trial{
 		Seed: p.Seed, Cluster: rigged{r}, Recorder: recorder, Log: p.Log, Clients: p.Clients, Crewed: true, Token: r.Token, Stranger: r.Stranger(),
 	}}
-	if r.Resource, err = crew.StartResource(ctx, p.Dir, recorder); err == nil {
+	if r.Resource, err = clientproc.StartResource(ctx, p.Dir, recorder); err == nil {
 		err = run.all(ctx)
 	}
 	err = errors.Join(err, end()) // before the checks, which take all of the machine
@@ -96,8 +96,8 @@ func (p *Plan) Run(ctx context.Context) (report *Report, err error) {
 	return report, errors.Join(err, report.Write(p.Dir))
 }
 
-func (p *Plan) rig() rig.Config {
-	return rig.Config{
+func (p *Plan) rig() testcluster.Config {
+	return testcluster.Config{
 		Program: p.Program, Previous: p.Previous, Dir: p.Dir, Nodes: p.Nodes, Seed: p.Seed, Log: p.Log, Secure: p.guarded(),
 	}
 }
@@ -109,7 +109,7 @@ func (p *Plan) guarded() bool {
 }
 
 // level says what of a rig can be spoilt.
-func level(r *rig.Rig) string {
+func level(r *testcluster.Rig) string {
 	level := "joined by " + r.Joined
 	if r.WithoutDisks == "" {
 		level += ", with disks of our own"
@@ -129,10 +129,10 @@ func level(r *rig.Rig) string {
 type run struct {
 	*Plan
 
-	rig      *rig.Rig
+	rig      *testcluster.Rig
 	recorder *history.Recorder
 	report   *Report
-	trial    *trial.Trial
+	trial    *runner.Trial
 	// others are the verdicts that the trial does not make.
 	others []check.Verdict
 }
@@ -172,7 +172,7 @@ func (r *run) check(ops []history.Op) error {
 }
 
 // panicsOf looks for calls that have panicked, of which a client is told little.
-func panicsOf(r *rig.Rig) (check.Verdict, error) {
+func panicsOf(r *testcluster.Rig) (check.Verdict, error) {
 	found, logs, err := r.Panics()
 	return check.Verdict{Name: "no call has panicked", Checked: logs, Violations: found[:min(len(found), 20)]}, err
 }
@@ -226,7 +226,7 @@ func (r *run) choose() (*nemesis.Nemesis, error) {
 func (r *run) faults(ctx, working context.Context, n *nemesis.Nemesis) error {
 	err := r.startCrews()
 	// The calm start gives every checker something to check, even if the faults leave no majority afterwards.
-	if err == nil && sleep.For(working, min(r.Duration/5, 6*time.Second)) {
+	if err == nil && async.Sleep(working, min(r.Duration/5, 6*time.Second)) {
 		err = n.Run(working)
 	}
 	return errors.Join(err, r.closeCrews(ctx))
@@ -258,14 +258,14 @@ func (r *run) startCrews() error {
 		return nil
 	}
 	for turn := 1; turn < r.Clients; turn += 2 {
-		task := crew.Task{Seed: r.Seed, Site: r.trial.Site}
+		task := clientproc.Task{Seed: r.Seed, Site: r.trial.Site}
 		for i, w := range r.trial.Workloads {
 			if _, ok := w.(workload.Together); !ok {
 				id, know := r.trial.Member(i, turn)
-				task.Members = append(task.Members, crew.Member{ID: id, Workload: w.Name(), Know: know})
+				task.Members = append(task.Members, clientproc.Member{ID: id, Workload: w.Name(), Know: know})
 			}
 		}
-		c := crew.New(fmt.Sprintf("crew-%d", turn/2+1), r.Dir, task, r.recorder)
+		c := clientproc.New(fmt.Sprintf("crew-%d", turn/2+1), r.Dir, task, r.recorder)
 		r.rig.Crews = append(r.rig.Crews, c)
 		if err := c.Start(); err != nil {
 			return err

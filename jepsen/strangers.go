@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/jepsen/check"
-	"github.com/hawserdb/hawser/jepsen/trial"
+	"github.com/hawserdb/hawser/jepsen/runner"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -26,7 +26,7 @@ func (r *run) strangers(ctx context.Context) (check.Verdict, error) {
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, trial.RecoverTime)
+	ctx, cancel := context.WithTimeout(ctx, runner.RecoverTime)
 	defer cancel()
 	conn, err := workload.DialNode(r.trial.Site, r.rig.Stranger())
 	if err != nil {

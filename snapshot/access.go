@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/auth"
 )
 
 // maxAccess is the most tokens of an archive, and the most rules.
@@ -149,9 +149,9 @@ func (u *Rule) appendBody(dst []byte) []byte {
 
 func (u *Rule) parseBody(r *itemReader) {
 	u.Identity, u.Role, u.Namespace, u.Prefix = r.name(), r.byte(), r.optionalName(), r.optionalName()
-	role := access.Role(u.Role)
-	r.check(role >= access.Read && role <= access.Admin, "its role is unknown")
-	r.check((role != access.Admin || u.Namespace == "") && (u.Prefix == "" || u.Namespace != ""), "its role and its agents do not fit together")
+	role := auth.Role(u.Role)
+	r.check(role >= auth.Read && role <= auth.Admin, "its role is unknown")
+	r.check((role != auth.Admin || u.Namespace == "") && (u.Prefix == "" || u.Namespace != ""), "its role and its agents do not fit together")
 }
 
 func (*Enforcement) appendBody(dst []byte) []byte { return dst }

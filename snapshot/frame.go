@@ -10,7 +10,7 @@ import (
 	"io"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/frame"
+	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
 // frameKind says what a frame holds. Kinds are stored: append only.
@@ -52,7 +52,7 @@ func packFrame(dst []byte, kind frameKind, payload []byte) []byte {
 	begin := len(dst)
 	dst = append(dst, byte(kind), zstdFrame, 0, 0)
 	dst = append(dst, make([]byte, frameHeader-4)...)
-	dst = frame.Pack(dst, payload, frame.Fast)
+	dst = zframe.Pack(dst, payload, zframe.Fast)
 	if len(dst)-begin-frameHeader >= len(payload) { // packed before, mostly
 		dst = append(dst[:begin+frameHeader], payload...)
 		dst[begin+1] = rawFrame
@@ -122,7 +122,7 @@ func (h frameInfo) open(head []byte, offset int64, stored []byte) ([]byte, error
 		return stored, nil
 	}
 	out := make([]byte, h.unpacked)
-	if err := frame.Unpack(out, stored); err != nil {
+	if err := zframe.Unpack(out, stored); err != nil {
 		return nil, corruptAt(offset, "a frame: %w", err)
 	}
 	return out, nil

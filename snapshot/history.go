@@ -13,7 +13,7 @@ import (
 	"sort"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // History is one agent of an archive with an index of the contents that its

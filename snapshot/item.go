@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // Item is one thing that an archive holds: a pointer to one of the item types

@@ -8,7 +8,7 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/auth"
 )
 
 // CheckNames returns an error that matches hawser.ErrCorrupt unless the names in an item
@@ -24,9 +24,9 @@ func CheckNames(item Item) error {
 		}
 		return badName(errors.Join(hawser.CheckNamespace(item.Namespace), err))
 	case *Token:
-		return badName(access.CheckIdentity(item.Identity))
+		return badName(auth.CheckIdentity(item.Identity))
 	case *Rule:
-		_, err := access.NewRule(item.Identity, access.Role(item.Role), item.Namespace, item.Prefix)
+		_, err := auth.NewRule(item.Identity, auth.Role(item.Role), item.Namespace, item.Prefix)
 		return badName(err)
 	case *Floor:
 		return badName(hawser.CheckNamespace(item.Namespace))

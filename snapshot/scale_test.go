@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // scaleEnv is how many agents TestScale makes, 20,000 when it is not set. The
@@ -38,7 +38,7 @@ const (
 // an archive of agents with incompressible states of 10 KB each, read through a
 // counter.
 func TestScale(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	agents := 20_000
 	if env := os.Getenv(scaleEnv); env != "" {
 		var err error

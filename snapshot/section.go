@@ -8,7 +8,7 @@ import (
 	"hash/crc32"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // section checks that the items of one agent, in order, fit together: all that

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/txn"
 )
 
@@ -23,7 +23,7 @@ var clock = [...]int64{10, 20, 30}
 // Method: every world that can be reached is visited once, from every shape,
 // and every input is tried in each.
 func TestStep_AllInterleavings(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	all := shapes()
 	visited := make([]int, len(all))
 	t.Run("shapes", func(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // hears notes what transactions ask for.

@@ -21,8 +21,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/call"
-	"github.com/hawserdb/hawser/internal/simtest"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 var (
@@ -103,7 +103,7 @@ func TestTurn_AskModel(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		seed := *askSeed
 		if seed == 0 {
-			seed = testseed.Of(t)
+			seed = testutil.Seed(t)
 		}
 		t.Logf("-ask.seed=%d", seed)
 		r := &trouble{rng: rand.New(rand.NewPCG(seed, 0))}

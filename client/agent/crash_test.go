@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var crashTrials = flag.Int("crash.trials", 2, "trials of TestRun_CrashToNextStep")
@@ -139,7 +139,7 @@ func (p *crashProcess) forget() {
 // no later than the time to live and 0.3 s after that (median of -crash.trials), and
 // with the state that was saved: no step is missing.
 func TestRun_CrashToNextStep(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	var endpoints []string

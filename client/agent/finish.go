@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/transient"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // begin notes where the agent stood when this process began to run it: an end that comes
@@ -28,7 +28,7 @@ func (r *runner[S]) begin(ctx context.Context) error {
 			if pause == firstPause || pause == maxPause {
 				r.cfg.Logger.Warn("agent: waiting for the cluster", "agent", r.cfg.Name, "error", err)
 			}
-			sleep.For(ctx, pause) // then Show says so
+			async.Sleep(ctx, pause) // then Show says so
 		}
 	}
 	return nil

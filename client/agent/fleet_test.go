@@ -25,7 +25,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var (
@@ -161,7 +161,7 @@ func (f *fleet) twice() (names []string) {
 // with SIGKILL its agents run elsewhere soon after their time to live (of 1,000 and more
 // p99 at most 1 s after it), equal parts again within 10 s; no agent is run by two.
 func TestRunPool_Processes(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, *fleetNodes)
 	agents, members := *fleetAgents, *fleetMembers
 	saveCrew(t, cluster.Client(), agents)

@@ -11,13 +11,13 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/hang"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
 	// firstPatience is the limit for a silence where a takeover may do harm or repeat itself.
-	firstPatience = hang.Long
+	firstPatience = watchdog.Long
 	// maxDoublings bounds that limit at about a week.
 	maxDoublings = 10
 	// repeatedSteps is how many steps of a later owner may lead up to the step that the owner
@@ -42,11 +42,11 @@ type habit struct {
 func (h *habit) limit(inCall bool) time.Duration {
 	switch {
 	case inCall:
-		return max(h.patient, hang.Limit(max(h.longest, h.longestCall)))
+		return max(h.patient, watchdog.Limit(max(h.longest, h.longestCall)))
 	case h.untried > 0:
-		return max(h.patient, hang.Limit(h.longest))
+		return max(h.patient, watchdog.Limit(h.longest))
 	}
-	return hang.Limit(h.longest)
+	return watchdog.Limit(h.longest)
 }
 
 // begin notes a new ownership, and the epoch under which the newest version was saved.
@@ -105,7 +105,7 @@ func (r *runner[S]) keepListed(ctx context.Context, lost *client.Claim) (stop fu
 	var task sync.WaitGroup
 	task.Go(func() {
 		wait(ctx, lost, nil)
-		for pause := r.cfg.Grace; sleep.For(ctx, pause); pause = reportEvery {
+		for pause := r.cfg.Grace; async.Sleep(ctx, pause); pause = reportEvery {
 			r.standIn(ctx)
 		}
 	})

@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/health"
-	"github.com/hawserdb/hawser/client/internal/hang"
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
 )
 
 // Status is how an agent does that is run by this process.
@@ -83,7 +83,7 @@ var running struct {
 func admit[S any](cfg *Config[S]) (v *vitals, discharge func()) {
 	v = &vitals{limit: cfg.StepLimit, byQuiet: cfg.Failover, monitor: cfg.Health, status: Status{Agent: cfg.Name, Since: time.Now()}}
 	if cfg.StepLimit == 0 && !cfg.Yield {
-		v.limit, v.byQuiet, v.habit = hang.Quiet, true, &habit{}
+		v.limit, v.byQuiet, v.habit = watchdog.Quiet, true, &habit{}
 	}
 	running.mu.Lock()
 	defer running.mu.Unlock()
@@ -203,7 +203,7 @@ func (v *vitals) overdueLocked() string {
 	case !v.byQuiet || quiet <= v.allowedLocked() || v.isStalledLocked():
 		return ""
 	case v.habit != nil:
-		return fmt.Sprintf("a step shows no progress for %v and %s", quiet, hang.Seems)
+		return fmt.Sprintf("a step shows no progress for %v and %s", quiet, watchdog.SeemsToHang)
 	}
 	return fmt.Sprintf("a step shows no progress for %v", quiet)
 }

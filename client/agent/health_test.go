@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // probe asks the handler, for the status of one agent.

@@ -26,13 +26,13 @@ func (v *vitals) track(change func(*inFlight)) {
 	change(&v.calls)
 }
 
-// Running implements hang.Tracker.
+// Running implements watchdog.Tracker.
 func (v *vitals) Running() (done func()) {
 	v.track(func(c *inFlight) { c.effects++ })
 	return func() { v.track(func(c *inFlight) { c.effects-- }) }
 }
 
-// Begun implements hang.Tracker.
+// Begun implements watchdog.Tracker.
 func (v *vitals) Begun(name string) {
 	v.track(func(c *inFlight) {
 		if c.begun == nil {
@@ -42,7 +42,7 @@ func (v *vitals) Begun(name string) {
 	})
 }
 
-// Finished implements hang.Tracker.
+// Finished implements watchdog.Tracker.
 func (v *vitals) Finished(name string) { v.track(func(c *inFlight) { delete(c.begun, name) }) }
 
 // saving records a save in the middle of a step, until done is called. A failed save is no progress.

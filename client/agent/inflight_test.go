@@ -14,8 +14,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/internal/simtest"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // logLines collects the lines of a logger.
@@ -49,7 +49,7 @@ func TestRun_LongEffectsAreNoHang(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		c := instance(t, cluster, "first")
 		think := func(ctx context.Context, _ string) ([]byte, error) {
-			sleep.For(ctx, 45*time.Second)
+			async.Sleep(ctx, 45*time.Second)
 			return nil, context.Cause(ctx)
 		}
 		quick := func(context.Context, string) ([]byte, error) { return nil, nil }

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/call"
-	"github.com/hawserdb/hawser/internal/simtest"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // sealed is a codec that asks a service for a key, which is away the first time.

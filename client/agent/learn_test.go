@@ -11,7 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/anomaly"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: the detector of a new process goes on from what earlier processes have seen, also if none

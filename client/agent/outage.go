@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/transient"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // maxRest is the longest pause before a step is done again, unless a service requests more.
@@ -75,7 +75,7 @@ func (r *runner[S]) rest(ctx, owned context.Context, claim *client.Claim, err er
 		r.tell(Event{Kind: Stalled, Err: err})
 	}
 	pause := max(restAfter(err, r.pause/2+rand.N(r.pause/2+1)), transient.RetryAfter(err))
-	if sleep.For(ctx, pause) && effect != nil {
+	if async.Sleep(ctx, pause) && effect != nil {
 		r.awaitResolution(ctx, claim, effect)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/shed"
 	"github.com/hawserdb/hawser/client/internal/transient"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // Pool describes this process's part of a fleet: of processes that run the agents
@@ -93,7 +93,7 @@ func RunPool[S any](ctx context.Context, c *client.Client, p Pool[S]) error {
 			return fmt.Errorf("pool %q: %s: %w", p.Prefix, replacedText, err)
 		case err != nil:
 			f.Logger.Warn("pool: this process runs none of its agents", "prefix", f.Prefix, "error", err)
-			sleep.For(ctx, firstRetry)
+			async.Sleep(ctx, firstRetry)
 		}
 	}
 	return nil

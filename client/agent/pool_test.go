@@ -18,11 +18,11 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/client/internal/lossy"
 	"github.com/hawserdb/hawser/client/internal/shed"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/lossy"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 var (
@@ -96,7 +96,7 @@ func (w *watched) spread() map[string]int {
 // parts again (of 1,000 and more p99 at most 1 s after it, and equal parts within 10 s), and when
 // one comes it gets its share. No agent is run by two, and no step is lost that was saved.
 func TestRunPool(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	cluster := hawsertest.StartCluster(t, *poolNodes)
 	const ttl = time.Second
 	w := &watched{by: map[string]string{}, last: map[string]string{}, since: map[string]time.Time{}}

@@ -21,8 +21,8 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // instance is a process that runs agents.
@@ -96,7 +96,7 @@ func ownerOf(t *testing.T, c *client.Client, name string) string {
 // Claim: instances report with their signs of life, the leader judges them, the log is
 // told of a change, and after a change of the leader all is unknown first.
 func TestReport_JudgedByTheLeader(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
 		c := cluster.Client()
@@ -151,7 +151,7 @@ func TestReport_JudgedByTheLeader(t *testing.T) {
 // Claim: of two instances that wait the one that does better gets the agent, though the
 // other has waited for longer; and an unhealthy owner that has asked for it is relieved.
 func TestReport_PromotesTheHealthiest(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 3, simtest.InMemory)
 		c := cluster.Client()
@@ -188,7 +188,7 @@ func TestReport_PromotesTheHealthiest(t *testing.T) {
 // Claim: with Failover an owner whose step hangs is relieved by an instance that waits; one
 // whose step works for long, and shows it, is not.
 func TestReport_FailsOver(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		c := cluster.Client()
@@ -249,7 +249,7 @@ func TestReport_BadMetrics(t *testing.T) {
 // Claim: with defaults a step that follows quick steps and is silent for too long moves to the
 // instance that waits, and finishes there. A payment that takes as long stays where it is.
 func TestReport_LongSilentStepFinishes(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	simtest.Run(t, func(t *testing.T) {
 		cluster := simtest.StartCluster(t, 1, simtest.InMemory)
 		c := cluster.Client()

@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/transient"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // resolutionPoll is the interval at which an unknown effect is polled.
@@ -47,7 +47,7 @@ func (r *runner[S]) awaitResolution(ctx context.Context, claim *client.Claim, ef
 			r.reclaim, r.reclaimed = true, token // only once: the claim of "hawser agent run" stays the same
 			return
 		}
-		if !sleep.For(ctx, resolutionPoll) {
+		if !async.Sleep(ctx, resolutionPoll) {
 			return
 		}
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/anomaly"
 	"github.com/hawserdb/hawser/client/health"
-	"github.com/hawserdb/hawser/client/internal/hang"
 	"github.com/hawserdb/hawser/client/internal/transient"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // Done is what a step returns that was the agent's last. What the step made of the
@@ -159,7 +159,7 @@ func (c *Config[S]) withDefaults() error {
 	}
 	if c.Failover {
 		c.Yield = true
-		c.StepLimit = cmp.Or(c.StepLimit, hang.Quiet)
+		c.StepLimit = cmp.Or(c.StepLimit, watchdog.Quiet)
 	}
 	c.Every = cmp.Or(c.Every, 1)
 	c.Interval = cmp.Or(c.Interval, defaultInterval)
@@ -240,7 +240,7 @@ func run[S any](ctx context.Context, r *runner[S]) (err error) {
 		if time.Since(began) > maxPause {
 			pause = firstPause
 		}
-		sleep.For(ctx, pause) // then own says so
+		async.Sleep(ctx, pause) // then own says so
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // lossDelay is how long a step may take to return after the loss of the claim before the loss is
@@ -60,7 +60,7 @@ func (r *runner[S]) logLoss(ctx context.Context, claim *client.Claim) (stop func
 	var task sync.WaitGroup
 	task.Go(func() {
 		wait(ctx, claim, nil)
-		if sleep.For(ctx, lossDelay) {
+		if async.Sleep(ctx, lossDelay) {
 			r.cfg.Logger.WarnContext(ctx, "agent: ownership lost, and the step is still running", "agent", r.cfg.Name, "error", claim.Err())
 		}
 	})

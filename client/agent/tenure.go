@@ -14,10 +14,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/hang"
 	"github.com/hawserdb/hawser/client/internal/stepping"
 	"github.com/hawserdb/hawser/client/internal/transient"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // tenure is the time in which this process owns the agent.
@@ -117,7 +117,7 @@ func (r *runner[S]) use(ctx, owned context.Context, claim *client.Claim) error {
 func outlast(parent, other context.Context, by time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(parent)
 	stop := context.AfterFunc(other, func() {
-		if sleep.For(ctx, by) {
+		if async.Sleep(ctx, by) {
 			cancel()
 		}
 	})
@@ -158,7 +158,7 @@ func (t *tenure[S]) doStep(ctx, owned context.Context) (done bool, err error) {
 	defer cancel()
 	t.vitals.beginStep()
 	t.current = turn
-	err = t.step(hang.WithTracker(working, t.vitals), turn)
+	err = t.step(watchdog.WithTracker(working, t.vitals), turn)
 	t.current = nil
 	done = isDone(err)
 	t.vitals.endStep(err == nil || done)
@@ -234,7 +234,7 @@ func (t *tenure[S]) saveInTime(ctx context.Context) {
 		t.mu.Lock()
 		wait := time.Until(t.finished.since.Add(t.cfg.Interval))
 		t.mu.Unlock()
-		if !sleep.For(ctx, max(wait, pause)) {
+		if !async.Sleep(ctx, max(wait, pause)) {
 			return
 		}
 		if wait > pause {
@@ -374,7 +374,7 @@ func (t *tenure[S]) save(ctx context.Context, a *attempt[S]) (hawser.Version, er
 		} else if t.vitals.holdUp(err) {
 			t.tell(Event{Kind: Stalled, Err: err})
 		}
-		if !sleep.For(ctx, pause/2+rand.N(pause)) {
+		if !async.Sleep(ctx, pause/2+rand.N(pause)) {
 			if a.unknown {
 				t.unsettled = a
 			}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/hang"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
 )
 
 // ErrStopping is what waiting in a step ends with when Run's context has ended. A
@@ -103,7 +103,7 @@ func (t *Turn[S]) Effect(
 	ctx context.Context, id string, policy hawser.EffectPolicy, run func(ctx context.Context, key string) ([]byte, error), opts ...client.EffectOption,
 ) ([]byte, error) {
 	vitals := t.tenure.vitals
-	result, err := t.tenure.claim.Effect(hang.WithTracker(ctx, vitals), id, policy, run, opts...)
+	result, err := t.tenure.claim.Effect(watchdog.WithTracker(ctx, vitals), id, policy, run, opts...)
 	if !vitals.hasEffects() {
 		t.Progress(0)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/harmless"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // watchman sees to it that a member of a pool runs its part, for as long as its
@@ -82,7 +82,7 @@ func (w *watchman[S]) enrol(ctx context.Context) {
 			if ctx.Err() == nil && w.lease.Err() == nil {
 				w.Logger.Warn("pool: this process cannot be a member", "prefix", w.Prefix, "error", err)
 			}
-			sleep.For(ctx, firstRetry)
+			async.Sleep(ctx, firstRetry)
 			continue
 		}
 		select {
@@ -107,7 +107,7 @@ func (w *watchman[S]) listen(ctx context.Context) {
 				break
 			}
 		}
-		sleep.For(ctx, firstRetry)
+		async.Sleep(ctx, firstRetry)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/forest"
+	"github.com/hawserdb/hawser/internal/health/iforest"
 )
 
 // Bounds of a [Config], and of what is kept.
@@ -24,7 +24,7 @@ const (
 	MaxMetrics = 64
 	// maxTrees and maxSubsample bound a forest; the paper finds no gain beyond 100 and
 	// 256.
-	maxTrees, maxSubsample = 1000, forest.MaxSubsample
+	maxTrees, maxSubsample = 1000, iforest.MaxSubsample
 )
 
 // Config says what is watched. Zero values are the defaults that are named.
@@ -99,7 +99,7 @@ type Detector struct {
 	seen    uint64            // vectors that were taken
 	vectors window[[]float64] // NaN is a value that is missing, as are those after the last
 	history history
-	forest  *forest.Forest // nil until there are enough vectors
+	forest  *iforest.Forest // nil until there are enough vectors
 	// training is the forest that is being made, nil for none; it judges from a vector
 	// on that is fixed when it is begun, however long it takes, so that verdicts do not
 	// depend on the machine. next is the vector after which the next one is begun.
@@ -118,7 +118,7 @@ type Detector struct {
 type training struct {
 	from   uint64 // the first vector that it judges
 	done   chan struct{}
-	forest *forest.Forest // once done is closed
+	forest *iforest.Forest // once done is closed
 }
 
 // New returns a detector that has seen nothing. Errors match hawser.ErrInvalid.
@@ -258,7 +258,7 @@ func (d *Detector) beginLocked() {
 	d.begun++
 	d.training, d.next = t, d.seen+uint64(every)
 	number := d.seen
-	cfg := forest.Config{
+	cfg := iforest.Config{
 		Metrics: d.cfg.Metrics, MinTrain: d.cfg.MinTrain, Trees: d.cfg.Trees, Subsample: d.cfg.Subsample, Contamination: d.cfg.Contamination, Seed: d.cfg.Seed,
 	}
 	vectors := make([]float64, 0, len(d.vectors.items)*len(cfg.Metrics))
@@ -270,7 +270,7 @@ func (d *Detector) beginLocked() {
 	}
 	go func() {
 		defer close(t.done)
-		t.forest = forest.Train(cfg, vectors, number)
+		t.forest = iforest.Train(cfg, vectors, number)
 	}()
 }
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client/anomaly"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 func detector(t testing.TB, cfg anomaly.Config) *anomaly.Detector {
@@ -215,7 +215,7 @@ func TestDetector_Constants(t *testing.T) {
 // whatever their distribution. Method: the mean of four seeds each, of 1,200 vectors, of which
 // the first forests have few to learn from.
 func TestDetector_FlagsAtMostTheShare(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	draw := map[string]func(*rand.Rand) float64{
 		"normal":    func(r *rand.Rand) float64 { return r.NormFloat64() },
 		"lognormal": func(r *rand.Rand) float64 { return math.Exp(r.NormFloat64()) },

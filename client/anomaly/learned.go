@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/forest"
+	"github.com/hawserdb/hawser/internal/health/iforest"
 )
 
 // maxLearned is how many vectors outlast a restart, if not more are needed to judge by. With 8
@@ -66,7 +66,7 @@ func (d *Detector) resumeLocked(learned []byte) error {
 func (d *Detector) Learn(sets []map[string]float64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if metrics, vectors := forest.Table(sets, MaxMetrics); len(metrics) > 0 && d.begun == 0 && !d.closed {
+	if metrics, vectors := iforest.Table(sets, MaxMetrics); len(metrics) > 0 && d.begun == 0 && !d.closed {
 		d.learnLocked(metrics, vectors)
 	}
 }

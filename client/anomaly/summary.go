@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/forest"
+	"github.com/hawserdb/hawser/internal/health/iforest"
 )
 
 // Verdict is what was found of one vector.
@@ -43,9 +43,9 @@ type Cause struct {
 // Why says in words what makes a vector odd: "latency_ms is 4000, its median 210". It
 // is "" for one that is not odd.
 func (v Verdict) Why() string {
-	found := forest.Verdict{Anomaly: v.Anomaly}
+	found := iforest.Verdict{Anomaly: v.Anomaly}
 	if len(v.Causes) > 0 {
-		found.Causes = []forest.Cause{forest.Cause(v.Causes[0])}
+		found.Causes = []iforest.Cause{iforest.Cause(v.Causes[0])}
 	}
 	return found.Why()
 }

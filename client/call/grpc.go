@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/hawserdb/hawser/internal/retryafter"
+	"github.com/hawserdb/hawser/internal/flowcontrol/retryafter"
 )
 
 // UnaryInterceptor makes the unary calls of a gRPC client calls of this policy; their

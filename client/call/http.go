@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client/internal/transient"
-	"github.com/hawserdb/hawser/internal/retryafter"
+	"github.com/hawserdb/hawser/internal/flowcontrol/retryafter"
 )
 
 // Of an answer that is dropped so much is read, and for so long, so that its connection

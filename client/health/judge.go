@@ -5,7 +5,7 @@ package health
 
 import (
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/judge"
+	"github.com/hawserdb/hawser/internal/health/evaluator"
 )
 
 // Judge judges results and steps by limits, as the cluster's leader judges what instances
@@ -16,7 +16,7 @@ import (
 //   - Expect(progress) sets how long the counter of steps may stand still.
 //   - Verdict(now) and State(now) judge. Results() and Passed() tell what was noted.
 //   - Keep(n) limits how many results it keeps, and Size() is about what they take, in bytes.
-type Judge = judge.Judge
+type Judge = evaluator.Judge
 
 // Limits say what a failure is. A zero value stands for the default.
 //
@@ -27,14 +27,14 @@ type Judge = judge.Judge
 //   - MinSample int: so many results within Window are needed for a rate and a trend; 10.
 //   - ResponseTime time.Duration: a check that takes longer has failed; 5 s.
 //   - Progress time.Duration: how long the counter of steps may stand still; for ever.
-type Limits = judge.Limits
+type Limits = evaluator.Limits
 
 // Result is the result of one run of a check.
 //
 //   - At time.Time: when it ended.
 //   - Took time.Duration: how long it took.
 //   - Problem string: what was wrong, "" for nothing.
-type Result = judge.Result
+type Result = evaluator.Result
 
 // Verdict is the judgement of a [Judge] on results and steps at one time.
 //
@@ -44,7 +44,7 @@ type Result = judge.Result
 //   - Idle time.Duration: how long there was no step, without declared waits.
 //   - Trend hawser.HealthTrend: where the results are going.
 //   - Last *Result: the newest result, nil if there is none.
-type Verdict = judge.Verdict
+type Verdict = evaluator.Verdict
 
 // State says how a check has done for a while.
 type State = hawser.HealthState
@@ -58,4 +58,4 @@ const (
 )
 
 // NewJudge returns a judge that knows nothing yet. Errors match hawser.ErrInvalid.
-func NewJudge(limits Limits) (*Judge, error) { return judge.New(limits) }
+func NewJudge(limits Limits) (*Judge, error) { return evaluator.New(limits) }

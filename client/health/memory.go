@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"runtime/metrics"
 
-	"github.com/hawserdb/hawser/client/internal/kernel"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 // Memory returns a check that fails when the Go runtime holds more memory than so many
@@ -53,7 +53,7 @@ func memoryShare(share float64, root string) func(context.Context) error {
 		if !(share > 0 && share <= 1) {
 			return fmt.Errorf("a share of %v must lie above 0 and be at most 1", share)
 		}
-		m := kernel.Files(root).GroupOf("self").Memory()
+		m := procfs.Files(root).GroupOf("self").Memory()
 		of, taken, limit := "container's", m.Taken, m.Limit
 		if !m.IsBounded {
 			of, taken = "machine's", held()

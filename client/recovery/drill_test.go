@@ -25,8 +25,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var (
@@ -266,10 +265,10 @@ func (d *drill) killNode(ctx context.Context, names []string) {
 // key, in order, under fences that never go back. Each of these faults has struck. The
 // first node dies while nothing else happens, for the times; another one among the rest.
 func TestDrill(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	seed := *drillSeed
 	if seed == 0 {
-		seed = testseed.Of(t)
+		seed = testutil.Seed(t)
 	}
 	rng := rand.New(rand.NewPCG(seed, 1))
 	t.Logf("seed %d", seed)

@@ -17,8 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/retryafter"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/flowcontrol/retryafter"
 )
 
 const (
@@ -131,7 +131,7 @@ func patiently(ctx context.Context, try func() error) error {
 		if after <= 0 || time.Now().Add(after).After(giveUp) || ctx.Err() != nil {
 			return err
 		}
-		sleep.For(ctx, after)
+		async.Sleep(ctx, after)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a crash after good work is a crash, a registry that is away is none, and the container

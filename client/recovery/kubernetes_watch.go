@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -83,7 +83,7 @@ func (w *podWatch) run(ctx context.Context) {
 		} else {
 			version = ""
 		}
-		sleep.For(ctx, lookEvery-time.Since(began))
+		async.Sleep(ctx, lookEvery-time.Since(began))
 	}
 }
 

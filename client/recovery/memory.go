@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/hawserdb/hawser/client/internal/kernel"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 const (
@@ -25,11 +25,11 @@ const (
 
 // appetite is what the kernel says of the memory of a process, as of the last look.
 type appetite struct {
-	group  kernel.Group
-	memory kernel.Memory
+	group  procfs.Cgroup
+	memory procfs.Memory
 }
 
-func (a *appetite) look(files kernel.Files, id int) {
+func (a *appetite) look(files procfs.Files, id int) {
 	a.group = files.GroupOf(strconv.Itoa(id))
 	a.memory = a.group.Memory()
 }
@@ -53,7 +53,7 @@ func (a *appetite) shortage() string {
 // weigh looks at the memory of the process until ctx ends.
 func (c *Child) weigh(ctx context.Context) {
 	for ctx.Err() == nil {
-		sleep.For(ctx, weighEvery)
+		async.Sleep(ctx, weighEvery)
 		c.mu.Lock()
 		r := c.run
 		runs := r.exit == nil

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/client/internal/kernel"
 	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 // Claim: a process that the kernel kills for want of memory is told from one that was killed
@@ -36,7 +36,7 @@ func TestStartProcess_Memory(t *testing.T) {
 	write("memory.max", "104857600\n")
 	write("memory.current", "1048576\n")
 	child, err := StartProcess(t.Context(), Process{
-		Agent: "a", Client: hawsertest.Start(t), Builds: []Build{{Name: "1", Command: []string{"sleep", "600"}}}, files: kernel.Files(root),
+		Agent: "a", Client: hawsertest.Start(t), Builds: []Build{{Name: "1", Command: []string{"sleep", "600"}}}, files: procfs.Files(root),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/proctable"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 // envSupervisor is what a process has in its environment, and hands down to whatever it
@@ -31,7 +31,7 @@ type guardian struct {
 // than Linux, or if the cluster is not known.
 func thisGuardian(cluster string) string {
 	namespace, err := os.Readlink("/proc/self/ns/pid")
-	self, found := proctable.Find(os.Getpid())
+	self, found := procfs.FindProcess(os.Getpid())
 	if err != nil || !found || cluster == "" {
 		return ""
 	}
@@ -49,7 +49,7 @@ func parseGuardian(text string) (g guardian, ok bool) {
 
 // hasDied reports whether the very process has ended.
 func (g guardian) hasDied() bool {
-	p, found := proctable.Find(g.id)
+	p, found := procfs.FindProcess(g.id)
 	return !found || !p.Runs() || p.Started != g.started
 }
 
@@ -66,14 +66,14 @@ func orphansOf(agent, self string) (list []orphan) {
 	if !ok {
 		return nil
 	}
-	own := proctable.Environ(os.Getpid())[envSupervisor] // this process may be one itself
-	for p := range proctable.All() {
+	own := procfs.Environ(os.Getpid())[envSupervisor] // this process may be one itself
+	for p := range procfs.Processes() {
 		// Found before its environment is read, it cannot be another one of the same id.
 		process, err := os.FindProcess(p.ID)
 		if err != nil {
 			continue
 		}
-		env := proctable.Environ(p.ID)
+		env := procfs.Environ(p.ID)
 		g, ok := parseGuardian(env[envSupervisor])
 		if ok && env[EnvAgent] == agent && env[envSupervisor] != own && g.cluster == me.cluster && g.namespace == me.namespace && g.hasDied() {
 			list = append(list, orphan{process, env[EnvInstance]})
@@ -102,7 +102,7 @@ func (c *Child) endOrphans(ctx context.Context) {
 	const look = 20 * time.Millisecond
 	asked := map[int]bool{}
 	instances := map[string]bool{}
-	for began := time.Now(); ctx.Err() == nil && time.Since(began) < 2*c.Grace; sleep.For(ctx, look) {
+	for began := time.Now(); ctx.Err() == nil && time.Since(began) < 2*c.Grace; async.Sleep(ctx, look) {
 		orphans := orphansOf(c.Agent, c.guardian)
 		if len(orphans) == 0 {
 			break

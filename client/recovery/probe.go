@@ -14,7 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/health"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -31,7 +31,7 @@ const (
 func (c *Child) probe(ctx context.Context) {
 	silent := 0
 	for ctx.Err() == nil {
-		sleep.For(ctx, probeEvery)
+		async.Sleep(ctx, probeEvery)
 		c.mu.Lock()
 		r := c.run
 		asks := r.exit == nil && r.ready

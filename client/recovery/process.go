@@ -16,9 +16,9 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/client/internal/kernel"
 	"github.com/hawserdb/hawser/client/internal/shed"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 // What a process that runs an agent finds in its environment.
@@ -65,7 +65,7 @@ type Process struct {
 	Output io.Writer
 
 	// files are those of the kernel; "" is where they are.
-	files kernel.Files
+	files procfs.Files
 }
 
 // Child is a process that runs, or has ended. It is the [Subject] of a supervisor.
@@ -139,7 +139,7 @@ func (c *Child) watch(ctx context.Context) {
 				c.noteProgress(&batch.Events[i])
 			}
 		}
-		sleep.For(ctx, observeEvery)
+		async.Sleep(ctx, observeEvery)
 	}
 }
 

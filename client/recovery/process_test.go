@@ -26,8 +26,8 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // envRole is what a process is that this test binary starts of itself.
@@ -184,7 +184,7 @@ func (w *ward) outcomes() []agent.Decision {
 // agent is no sign that starting it again has helped. The others were watched for at least
 // as long as it took to see that twice.
 func TestSupervise_DeclaredWaits(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	cluster := hawsertest.StartCluster(t, 1)
 	c := cluster.Client()
 	if _, err := c.Agent("passive").Claim(t.Context()); err != nil {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/hang"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -71,7 +71,7 @@ func (p *pulse) start(ctx context.Context) (stop func()) {
 	task.Go(func() {
 		for ctx.Err() == nil {
 			p.look(ctx)
-			sleep.For(ctx, pulseEvery)
+			async.Sleep(ctx, pulseEvery)
 		}
 	})
 	return func() {
@@ -152,7 +152,7 @@ func (p *pulse) note(of life, s sign, now time.Time) {
 		p.still = now
 	}
 	switch {
-	case s.reports && strings.Contains(s.problem, hang.Seems):
+	case s.reports && strings.Contains(s.problem, watchdog.SeemsToHang):
 		p.hang = s.problem
 	case !isLost: // else another instance has taken over, and this one still hangs
 		p.hang = ""

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/internal/transient"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // recover does once what the kind of failure asks for. Its error is that of an agent
@@ -27,7 +27,7 @@ func (s *supervisor) recover(ctx context.Context, kind Failure, evidence []strin
 	}
 	pause := s.streak.pause(attempt, s.Pause, s.MaxPause)
 	if pause > 0 && kind != Forbidden {
-		sleep.For(ctx, pause)
+		async.Sleep(ctx, pause)
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -141,11 +141,11 @@ func (s *supervisor) quarantine(ctx context.Context, kind Failure, d agent.Decis
 	reason := d.Failure + ": " + strings.Join(d.Evidence, "; ")
 	r, err := s.tell(ctx, d, reason)
 	for transient.Is(err) && ctx.Err() == nil { // what is not written nobody heeds, and nobody can end
-		sleep.For(ctx, s.Pause)
+		async.Sleep(ctx, s.Pause)
 		r, err = s.record(ctx, d, reason)
 	}
 	for transient.Outage(stopErr) && ctx.Err() == nil { // who is to end it is away, and may start it again
-		sleep.For(ctx, s.Pause)
+		async.Sleep(ctx, s.Pause)
 		stopErr = s.Subject.Act(ctx, Stop, d)
 	}
 	return &agent.QuarantinedError{Agent: s.Agent, Record: r}

@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // Config says what to supervise, and how.
@@ -91,7 +91,7 @@ func Supervise(ctx context.Context, cfg Config) error {
 			if s.mayComplain() {
 				s.Logger.Warn("recovery: the agent cannot be observed", "agent", s.Agent, "error", err)
 			}
-			sleep.For(ctx, blindPause)
+			async.Sleep(ctx, blindPause)
 			continue
 		case done && s.isStartedAgain(ctx): // and looked after as before
 		case done, kind == Stuck && s.pulse.isOver():
@@ -143,7 +143,7 @@ func (s *supervisor) finish(ctx context.Context) error {
 		if s.mayComplain() {
 			s.Logger.Warn("recovery: the agent is done, and may be started again", "agent", s.Agent, "error", err)
 		}
-		sleep.For(ctx, s.Pause)
+		async.Sleep(ctx, s.Pause)
 	}
 	return nil
 }

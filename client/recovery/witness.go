@@ -12,9 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/hang"
-	"github.com/hawserdb/hawser/client/internal/kernel"
-	"github.com/hawserdb/hawser/internal/proctable"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 const (
@@ -41,7 +40,7 @@ type Witness struct {
 	head     func(ctx context.Context) (uint64, error)
 	computed func(pid int) time.Duration
 	listens  func(pid int) bool
-	files    kernel.Files
+	files    procfs.Files
 	journal  journal
 
 	mu sync.Mutex
@@ -80,7 +79,7 @@ func NewWitness(a *client.Agent) *Witness {
 		}
 		return v.Number, err
 	}
-	return &Witness{head: head, computed: proctable.Computed, listens: proctable.Listens, files: "/", journal: a, run: witnessed{tail: &tail{}}}
+	return &Witness{head: head, computed: procfs.Computed, listens: procfs.Listens, files: "/", journal: a, run: witnessed{tail: &tail{}}}
 }
 
 // Begin is called before each run, and Started when its process exists.
@@ -161,23 +160,23 @@ func (w *Witness) Running(ctx context.Context) Evidence {
 	}
 	e := Evidence{Ready: r.saves > 0, Well: r.saves > 0, Idle: r.looked.Sub(r.active), ShortOfMemory: r.memory.shortage(), Tail: r.tail.String()}
 	if w.isOverdueLocked() {
-		e.Hang = fmt.Sprintf("it has not saved, written or computed for %v and %s", r.looked.Sub(r.quiet).Round(time.Second), hang.Seems)
+		e.Hang = fmt.Sprintf("it has not saved, written or computed for %v and %s", r.looked.Sub(r.quiet).Round(time.Second), watchdog.SeemsToHang)
 	}
 	return e
 }
 
 // isOverdueLocked reports whether the run has been silent for longer than its limit.
 func (w *Witness) isOverdueLocked() bool {
-	r, limit := &w.run, hang.Limit(w.longest)
+	r, limit := &w.run, watchdog.Limit(w.longest)
 	if r.effect != "" {
-		limit = max(limit, hang.Long, hang.Limit(w.longestEffect))
+		limit = max(limit, watchdog.Long, watchdog.Limit(w.longestEffect))
 	}
 	return r.saves >= habitSaves && r.looked.Sub(r.quiet) > limit
 }
 
 // sampleLocked looks now and then whether a silent run computes or serves. That reads all processes.
 func (w *Witness) sampleLocked() {
-	const every = hang.Quiet / 4
+	const every = watchdog.Quiet / 4
 	r, now := &w.run, time.Now()
 	if r.saves < habitSaves || now.Sub(r.active) < every || now.Sub(r.sampled) < every {
 		return

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/hang"
 	"github.com/hawserdb/hawser/client/internal/transient"
+	"github.com/hawserdb/hawser/client/internal/watchdog"
 )
 
 // journal is the part of [client.Agent] that reads effects.
@@ -51,7 +51,7 @@ func (w *Witness) pollEffect(ctx context.Context, id string) {
 // and the end of every such effect as progress. A failed call also leaves its effect open, so an
 // effect that is older than the long limit does not count as in flight.
 func (w *Witness) findEffect(ctx context.Context, first uint64) {
-	ctx, cancel := context.WithTimeout(ctx, hang.Quiet/2)
+	ctx, cancel := context.WithTimeout(ctx, watchdog.Quiet/2)
 	defer cancel()
 	var open hawser.Effect
 	var progress time.Time
@@ -70,7 +70,7 @@ func (w *Witness) findEffect(ctx context.Context, first uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r := &w.run
-	if time.Since(open.BegunAt) < max(hang.Long, hang.Limit(w.longestEffect)) {
+	if time.Since(open.BegunAt) < max(watchdog.Long, watchdog.Limit(w.longestEffect)) {
 		r.effect = open.ID
 	}
 	if progress.After(r.quiet) { // progress is a time of the cluster's clock, which may be ahead

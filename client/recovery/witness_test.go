@@ -15,7 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/client/internal/kernel"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 // Claim: a program seems to hang only if it has a habit of saving and then shows no sign of work,
@@ -55,7 +55,7 @@ func TestWitness_Hang(t *testing.T) {
 			w := &Witness{
 				journal:  effects,
 				head:     func(context.Context) (uint64, error) { return version, away },
-				computed: func(int) time.Duration { return used }, files: kernel.Files(t.TempDir()),
+				computed: func(int) time.Duration { return used }, files: procfs.Files(t.TempDir()),
 				listens: func(int) bool { return c.listens },
 			}
 			for range c.runs + 1 {
@@ -116,7 +116,7 @@ func (j *oneEffect) Effects(ctx context.Context, _ ...client.ListOption) iter.Se
 // Claim: a program that was killed lacks memory only if the kernel has killed one for that.
 func TestWitness_KilledForMemory(t *testing.T) {
 	root := t.TempDir()
-	w := &Witness{head: func(context.Context) (uint64, error) { return 0, nil }, files: kernel.Files(root)}
+	w := &Witness{head: func(context.Context) (uint64, error) { return 0, nil }, files: procfs.Files(root)}
 	w.Begin(t.Context())
 	w.Started(1)
 	if kind, _ := Classify(w.Ended(t.Context(), exitKilled, time.Second), Limits{}); kind != Crash {

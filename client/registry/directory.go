@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/internal/shed"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // Instance is one that is registered.
@@ -126,7 +126,7 @@ func (d *Directory) listen(ctx context.Context) {
 				break
 			}
 		}
-		sleep.For(ctx, retryPause)
+		async.Sleep(ctx, retryPause)
 	}
 }
 
@@ -139,7 +139,7 @@ func (d *Directory) keep(ctx context.Context) {
 		select {
 		case <-ticker.C:
 		case <-d.changed:
-			sleep.For(ctx, lookPause) // for what comes with it
+			async.Sleep(ctx, lookPause) // for what comes with it
 		case <-ctx.Done():
 			return
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/scripted"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil/fakecluster"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // Claim: a record that is corrupt, or of another kind, or of another registration, costs
@@ -23,7 +23,7 @@ import (
 // is an error.
 func TestDirectory_LocatesAllButTheBad(t *testing.T) {
 	simtest.Run(t, func(t *testing.T) {
-		cluster := scripted.Start(t, 1)
+		cluster := fakecluster.Start(t, 1)
 		c, err := client.Dial(client.Config{Endpoints: cluster.Endpoints(), DialOptions: cluster.DialOptions()})
 		if err != nil {
 			t.Fatal(err)
@@ -44,9 +44,9 @@ func TestDirectory_LocatesAllButTheBad(t *testing.T) {
 		save("before", `{"address":"d"}`, schema)
 		list[len(list)-1].Token = 7
 		save("well", `{"address":"e"}`, schema)
-		cluster.SetFault(scripted.Always("Restore", func(ctx context.Context, call scripted.Call) (any, error) {
+		cluster.SetFault(fakecluster.Always("Restore", func(ctx context.Context, call fakecluster.Call) (any, error) {
 			if call.Request.(*hawserv1.RestoreRequest).GetAgent().GetName() == "s/corrupt" {
-				return scripted.Refuse(hawser.CodeCorrupt)(ctx, call)
+				return fakecluster.Refuse(hawser.CodeCorrupt)(ctx, call)
 			}
 			return call.Execute()
 		}))
@@ -71,7 +71,7 @@ func TestDirectory_LocatesAllButTheBad(t *testing.T) {
 		if got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
-		cluster.SetFault(scripted.Always("Restore", scripted.Break))
+		cluster.SetFault(fakecluster.Always("Restore", fakecluster.Break))
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
 		if err := d.locate(ctx, list); err == nil {

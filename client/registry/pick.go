@@ -15,7 +15,6 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client/call"
-	"github.com/hawserdb/hawser/internal/rendezvous"
 )
 
 // Choice says which instance is to be called.
@@ -75,7 +74,7 @@ func (d *Directory) pick(choice Choice, tried []string) (Instance, error) {
 func heaviest(key string, usable []*Instance) *Instance {
 	best, most, bestCounts := usable[0], uint64(0), false
 	for _, i := range usable { // in the order of their names, which decides between equals
-		w := rendezvous.Weight(key, i.Name)
+		w := rendezvousWeight(key, i.Name)
 		counts := w%(1<<i.Shed) == 0
 		if counts && !bestCounts || counts == bestCounts && w > most {
 			best, most, bestCounts = i, w, counts

@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/client/internal/shed"
 	"github.com/hawserdb/hawser/client/internal/transient"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // Registration is what an instance tells others.
@@ -94,7 +94,7 @@ func Register(ctx context.Context, c *client.Client, r Registration) error {
 			return withServiceGrant(err, c.Instance())
 		}
 		r.Logger.Warn("registry: this instance is not registered; it tries again", "service", r.Service, "instance", c.Instance(), "error", err)
-		sleep.For(ctx, retryPause)
+		async.Sleep(ctx, retryPause)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ import (
 	"github.com/hawserdb/hawser/client/health"
 	"github.com/hawserdb/hawser/client/registry"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 const (
@@ -213,7 +213,7 @@ func (a *asker) take() (answers map[string]int, failed []error, tries int64) {
 // more calls within some seconds, though it lives. Method: processes and sockets, and
 // three nodes.
 func TestRegistry_Processes(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 3)
 	var list []string

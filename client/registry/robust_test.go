@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/registry"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/simtest"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simtest"
 )
 
 // register registers an instance in this process, until stop, which waits for its end.
@@ -57,7 +57,7 @@ func dial(t *testing.T, cluster *hawsertest.Cluster, instance string) *client.Cl
 // idle because the new leader has not heard of it yet, and one that comes is found.
 // Nothing of it runs after Close, and nothing of a registration after its end.
 func TestDirectory_LeaderDies(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	cluster := hawsertest.StartCluster(t, 3)
 	var stops []func()
 	add := func(name string) {

@@ -14,7 +14,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/grpc"
 
-	"github.com/hawserdb/hawser/internal/tracing"
+	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
 // DialOptions are for [github.com/hawserdb/hawser/client.Config].DialOptions. A call is traced

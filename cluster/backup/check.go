@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -20,7 +20,7 @@ const reread = 256 << 20
 
 // isCurrent reports whether an archive can stand for a new one: it has the cluster's data, the
 // node's newest key, and no damage.
-func (s *Schedule) isCurrent(ctx context.Context, f archives.File) (_ bool, err error) {
+func (s *Schedule) isCurrent(ctx context.Context, f backupstore.File) (_ bool, err error) {
 	secrets, err := s.cfg.Secrets(ctx)
 	if err != nil {
 		return false, err
@@ -30,10 +30,10 @@ func (s *Schedule) isCurrent(ctx context.Context, f archives.File) (_ bool, err 
 		return false, ctx.Err() // a new archive is the remedy, and its write tells what is wrong with the place
 	}
 	defer func() { err = errors.Join(err, content.Close()) }()
-	if !archives.HasKey(content, secrets) {
+	if !backupstore.HasKey(content, secrets) {
 		return false, nil
 	}
-	a, damage := archives.Read(content, content.Size(), secrets)
+	a, damage := backupstore.Read(content, content.Size(), secrets)
 	if damage == nil {
 		if same, err := s.cfg.Unchanged(ctx, a); err != nil || !same {
 			return false, err
@@ -47,8 +47,8 @@ func (s *Schedule) isCurrent(ctx context.Context, f archives.File) (_ bool, err 
 }
 
 // check returns why a file is no good archive of everything. It reads all of it only if thorough is set.
-func (s *Schedule) check(ctx context.Context, f archives.File, secrets seal.Secrets, thorough bool) error {
-	a, done, err := archives.Open(ctx, s.cfg.To, f.Name, secrets)
+func (s *Schedule) check(ctx context.Context, f backupstore.File, secrets encryption.Secrets, thorough bool) error {
+	a, done, err := backupstore.Open(ctx, s.cfg.To, f.Name, secrets)
 	switch {
 	case err != nil:
 		return err
@@ -61,11 +61,11 @@ func (s *Schedule) check(ctx context.Context, f archives.File, secrets seal.Secr
 }
 
 // verify verifies an archive, unless the node has done that of late.
-func (s *Schedule) verify(ctx context.Context, f archives.File, a *snapshot.Archive) error {
+func (s *Schedule) verify(ctx context.Context, f backupstore.File, a *snapshot.Archive) error {
 	if at, ok := s.verified[f.Name]; ok && time.Since(at)/time.Duration(1+f.Size/reread) < s.cfg.Every {
 		return nil
 	}
-	if err := archives.Verify(ctx, a, s.cfg.Rest); err != nil {
+	if err := backupstore.Verify(ctx, a, s.cfg.Rest); err != nil {
 		return fmt.Errorf("%s: %w", f.Name, err)
 	}
 	s.verified[f.Name] = time.Now()

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -184,7 +184,7 @@ func TestSchedule_Leftovers(t *testing.T) {
 		"stuck":           {&shelf{stuck: true}, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, leftover := test.s, archives.Name(cluster, time.Now().Add(-time.Minute))
+			s, leftover := test.s, backupstore.Name(cluster, time.Now().Add(-time.Minute))
 			s.files = map[string]*item{leftover: {changed: time.Now().Add(test.dated)}}
 			n := start(s, 0, 0)
 			defer n.Close()
@@ -202,7 +202,7 @@ func TestSchedule_Leftovers(t *testing.T) {
 // A node does not remove an upload that grows, however old the place's clock makes it look.
 func TestSchedule_GrowingUploadStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		name := archives.Name(cluster, time.Now())
+		name := backupstore.Name(cluster, time.Now())
 		s := &shelf{files: map[string]*item{name: {changed: time.Now().Add(-32 * day)}}}
 		n := start(s, 1, 0)
 		defer n.Close()

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/backupstore"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -32,8 +32,8 @@ type round struct {
 	after   string    // the name of the newest archive
 	current time.Time // when that one held all, by the cluster's clock
 	begun   time.Time
-	count   uint64          // of purges
-	left    []archives.File // still to be looked at, the newest first
+	count   uint64             // of purges
+	left    []backupstore.File // still to be looked at, the newest first
 	// clean has, by name, how many purges there were when an archive had none of their agents.
 	// Stuck has the archives that still have some, and why.
 	clean map[string]uint64
@@ -87,7 +87,7 @@ func (s *Schedule) takeOut(ctx context.Context, l listing, isCurrent bool) (more
 		return false, err
 	}
 	f := r.left[0]
-	purge := archives.Purge{Secrets: secrets, Rest: s.cfg.Rest, Gone: func(of snapshot.Header, agent hawser.AgentID) (bool, error) {
+	purge := backupstore.Purge{Secrets: secrets, Rest: s.cfg.Rest, Gone: func(of snapshot.Header, agent hawser.AgentID) (bool, error) {
 		return purges.Purged(agent, of.Revision)
 	}}
 	made, err := purge.In(ctx, s.cfg.To, f)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -24,19 +24,19 @@ var held = archiveOf(snapshot.Header{Generation: 1, Revision: 10, CreatedAt: tim
 func (s *shelf) putHeld(n int) {
 	for i := range n {
 		at := time.Now().Add(-time.Hour - time.Duration(i)*6*time.Hour)
-		s.files[archives.Name(cluster, at)] = &item{Buffer: *bytes.NewBuffer(bytes.Clone(held)), shelf: s, complete: true}
+		s.files[backupstore.Name(cluster, at)] = &item{Buffer: *bytes.NewBuffer(bytes.Clone(held)), shelf: s, complete: true}
 	}
 }
 
 // holding counts the archives with the agent.
 func (s *shelf) holding(t *testing.T) (n int) {
 	t.Helper()
-	complete, _, err := archives.List(t.Context(), s, cluster)
+	complete, _, err := backupstore.List(t.Context(), s, cluster)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range complete {
-		a, done, err := archives.Open(t.Context(), s, f.Name, nil)
+		a, done, err := backupstore.Open(t.Context(), s, f.Name, nil)
 		if err != nil {
 			continue // damaged
 		}
@@ -64,7 +64,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // When there is a new archive, a node takes purged agents out of the older ones. When it is gone,
 // the next one goes on. No archive is lost, and what was done is not done again.
 func TestSchedule_Purges(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	s := &shelf{files: map[string]*item{}, purges: 1, every: 2 * time.Second}
 	s.putHeld(6)
 	nodes := []*node{start(s, 0, 0), start(s, 1, 0)}
@@ -80,7 +80,7 @@ func TestSchedule_Purges(t *testing.T) {
 		eventually(t, "there are new archives", func() bool { return s.count(t) > n+1 })
 	}
 	round() // for what was new when the last one began
-	before, _, _ := archives.List(t.Context(), s, cluster)
+	before, _, _ := backupstore.List(t.Context(), s, cluster)
 	round()
 	for _, f := range before {
 		if !s.has(f.Name) {
@@ -102,7 +102,7 @@ func (n *node) works() (rested int) {
 func TestSchedule_PurgesNoDamaged(t *testing.T) {
 	s := &shelf{files: map[string]*item{}, purges: 1, every: 2 * time.Second}
 	s.putHeld(4)
-	complete, _, err := archives.List(t.Context(), s, cluster)
+	complete, _, err := backupstore.List(t.Context(), s, cluster)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,10 +122,10 @@ func TestSchedule_PurgesNoDamaged(t *testing.T) {
 
 // A purge needs no new archive in a cluster that is otherwise unchanged, and reaches archives from the future.
 func TestSchedule_PurgesWhileIdle(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	s := &shelf{files: map[string]*item{}, every: time.Second, idle: true}
 	s.putHeld(2)
-	s.files[archives.Name(cluster, time.Now().Add(1000*time.Hour))] = &item{Buffer: *bytes.NewBuffer(bytes.Clone(held)), shelf: s, complete: true}
+	s.files[backupstore.Name(cluster, time.Now().Add(1000*time.Hour))] = &item{Buffer: *bytes.NewBuffer(bytes.Clone(held)), shelf: s, complete: true}
 	s.put(time.Now().Add(-time.Minute))
 	n := start(s, 0, 0)
 	defer n.Close()

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/backupstore"
 )
 
 const (
@@ -36,7 +36,7 @@ func earlier(cluster time.Time) time.Time {
 }
 
 // warnOfClocks tells of archives from the future, and of a clock that is not the cluster's.
-func (s *Schedule) warnOfClocks(future []archives.File, now time.Time) {
+func (s *Schedule) warnOfClocks(future []backupstore.File, now time.Time) {
 	isApart := time.Since(now).Abs() > maxApart
 	if isApart && !s.isApart {
 		s.cfg.Logger.Warn("this machine's clock differs from the cluster's; archives get the cluster's time, and go only when both clocks call them old",
@@ -66,9 +66,9 @@ func (s *Schedule) prune(ctx context.Context, l listing, grace time.Duration) er
 	if err != nil {
 		return err
 	}
-	removed, left, err := archives.Prune{
+	removed, left, err := backupstore.Prune{
 		Before: before, Span: catchUp * s.cfg.Every, Gap: usualGap * s.cfg.Every,
-		Check: func(f archives.File, thorough bool) error { return s.check(ctx, f, secrets, thorough) },
+		Check: func(f backupstore.File, thorough bool) error { return s.check(ctx, f, secrets, thorough) },
 	}.In(ctx, s.cfg.To, l.past)
 	if removed > 0 {
 		s.cfg.Logger.Info("old archives removed", "to", s.cfg.To.String(), "archives", removed)
@@ -92,7 +92,7 @@ type upload struct {
 // tidy removes unfinished archives that nobody writes any more, and reports whether one is being
 // written. It goes by what the node has seen, because the place has a clock of its own. No leftover
 // keeps the node from writing for long, not even one that it cannot remove.
-func (s *Schedule) tidy(ctx context.Context, unfinished []archives.File, now time.Time) (growing bool) {
+func (s *Schedule) tidy(ctx context.Context, unfinished []backupstore.File, now time.Time) (growing bool) {
 	patience := min(max(s.cfg.Every, leastPatience), abandoned)
 	uploads := make(map[string]upload, len(unfinished))
 	for _, f := range unfinished {

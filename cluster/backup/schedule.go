@@ -14,10 +14,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/loop"
-	"github.com/hawserdb/hawser/internal/seal"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -30,7 +29,7 @@ const (
 
 // Config configures a [Schedule]. All fields but Keep are required.
 type Config struct {
-	To archives.Place
+	To backupstore.Place
 	// Every is the time from the beginning of an archive to that of the next, Keep how long
 	// archives are kept; 0 keeps all.
 	Every, Keep time.Duration
@@ -41,12 +40,12 @@ type Config struct {
 	// Now returns the cluster's time. It dates archives, and tells their age.
 	Now func(context.Context) (time.Time, error)
 	// Secrets returns the keys, the first of which encrypts, nil for none.
-	Secrets func(context.Context) (seal.Secrets, error)
+	Secrets func(context.Context) (encryption.Secrets, error)
 	// Write writes an archive of all that the cluster has, which is begun at a time.
 	Write func(context.Context, io.Writer, time.Time) error
 	// Unchanged reports whether a new archive would hold the same as this one.
 	Unchanged func(context.Context, *snapshot.Archive) (bool, error)
-	// Purges returns what is known of purges now. Rest is as in archives.Purge.
+	// Purges returns what is known of purges now. Rest is as in backupstore.Purge.
 	Purges func(context.Context) (Purges, error)
 	Rest   func(context.Context, int64) error
 	Logger *slog.Logger
@@ -55,7 +54,7 @@ type Config struct {
 // Status is what a node knows of the archives. Its zero value is that of a node without a schedule.
 type Status struct {
 	// Newest is the newest complete archive, zero if there is none.
-	Newest archives.File
+	Newest backupstore.File
 	// Current is the last time at which Newest is known to have held all data of the cluster.
 	Current time.Time
 	// Ahead says which archives have dates in the future, "" if none has.
@@ -76,7 +75,7 @@ type Status struct {
 // monotonic clock; those of [Status] are the cluster's.
 type Schedule struct {
 	cfg   Config
-	tasks loop.Group
+	tasks async.Group
 	// seen is the list of archives at the last look, and changed is when somebody last worked on it.
 	seen    string
 	changed time.Time
@@ -107,7 +106,7 @@ func Start(cfg Config) *Schedule {
 				s.note(err)
 			}
 			if !more {
-				sleep.For(ctx, s.pause())
+				async.Sleep(ctx, s.pause())
 			}
 		}
 	})
@@ -168,7 +167,7 @@ func (s *Schedule) note(err error) {
 }
 
 // saw notes the newest archive, zero for none. IsCurrent says that it holds all data of now.
-func (s *Schedule) saw(newest archives.File, now time.Time, isCurrent bool) {
+func (s *Schedule) saw(newest backupstore.File, now time.Time, isCurrent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if newest.Name != s.status.Newest.Name {
@@ -187,13 +186,13 @@ type listing struct {
 	// now is the cluster's time.
 	now time.Time
 	// complete has all archives, the newest first, and past those whose dates are not in the future.
-	complete, past []archives.File
+	complete, past []backupstore.File
 }
 
 // newest returns the newest archive with a date that can be true, zero if there is none.
-func (l listing) newest() archives.File {
+func (l listing) newest() backupstore.File {
 	if len(l.past) == 0 {
-		return archives.File{}
+		return backupstore.File{}
 	}
 	return l.past[0]
 }
@@ -235,18 +234,18 @@ func (s *Schedule) look(ctx context.Context) (more bool, err error) {
 
 // glance notes the newest archive while the node cannot ask the cluster. It judges nothing.
 func (s *Schedule) glance(ctx context.Context) error {
-	complete, _, err := archives.List(ctx, s.cfg.To, s.cfg.Cluster())
+	complete, _, err := backupstore.List(ctx, s.cfg.To, s.cfg.Cluster())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, past := archives.SplitAt(complete, time.Now()); len(past) > 0 && s.status.Newest.Name == "" {
+	if _, past := backupstore.SplitAt(complete, time.Now()); len(past) > 0 && s.status.Newest.Name == "" {
 		s.status.Newest, s.status.Current = past[0], past[0].At
 	}
 	return err
 }
 
 // list looks at the place and at the cluster's clock.
-func (s *Schedule) list(ctx context.Context) (l listing, unfinished []archives.File, err error) {
-	if l.complete, unfinished, err = archives.List(ctx, s.cfg.To, s.cfg.Cluster()); err != nil {
+func (s *Schedule) list(ctx context.Context) (l listing, unfinished []backupstore.File, err error) {
+	if l.complete, unfinished, err = backupstore.List(ctx, s.cfg.To, s.cfg.Cluster()); err != nil {
 		return l, nil, err
 	}
 	if l.now, err = s.cfg.Now(ctx); err != nil {
@@ -256,10 +255,10 @@ func (s *Schedule) list(ctx context.Context) (l listing, unfinished []archives.F
 		s.seen, s.changed = seen, time.Now()
 	}
 	maps.DeleteFunc(s.verified, func(name string, _ time.Time) bool {
-		return !slices.ContainsFunc(l.complete, func(f archives.File) bool { return f.Name == name })
+		return !slices.ContainsFunc(l.complete, func(f backupstore.File) bool { return f.Name == name })
 	})
-	var future []archives.File
-	future, l.past = archives.SplitAt(l.complete, l.now)
+	var future []backupstore.File
+	future, l.past = backupstore.SplitAt(l.complete, l.now)
 	s.warnOfClocks(future, l.now)
 	return l, unfinished, nil
 }
@@ -270,7 +269,7 @@ func (s *Schedule) list(ctx context.Context) (l listing, unfinished []archives.F
 func (s *Schedule) noteIfDue(ctx context.Context, l listing) (isCurrent bool, err error) {
 	newest := l.newest()
 	isOld := newest.Name == "" || l.now.Sub(newest.At) >= s.cfg.Every
-	if isOld && len(l.past) >= archives.Spared && (s.due.IsZero() || newest.Name != s.Status().Newest.Name) {
+	if isOld && len(l.past) >= backupstore.Spared && (s.due.IsZero() || newest.Name != s.Status().Newest.Name) {
 		isCurrent, err = s.isCurrent(ctx, newest)
 	}
 	s.saw(newest, l.now, isCurrent)
@@ -290,8 +289,8 @@ func (s *Schedule) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	begun, name := time.Now(), archives.Name(s.cfg.Cluster(), at)
-	if err := archives.Write(ctx, s.cfg.To, name, secrets, func(f io.Writer) error { return s.cfg.Write(ctx, f, at) }); err != nil {
+	begun, name := time.Now(), backupstore.Name(s.cfg.Cluster(), at)
+	if err := backupstore.Write(ctx, s.cfg.To, name, secrets, func(f io.Writer) error { return s.cfg.Write(ctx, f, at) }); err != nil {
 		return err
 	}
 	took := time.Since(begun)
@@ -299,7 +298,7 @@ func (s *Schedule) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(l.complete, func(f archives.File) bool { return f.Name == name })
+	i := slices.IndexFunc(l.complete, func(f backupstore.File) bool { return f.Name == name })
 	if i < 0 {
 		return fmt.Errorf("%s: the new archive %s is not there", s.cfg.To, name)
 	}

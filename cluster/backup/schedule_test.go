@@ -19,9 +19,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/backup"
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/seal"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -74,7 +74,7 @@ func (s *shelf) set(change func()) {
 
 // put puts a good archive with a date onto the shelf, and returns its name.
 func (s *shelf) put(at time.Time) string {
-	name := archives.Name(cluster, at)
+	name := backupstore.Name(cluster, at)
 	s.set(func() {
 		s.files[name] = &item{Buffer: *bytes.NewBuffer(bytes.Clone(archive)), shelf: s, complete: true}
 	})
@@ -105,11 +105,11 @@ type item struct {
 
 func (s *shelf) String() string { return "the shelf" }
 
-func (s *shelf) List(context.Context) (files []archives.File, err error) {
+func (s *shelf) List(context.Context) (files []backupstore.File, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, i := range s.files {
-		f, _ := archives.NewFile(name, int64(i.Len()))
+		f, _ := backupstore.NewFile(name, int64(i.Len()))
 		if !i.complete {
 			f.Unfinished, f.Changed, f.Size, f.Unmeasured = name, i.changed, i.writes, s.unmeasured
 		}
@@ -118,7 +118,7 @@ func (s *shelf) List(context.Context) (files []archives.File, err error) {
 	return files, s.broken
 }
 
-func (s *shelf) Create(_ context.Context, name string) (archives.Upload, error) {
+func (s *shelf) Create(_ context.Context, name string) (backupstore.Upload, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.files[name] != nil {
@@ -128,7 +128,7 @@ func (s *shelf) Create(_ context.Context, name string) (archives.Upload, error) 
 	return upload{s.files[name], name}, s.broken
 }
 
-func (s *shelf) Open(_ context.Context, name string) (archives.Content, error) {
+func (s *shelf) Open(_ context.Context, name string) (backupstore.Content, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.files[name] == nil {
@@ -137,7 +137,7 @@ func (s *shelf) Open(_ context.Context, name string) (archives.Content, error) {
 	return content{bytes.NewReader(s.files[name].Bytes())}, s.broken
 }
 
-func (s *shelf) Remove(_ context.Context, f archives.File) error {
+func (s *shelf) Remove(_ context.Context, f backupstore.File) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stuck && f.Unfinished != "" {
@@ -199,7 +199,7 @@ func start(s *shelf, before int, takes time.Duration) *node {
 			defer n.mu.Unlock()
 			return n.before, n.before >= 0
 		},
-		Secrets: func(context.Context) (seal.Secrets, error) { return nil, nil },
+		Secrets: func(context.Context) (encryption.Secrets, error) { return nil, nil },
 		Now: func(context.Context) (now time.Time, _ error) {
 			s.set(func() { now = time.Now().Add(s.ahead) })
 			return now, nil
@@ -214,7 +214,7 @@ func start(s *shelf, before int, takes time.Duration) *node {
 		},
 		Rest: func(ctx context.Context, _ int64) error {
 			n.set(func() { n.rested++ })
-			sleep.For(ctx, 10*time.Millisecond)
+			async.Sleep(ctx, 10*time.Millisecond)
 			return context.Cause(ctx)
 		},
 		Write: func(ctx context.Context, f io.Writer, _ time.Time) error {
@@ -244,7 +244,7 @@ func (n *node) set(change func()) {
 // count returns the complete archives.
 func (s *shelf) count(t *testing.T) int {
 	t.Helper()
-	complete, _, err := archives.List(t.Context(), s, cluster)
+	complete, _, err := backupstore.List(t.Context(), s, cluster)
 	if err != nil {
 		t.Error(err)
 	}
@@ -293,8 +293,8 @@ func TestSchedule_OneNodeWrites(t *testing.T) {
 func TestSchedule_Unfinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &shelf{files: map[string]*item{
-			archives.Name(cluster, time.Now()):                        {changed: time.Now()},
-			archives.Name(cluster, time.Now().Add(1000*24*time.Hour)): {complete: true},
+			backupstore.Name(cluster, time.Now()):                        {changed: time.Now()},
+			backupstore.Name(cluster, time.Now().Add(1000*24*time.Hour)): {complete: true},
 		}}
 		n := start(s, 0, 0)
 		defer n.Close()
@@ -303,7 +303,7 @@ func TestSchedule_Unfinished(t *testing.T) {
 			t.Error("it wrote beside another one")
 		}
 		time.Sleep(10 * time.Minute)
-		if _, unfinished, err := archives.List(t.Context(), s, cluster); n.Status().Written != 1 || len(unfinished) > 0 || err != nil {
+		if _, unfinished, err := backupstore.List(t.Context(), s, cluster); n.Status().Written != 1 || len(unfinished) > 0 || err != nil {
 			t.Errorf("%+v, %v unfinished, %v", n.Status(), unfinished, err)
 		}
 	})

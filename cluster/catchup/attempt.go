@@ -13,8 +13,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/poll"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // Members are the other members of the cluster.
@@ -93,7 +92,7 @@ func (c *CatchUp) isBusy() bool {
 
 func (c *CatchUp) ask(ctx context.Context, request LogRequest) survey {
 	s := survey{logs: map[string]Log{}}
-	for a := range poll.Each(ctx, surveyTime, c.cfg.Members.IDs(), func(ctx context.Context, id string) (Log, error) {
+	for a := range async.PollEach(ctx, surveyTime, c.cfg.Members.IDs(), func(ctx context.Context, id string) (Log, error) {
 		return c.cfg.Members.Log(ctx, id, request)
 	}) {
 		if a.Err != nil {
@@ -185,7 +184,7 @@ func (c *CatchUp) keep(ctx context.Context) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var done sync.WaitGroup
 	done.Go(func() {
-		for said := time.Now(); sleep.For(ctx, keepEvery); {
+		for said := time.Now(); async.Sleep(ctx, keepEvery); {
 			p := c.Progress()
 			c.ask(ctx, LogRequest{Keep: true, From: p.Index, Progress: p})
 			if time.Since(said) >= sayEvery {

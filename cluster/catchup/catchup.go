@@ -12,11 +12,10 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/loop"
-	"github.com/hawserdb/hawser/internal/seal"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 const (
@@ -54,7 +53,7 @@ type Config struct {
 	// Free returns the free bytes of the disk.
 	Free func() (uint64, error)
 	// Keys encrypt what is fetched; nil leaves it plain.
-	Keys *seal.Keys
+	Keys *encryption.Keys
 	// Halt is told of a *halt.Error of Adopt.
 	Halt   halt.Func
 	Logger *slog.Logger
@@ -69,7 +68,7 @@ type CatchUp struct {
 	cfg     Config
 	fetch   fetcher
 	wake    chan struct{} // capacity 1: a leader has offered its state
-	tasks   loop.Group
+	tasks   async.Group
 	fetched atomic.Int64 // checkpoints taken over
 
 	mu sync.Mutex
@@ -156,7 +155,7 @@ func (c *CatchUp) begin(ctx context.Context) {
 		case err == nil:
 			c.done()
 			return
-		case c.fetch.readManifest() == nil || len(c.wake) > 0 || !sleep.For(ctx, firstBackoff):
+		case c.fetch.readManifest() == nil || len(c.wake) > 0 || !async.Sleep(ctx, firstBackoff):
 			return
 		}
 	}
@@ -214,7 +213,7 @@ func (c *CatchUp) catchUp(ctx context.Context, insisted bool) {
 			c.done() // the leader's next offer starts a new fetch
 			return
 		}
-		if !sleep.For(ctx, backoff) {
+		if !async.Sleep(ctx, backoff) {
 			return
 		}
 		backoff = min(2*backoff, 8*time.Second)

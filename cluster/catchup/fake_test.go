@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // content is the files of a made-up engine.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 // Remote asks other members for their checkpoints.
@@ -58,7 +58,7 @@ type fetcher struct {
 	dir    string
 	remote Remote
 	// keys encrypt what is fetched; nil leaves it plain.
-	keys *seal.Keys
+	keys *encryption.Keys
 	// free returns the free bytes of the disk.
 	free func() (uint64, error)
 	// readMeta is fsm.ReadMeta, which opens the checkpoint.

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 var errCut = errors.New("cut here")

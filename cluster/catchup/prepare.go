@@ -17,8 +17,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/consensus"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 const (
@@ -79,7 +79,7 @@ func (s *Source) make(ctx context.Context, o *offer) (*Manifest, error) {
 }
 
 // listFiles returns the files of a checkpoint, ascending, without their sums.
-func listFiles(on disk.FS, keys *seal.Keys, dir string) (files []File, infos []os.FileInfo, err error) {
+func listFiles(on disk.FS, keys *encryption.Keys, dir string) (files []File, infos []os.FileInfo, err error) {
 	entries, err := on.ReadDir(dir) // ascending
 	if err != nil {
 		return nil, nil, err

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 // target is a file that is being fetched.
@@ -21,7 +21,7 @@ type target interface {
 
 // resume opens a file to be completed. It hands what is there to have, and returns how much that is.
 func (f *fetcher) resume(file *File, have io.Writer) (target, int64, error) {
-	if f.keys == nil || !seal.Covers(file.Name) {
+	if f.keys == nil || !encryption.Covers(file.Name) {
 		return f.resumePlain(file, have)
 	}
 	path := filepath.Join(f.files(), file.Name)
@@ -72,7 +72,7 @@ func (f *fetcher) resumePlain(file *File, have io.Writer) (target, int64, error)
 }
 
 // complete is an encrypted file that has all its bytes.
-type complete struct{ *seal.File }
+type complete struct{ *encryption.File }
 
 // Write is never called.
 func (complete) Write([]byte) (int, error) { return 0, errors.ErrUnsupported }

@@ -6,23 +6,23 @@ package catchup
 import (
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // encrypting are the keys of the nodes that fetch; nil leaves what they fetch plain.
-var encrypting *seal.Keys
+var encrypting *encryption.Keys
 
 // Claim: a node whose files are encrypted fetches as others do, each byte once, from one whose files
 // are not. Method: the tests of that, with keys.
 func TestFetch_Encrypted(t *testing.T) {
-	long.Medium(t)
-	secrets, err := seal.ParseSecrets([]byte("hawser-secret-1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8"))
+	testutil.Medium(t)
+	secrets, err := encryption.ParseSecrets([]byte("hawser-secret-1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if encrypting, err = seal.Create(disk.OS, t.TempDir(), secrets, false); err != nil {
+	if encrypting, err = encryption.Create(disk.OS, t.TempDir(), secrets, false); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { encrypting = nil }()

@@ -17,11 +17,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/loop"
-	"github.com/hawserdb/hawser/internal/pacer"
-	"github.com/hawserdb/hawser/internal/seal"
-	"github.com/hawserdb/hawser/internal/throttle"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 // maxCheckpoints is how many checkpoints a source keeps at once.
@@ -49,9 +48,9 @@ type SourceConfig struct {
 	// Default 64 MiB.
 	BytesPerSecond int64
 	// Keys are those of the state; nil if it is plain. What is sent always is.
-	Keys *seal.Keys
+	Keys *encryption.Keys
 	// Pacer is the node's; nil for a node that does nothing else.
-	Pacer  *pacer.Pacer
+	Pacer  *flowcontrol.Pacer
 	Logger *slog.Logger
 }
 
@@ -61,7 +60,7 @@ func (c SourceConfig) withDefaults() SourceConfig {
 		c.BytesPerSecond = 64 << 20
 	}
 	if c.Pacer == nil {
-		c.Pacer = &pacer.Pacer{}
+		c.Pacer = &flowcontrol.Pacer{}
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -73,8 +72,8 @@ func (c SourceConfig) withDefaults() SourceConfig {
 // use.
 type Source struct {
 	cfg           SourceConfig
-	sending, hash *throttle.Throttle
-	tasks         loop.Group
+	sending, hash *flowcontrol.Throttle
+	tasks         async.Group
 	sent          atomic.Int64
 
 	mu      sync.Mutex
@@ -106,7 +105,7 @@ func NewSource(cfg SourceConfig) (*Source, error) {
 		return nil, err
 	}
 	s := &Source{
-		cfg: cfg, sending: throttle.New(cfg.BytesPerSecond, cfg.Pacer), hash: throttle.New(4*cfg.BytesPerSecond, cfg.Pacer),
+		cfg: cfg, sending: flowcontrol.NewThrottle(cfg.BytesPerSecond, cfg.Pacer), hash: flowcontrol.NewThrottle(4*cfg.BytesPerSecond, cfg.Pacer),
 		offered: map[string]*offer{},
 	}
 	s.tasks.Every(expiry/4, s.expire)

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // checkpointDir returns a checkpoint, on the group's file system, of a machine
@@ -86,7 +86,7 @@ var errCut = errors.New("killed here")
 // kill after any step leaves a directory that opens with the old state or the
 // new one, and that takes the checkpoint when it is tried again.
 func TestAdopt_SurvivesAKillAtEveryStep(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	for _, kind := range logKinds {
 		for name, stale := range map[string]uint64{"new": 0, "log before it": 3, "log up to it": 5, "log past it, of another term": 9} {
 			for _, cut := range []string{"", "term", "intent", "swap", "reset"} {

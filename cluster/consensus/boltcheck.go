@@ -10,7 +10,7 @@ import (
 	"hash/fnv"
 	"io"
 
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // checkBolt looks at the file of a bbolt database before bbolt does, which

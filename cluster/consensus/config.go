@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 // The kinds of log.
@@ -62,7 +62,7 @@ type Config struct {
 	// replica closes it.
 	Streams raft.StreamLayer
 	// Keys encrypt the log; nil leaves it plain.
-	Keys   *seal.Keys
+	Keys   *encryption.Keys
 	Logger *slog.Logger
 	// Halt is told why the replica stopped taking part.
 	Halt halt.Func

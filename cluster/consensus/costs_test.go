@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/costs"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: an entry takes no more writes, bytes and fsyncs of the log than the committed ones.
@@ -23,7 +23,7 @@ func TestCosts(t *testing.T) {
 	disk.bytes.Store(0)
 	disk.syncs.Store(0)
 	l.store(t, entries(2, n+1, 1, 1<<10))
-	costs.Keep(t, "testdata/costs.txt", map[string]int{
+	testutil.CheckCosts(t, "testdata/costs.txt", map[string]int{
 		"entry of 1 KiB, writes": int(disk.writes.Load()) / n,
 		"entry of 1 KiB, bytes":  int(disk.bytes.Load()) / n,
 		"entry of 1 KiB, fsyncs": int(disk.syncs.Load()) / n,

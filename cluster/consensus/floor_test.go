@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 func termsOf(from, to, term uint64) (logs []*raft.Log) {

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // hook is called before each call on the segments of the log: "list", "open", "create", "read",

@@ -12,9 +12,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/logbridge"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
 var abc = raft.Configuration{Servers: []raft.Server{{ID: "A", Address: "A"}, {ID: "B", Address: "B"}, {ID: "C", Address: "C"}}}
@@ -83,7 +83,7 @@ func TestReplica_SnapshotLivelockOfPlainRaft(t *testing.T) {
 			a := plain(t, h, "A")
 			conf := raft.DefaultConfig()
 			conf.HeartbeatTimeout, conf.ElectionTimeout = time.Minute, time.Minute
-			conf.LocalID, conf.Logger = "A", logbridge.HCLog(testLogger(t).Handler())
+			conf.LocalID, conf.Logger = "A", logging.HCLog(testLogger(t).Handler())
 			store, snaps := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
 			if err := raft.BootstrapCluster(conf, store, store, snaps, a, abc); err != nil {
 				t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // To install a checkpoint is two steps, each atomic and durable: the machine

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/logbridge"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
 // openWAL opens the wal in dir and returns about how many bytes it holds.
@@ -41,7 +41,7 @@ func openWAL(dir string, c Config) (backend, int64, error) {
 		wal.WithSegmentFiler(&walFiler{Filer: segment.NewFiler(dir, vfs), next: next}),
 		wal.WithMetaStore(nextMeta{meta, next}),
 		wal.WithSegmentSize(size),
-		wal.WithLogger(logbridge.HCLog(c.Logger.Handler()).Named("wal")))
+		wal.WithLogger(logging.HCLog(c.Logger.Handler()).Named("wal")))
 	if err != nil {
 		// raft-wal leaves open what it had opened before the error.
 		return nil, 0, errors.Join(fmt.Errorf("directory %s: %w", dir, err), vfs.closeAll())

@@ -10,7 +10,7 @@ import (
 	"hash/crc32"
 	"os"
 
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // mark says where the log ended at least. Both kinds of log cut what looks

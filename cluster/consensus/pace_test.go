@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 func TestPace(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Raft as it comes, with stores whose writes fail for a moment on one follower
@@ -24,7 +24,7 @@ import (
 // default of two its replication stops for good in most runs, which the test
 // tells, but does not demand: it depends on timing.
 func TestPipeline_FollowerThatRefusesIsNotWedged(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Run("ours", func(t *testing.T) {
 		for range 3 {
 			if lag := lagAfterRefusals(t, maxRPCsInFlight, 10*time.Second); lag != 0 {

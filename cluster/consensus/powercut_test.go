@@ -8,15 +8,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/simdisk"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simdisk"
 )
 
 // failures calls check for each way in which write can end early: killed before any of its changes,
 // or stopped by a failure of any of its syncs. prepare opens a store on a new disk, and returns write.
 func failures(t *testing.T, prepare func(*simdisk.Disk) (write func() error), check func(how string, d *simdisk.Disk)) {
 	t.Helper()
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	for _, failure := range []string{"kill", "failed sync"} {
 		for at, isReached := 0, true; isReached; at++ {
 			d, changes := simdisk.New(seed), 0

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 // replayBatch is how many entries Replay hands to the machine at once.
@@ -23,7 +23,7 @@ const replayBatch = 64
 // returns index and term of the last one. No raft runs, so nobody says which of the
 // newest are committed: all are taken. dir is a copy of a data directory; opening
 // the log may change files there. Keys are those of the directory.
-func Replay(ctx context.Context, files disk.FS, dir string, machine Machine, keys *seal.Keys) (last, term uint64, err error) {
+func Replay(ctx context.Context, files disk.FS, dir string, machine Machine, keys *encryption.Keys) (last, term uint64, err error) {
 	cfg := Config{FS: files, Dir: dir, Machine: machine, LogStore: LogStoreOf(files, dir), Keys: keys}.withDefaults()
 	logger := slog.New(slog.DiscardHandler)
 	cfg.Logger = logger

@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/logbridge"
+	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
 // Replica is one member's part in the replicated log. It is safe for
@@ -184,7 +184,7 @@ func (r *Replica) raftConfig() *raft.Config {
 	c.ShutdownOnRemove = false
 	c.NoSnapshotRestoreOnStart = true
 	c.NoLegacyTelemetry = true
-	c.Logger = logbridge.HCLog(newRaftLog(r.logger.Handler()))
+	c.Logger = logging.HCLog(newRaftLog(r.logger.Handler()))
 	return c
 }
 

@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 const (
@@ -31,7 +31,7 @@ const (
 type snapshotStore struct {
 	files   disk.FS
 	machine Machine
-	keys    *seal.Keys
+	keys    *encryption.Keys
 	// sound returns why the state is not to be offered; may be nil.
 	sound func() error
 	send  string

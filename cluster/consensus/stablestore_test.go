@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 func openTestStable(t testing.TB, dir string) (*stableStore, *halts) {

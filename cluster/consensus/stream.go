@@ -14,8 +14,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 // This file serves nodes of the releases 4d792ae and bc06c10a, and can go when an upgrade from
@@ -65,7 +65,7 @@ type streamFile struct {
 }
 
 // listCheckpoint returns the files in dir and the exact size of their stream.
-func listCheckpoint(files disk.FS, keys *seal.Keys, dir string) ([]streamFile, int64, error) {
+func listCheckpoint(files disk.FS, keys *encryption.Keys, dir string) ([]streamFile, int64, error) {
 	entries, err := files.ReadDir(dir)
 	if err != nil {
 		return nil, 0, err
@@ -93,7 +93,7 @@ func listCheckpoint(files disk.FS, keys *seal.Keys, dir string) ([]streamFile, i
 }
 
 // writeStream writes the files in dir to w.
-func writeStream(w io.Writer, files disk.FS, keys *seal.Keys, dir string, list []streamFile) error {
+func writeStream(w io.Writer, files disk.FS, keys *encryption.Keys, dir string, list []streamFile) error {
 	header := binary.LittleEndian.AppendUint32([]byte(streamMagic), uint32(len(list)))
 	if _, err := w.Write(appendCRC(header)); err != nil {
 		return err
@@ -110,7 +110,7 @@ func writeStream(w io.Writer, files disk.FS, keys *seal.Keys, dir string, list [
 	return err
 }
 
-func writeStreamFile(w io.Writer, files disk.FS, keys *seal.Keys, dir string, f streamFile) (uint32, error) {
+func writeStreamFile(w io.Writer, files disk.FS, keys *encryption.Keys, dir string, f streamFile) (uint32, error) {
 	head := binary.LittleEndian.AppendUint16(nil, uint16(len(f.name)))
 	head = append(head, f.name...)
 	head = binary.LittleEndian.AppendUint64(head, uint64(f.size))

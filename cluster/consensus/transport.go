@@ -17,7 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/hawserdb/hawser/internal/logbridge"
+	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
 // maxPool is how many idle connections to one peer are kept.
@@ -76,7 +76,7 @@ func newTransport(c Config, l *latch, r receiver) *transport {
 			MaxPool:         maxPool,
 			MaxRPCsInFlight: maxRPCsInFlight,
 			Timeout:         c.Timeouts.RPC,
-			Logger:          logbridge.HCLog(newRaftLog(c.Logger.Handler())).Named("raft-net"),
+			Logger:          logging.HCLog(newRaftLog(c.Logger.Handler())).Named("raft-net"),
 		}),
 		id: raft.ServerID(c.ID), streams: streams, timeout: c.Timeouts.RPC, batchTime: c.Timeouts.Lease / 2,
 		latch: l, logger: c.Logger, receiver: r,

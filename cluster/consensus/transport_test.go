@@ -19,8 +19,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/logbridge"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/telemetry/logging"
 )
 
 // fakeReceiver is what a test says of the replica behind a transport.
@@ -62,7 +62,7 @@ func plain(t testing.TB, h *hub, id string) *raft.NetworkTransport {
 	c := transportConfig(t, h, id)
 	tr := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: newStreams(c.Streams, id, time.Minute), MaxPool: maxPool, Timeout: c.Timeouts.RPC, MaxRPCsInFlight: 1,
-		Logger: logbridge.HCLog(c.Logger.Handler()),
+		Logger: logging.HCLog(c.Logger.Handler()),
 	})
 	t.Cleanup(func() { _ = tr.Close(); tr.CloseStreams() })
 	return tr
@@ -280,7 +280,7 @@ func heartbeatRace(t *testing.T, h *hub, a raft.Transport) (applied, committed *
 	g := &gate{message: "entering leader state", reached: make(chan struct{}), resume: make(chan struct{})}
 	conf := raft.DefaultConfig()
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 200*time.Millisecond, 200*time.Millisecond, 200*time.Millisecond
-	conf.LocalID, conf.Logger = "A", logbridge.HCLog(g)
+	conf.LocalID, conf.Logger = "A", logging.HCLog(g)
 	store, snaps, f := raft.NewInmemStore(), raft.NewInmemSnapshotStore(), &listFSM{}
 	members := raft.Configuration{Servers: []raft.Server{{ID: "A", Address: "A"}, {ID: "B", Address: "B"}, {ID: "C", Address: "C"}}}
 	if err := raft.BootstrapCluster(conf, store, store, snaps, a, members); err != nil {

@@ -3,7 +3,7 @@
 
 package consensus
 
-import "github.com/hawserdb/hawser/internal/disk"
+import "github.com/hawserdb/hawser/internal/storage/disk"
 
 const (
 	// aheadBytes is how many zeros follow an append that reaches bytes which were never written.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // walFS has the segments of the log on the node's file system.

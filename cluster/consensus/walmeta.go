@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // walMeta keeps raft-wal's list of segments in one small file:

@@ -11,27 +11,27 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 // sealedVFS encrypts the files of the wal. An encrypted file is written only by the process
 // that made it, so every open log begins a new one, see finishRotation.
 type sealedVFS struct {
 	types.VFS
-	keys *seal.Keys
+	keys *encryption.Keys
 }
 
 // Create implements types.VFS. What the encryption adds needs space too.
 func (v sealedVFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	return v.keys.CreateWith(filepath.Join(dir, name), func(path string) (seal.Raw, error) {
+	return v.keys.CreateWith(filepath.Join(dir, name), func(path string) (encryption.Raw, error) {
 		return v.VFS.Create(filepath.Dir(path), filepath.Base(path), size+size/32)
 	})
 }
 
 // OpenReader implements types.VFS.
 func (v sealedVFS) OpenReader(dir, name string) (types.ReadableFile, error) {
-	return v.keys.OpenWith(filepath.Join(dir, name), func() (seal.Raw, int64, error) {
+	return v.keys.OpenWith(filepath.Join(dir, name), func() (encryption.Raw, int64, error) {
 		f, err := v.VFS.OpenReader(dir, name)
 		return readOnly{f}, 0, err
 	})

@@ -8,22 +8,22 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // encrypting are the keys of the logs that tests open; nil leaves them plain.
-var encrypting *seal.Keys
+var encrypting *encryption.Keys
 
 // withKeys has a test's logs encrypted.
 func withKeys(t *testing.T) {
 	t.Helper()
-	secrets, err := seal.ParseSecrets([]byte("hawser-secret-1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8"))
+	secrets, err := encryption.ParseSecrets([]byte("hawser-secret-1:AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if encrypting, err = seal.Create(disk.OS, t.TempDir(), secrets, false); err != nil {
+	if encrypting, err = encryption.Create(disk.OS, t.TempDir(), secrets, false); err != nil {
 		t.Fatal(err)
 	}
 	kinds := logKinds
@@ -34,7 +34,7 @@ func withKeys(t *testing.T) {
 // Claim: an encrypted log keeps the promises of a plain one. Method: the tests of those promises,
 // with keys.
 func TestSealed_KeepsThePromisesOfAPlainLog(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	withKeys(t)
 	for name, test := range map[string]func(*testing.T){
 		"round trip":         TestLogStore_RoundTrip,

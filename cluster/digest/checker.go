@@ -15,12 +15,10 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/cluster/lead"
+	"github.com/hawserdb/hawser/cluster/leader"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/loop"
-	"github.com/hawserdb/hawser/internal/poll"
-	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 const (
@@ -59,7 +57,7 @@ type Config struct {
 // [New]. Safe for concurrent use.
 type Checker struct {
 	cfg   Config
-	tasks loop.Group
+	tasks async.Group
 	// wake has capacity 1: there is something to inquire into.
 	wake chan struct{}
 	// held has the reason for refusing writes, nil while they are taken.
@@ -216,10 +214,10 @@ func (c *Checker) hold(index uint64) {
 	c.held.Store(&err)
 }
 
-// Propose is the [lead.Job] that says what the leader has, at every interval in which there
+// Propose is the [leader.Job] that says what the leader has, at every interval in which there
 // is something to say.
-func (c *Checker) Propose(ctx context.Context, t lead.Term) {
-	loop.Every(ctx, checkEvery, func() {
+func (c *Checker) Propose(ctx context.Context, t leader.Term) {
+	async.Every(ctx, checkEvery, func() {
 		own, err := c.cfg.Marks()
 		if err != nil || !c.due(own) {
 			return // a machine that failed has stopped the node
@@ -250,7 +248,7 @@ func (c *Checker) inquire(ctx context.Context) {
 		case <-c.wake:
 		}
 		for try := 0; c.look(ctx, try); try++ {
-			if !sleep.For(ctx, again) {
+			if !async.Sleep(ctx, again) {
 				return
 			}
 		}
@@ -331,10 +329,10 @@ func (c *Checker) diverge(own fsm.Mark) {
 // Those that have not answered by then are still told: the one that differs may
 // be among them, and a leader learns of it only thereby.
 func (c *Checker) ask(voters []string, own fsm.Mark) (what verdict, answers int) {
-	answered := make(chan poll.Answer[reply], len(voters))
+	answered := make(chan async.Answer[reply], len(voters))
 	c.tasks.Go(func(ctx context.Context) {
 		defer close(answered)
-		for got := range c.tell(ctx, poll.Except(voters, c.cfg.Self), own) {
+		for got := range c.tell(ctx, async.Except(voters, c.cfg.Self), own) {
 			if got.Value.known {
 				c.logDifference(got, own)
 				answered <- got
@@ -364,14 +362,14 @@ type reply struct {
 }
 
 // tell tells nodes what this node has after an entry, and yields what they have.
-func (c *Checker) tell(ctx context.Context, nodes []string, own fsm.Mark) iter.Seq[poll.Answer[reply]] {
-	return poll.Each(ctx, askTime, nodes, func(ctx context.Context, node string) (reply, error) {
+func (c *Checker) tell(ctx context.Context, nodes []string, own fsm.Mark) iter.Seq[async.Answer[reply]] {
+	return async.PollEach(ctx, askTime, nodes, func(ctx context.Context, node string) (reply, error) {
 		digest, known, err := c.cfg.Peers.Compare(ctx, node, own)
 		return reply{digest, known && err == nil}, err
 	})
 }
 
-func (c *Checker) logDifference(got poll.Answer[reply], own fsm.Mark) {
+func (c *Checker) logDifference(got async.Answer[reply], own fsm.Mark) {
 	if got.Value.digest != own.Digest {
 		c.cfg.Logger.Error("a replica differs", "entry", own.Index, "node", got.Node, "digest", hex(got.Value.digest), "own", hex(own.Digest))
 	}
@@ -384,7 +382,7 @@ func (c *Checker) insist(ctx context.Context, node string, own fsm.Mark) {
 		return
 	}
 	defer c.insisting.Delete(node)
-	for tries := 0; tries < insistences && sleep.For(ctx, askTime); tries++ {
+	for tries := 0; tries < insistences && async.Sleep(ctx, askTime); tries++ {
 		for got := range c.tell(ctx, []string{node}, own) {
 			if got.Value.known {
 				c.logDifference(got, own)

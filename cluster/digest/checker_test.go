@@ -17,7 +17,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/cluster/lead"
+	"github.com/hawserdb/hawser/cluster/leader"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/internal/halt"
 )
@@ -87,7 +87,7 @@ func newGroup(t *testing.T, n int) *group {
 func (g *group) lead(node int) {
 	ctx, stepDown := context.WithCancel(g.t.Context())
 	g.set(func() { g.leader, g.stepDown = node, stepDown })
-	go g.nodes[node].checker.Propose(ctx, lead.Term{Logger: slog.New(slog.DiscardHandler), Submit: g.submit})
+	go g.nodes[node].checker.Propose(ctx, leader.Term{Logger: slog.New(slog.DiscardHandler), Submit: g.submit})
 }
 
 func (g *group) submit(_ context.Context, c fsm.Command) (fsm.Result, error) {

@@ -7,7 +7,7 @@ import (
 	"context"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/poll"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -45,7 +45,7 @@ func (c *Checker) unconfirmed() (own fsm.Mark, adopted uint64) {
 type answers struct{ same, other, failed int }
 
 func (c *Checker) count(ctx context.Context, own fsm.Mark) (n answers) {
-	for got := range c.tell(ctx, poll.Except(c.cfg.Peers.Voters(), c.cfg.Self), own) {
+	for got := range c.tell(ctx, async.Except(c.cfg.Peers.Voters(), c.cfg.Self), own) {
 		switch {
 		case got.Err != nil:
 			n.failed++

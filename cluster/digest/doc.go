@@ -24,6 +24,6 @@
 // CockroachDB's consistency checker and TigerBeetle's state checker work the same way. The check
 // detects bugs such as hashicorp/raft#695.
 //
-// A [Checker] owns two goroutines, ended and joined by Close; package lead runs
+// A [Checker] owns two goroutines, ended and joined by Close; package leader runs
 // [Checker.Propose]. Applied entries are noted on raft's goroutine, which never waits.
 package digest

@@ -12,8 +12,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var (
@@ -261,7 +260,7 @@ func TestFounding_TwoNodesWithOneName(t *testing.T) {
 // nodes and for three, faults of the coordinator and one more node: never two
 // clusters, and nobody waits in silence.
 func TestFounding_TwoFaultsAnywhere(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	for _, n := range []int{2, 3} {
 		runs := 0
 		events := faults(newSim(t, n).addrs[:2], newSim(t, n).addrs[:1])
@@ -291,10 +290,10 @@ func TestFounding_TwoFaultsAnywhere(t *testing.T) {
 // Random schedules of many faults, with nodes whose start lines differ: never
 // two clusters, no promise goes back, nobody waits in silence.
 func TestFounding_RandomFaults(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	seed := *simSeed
 	if seed == 0 {
-		seed = testseed.Of(t)
+		seed = testutil.Seed(t)
 	}
 	runs := *simRuns
 	if raceEnabled {

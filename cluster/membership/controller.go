@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/policy"
-	"github.com/hawserdb/hawser/internal/loop"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -37,7 +37,7 @@ type ControllerConfig struct {
 // while its node leads, and carries decisions out, one at a time.
 type Controller struct {
 	cfg   ControllerConfig
-	tasks loop.Group
+	tasks async.Group
 	last  atomic.Pointer[policy.Action]
 
 	// Owned by the loop.
@@ -56,7 +56,7 @@ func NewController(cfg ControllerConfig) *Controller {
 	cfg.Stabilise = orDefault(cfg.Stabilise, policy.DefaultStabilise)
 	cfg.Logger = orDiscard(cfg.Logger)
 	c := &Controller{cfg: cfg, closeSince: map[string]time.Time{}, since: map[string]time.Time{}}
-	c.tasks.Go(func(ctx context.Context) { loop.Every(ctx, decideEvery, func() { c.round(ctx) }) })
+	c.tasks.Go(func(ctx context.Context) { async.Every(ctx, decideEvery, func() { c.round(ctx) }) })
 	return c
 }
 

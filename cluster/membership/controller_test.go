@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/policy"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 func startController(raft *fakeRaft, members *fakeMembers) *Controller {
@@ -224,7 +224,7 @@ func TestTracker(t *testing.T) {
 
 // Each manual operation, by name and by id.
 func TestManager(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	const old = "n3-0000000f"
 	for _, tc := range []struct {
 		name  string

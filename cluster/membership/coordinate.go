@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/peerpb"
 )
 
 // coordinate founds the cluster if all answered well: its own durable promise

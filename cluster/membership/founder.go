@@ -13,10 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/poll"
-	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // Dialer asks nodes, by address, that may not belong to the same cluster yet.
@@ -115,7 +114,7 @@ func (f *Founder) Run(ctx context.Context) error {
 			return err
 		}
 		report.say(f.Waiting())
-		if !sleep.For(ctx, jitter(foundEvery)) {
+		if !async.Sleep(ctx, jitter(foundEvery)) {
 			return ctx.Err()
 		}
 	}
@@ -205,14 +204,14 @@ func (a answer) clusterID() ClusterID {
 
 // ask sends req to every other address, and returns the answers in order.
 func (f *Founder) ask(ctx context.Context, req *peerpb.PromiseRequest) []answer {
-	addrs := poll.Except(f.cfg.StartLine, f.cfg.Self.Peer)
+	addrs := async.Except(f.cfg.StartLine, f.cfg.Self.Peer)
 	together := max(len(addrs), 1)
 	if f.serial {
 		together = 1
 	}
 	answers := make([]answer, len(addrs))
 	for some := range slices.Chunk(addrs, together) {
-		for a := range poll.Each(ctx, promiseTimeout, some, func(ctx context.Context, addr string) (*peerpb.PromiseResponse, error) {
+		for a := range async.PollEach(ctx, promiseTimeout, some, func(ctx context.Context, addr string) (*peerpb.PromiseResponse, error) {
 			return f.cfg.Dialer.Promise(ctx, addr, req)
 		}) {
 			if a.Err == nil && CheckNodeID(a.Value.GetNode()) != nil {

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/peerpb"
 )
 
 // Grant answers the Promise call of the node caller, by its authenticated

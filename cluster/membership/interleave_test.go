@@ -8,18 +8,17 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Random interleavings: several processes, two at one address among them, are
 // stopped and resumed at every call and write, while disks are lost, swapped
 // back and addresses change hands. Never two clusters, no promise goes back.
 func TestFounding_RandomInterleavings(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	seed := *simSeed
 	if seed == 0 {
-		seed = testseed.Of(t)
+		seed = testutil.Seed(t)
 	}
 	runs := *simRuns
 	if raceEnabled {

@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/peerpb"
-	"github.com/hawserdb/hawser/internal/sleep"
 )
 
 // maxHops bounds how often one round of a join follows hints to the leader.
@@ -98,7 +98,7 @@ func (j *Joiner) Run(ctx context.Context) error {
 		waiting := strings.Join(problems, "; ")
 		j.waiting.Store(&waiting)
 		report.say(waiting)
-		if !sleep.For(ctx, jitter(backoff)) {
+		if !async.Sleep(ctx, jitter(backoff)) {
 			return ctx.Err()
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/policy"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // Manager does what operators ask. Every call works on the leader only and
@@ -140,7 +140,7 @@ func (m *Manager) awaitContact(ctx context.Context, conf Configuration) {
 	ctx, cancel := context.WithTimeout(ctx, settleTime)
 	defer cancel()
 	for slices.ContainsFunc(conf.Servers, func(s Server) bool { return s.ID != m.self && !inContact(m.progress, s.ID) }) {
-		if !sleep.For(ctx, settleTime/30) {
+		if !async.Sleep(ctx, settleTime/30) {
 			return
 		}
 	}

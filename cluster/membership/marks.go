@@ -15,7 +15,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // Mark says how far a node has come at least: its log had the entry Index, which was

@@ -13,9 +13,9 @@ import (
 	"io"
 	"sync"
 
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/durable"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/storage/atomicfile"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 // Store keeps a node's [State]. Its methods may be called concurrently.
@@ -82,7 +82,7 @@ func (f *NodeFile) Update(change func(*State) error) error {
 		return nil
 	}
 	err = disk.WriteFile(f.files, f.path, after)
-	f.late = halt.Full(err) && errors.Is(err, durable.ErrKept) && f.state.sameButBook(next)
+	f.late = halt.Full(err) && errors.Is(err, atomicfile.ErrKept) && f.state.sameButBook(next)
 	if err != nil && !f.late {
 		f.broken = &halt.Error{Reason: halt.Directory, Where: f.path, Err: err}
 		if f.halt != nil {

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/disk"
 	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 func exampleState() State {

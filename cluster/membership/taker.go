@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 	"github.com/hawserdb/hawser/cluster/policy"
-	"github.com/hawserdb/hawser/internal/peerpb"
 )
 
 // justTaken is for how long a node that was taken in counts as live before it

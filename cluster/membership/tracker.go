@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/loop"
-	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -34,7 +34,7 @@ type TrackerConfig struct {
 // in the leader's own term: from a node that follows this leader.
 type Tracker struct {
 	cfg   TrackerConfig
-	tasks loop.Group
+	tasks async.Group
 
 	mu     sync.Mutex
 	term   uint64 // what followers and asking hold is of this term

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
 // passThrough are gRPC credentials for connections that the port has

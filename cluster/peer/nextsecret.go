@@ -8,13 +8,13 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hawserdb/hawser/internal/textfile"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // parseSecrets returns the secret of a file's text. While it is changed, the file has two
 // lines: the one that all nodes have, and the next one.
 func parseSecrets(text []byte) (Secret, error) {
-	lines := bytes.FieldsFunc(textfile.FromUTF16(text), func(r rune) bool { return r == '\r' || r == '\n' })
+	lines := bytes.FieldsFunc(config.FromUTF16(text), func(r rune) bool { return r == '\r' || r == '\n' })
 	if len(lines) != 2 || len(tidy(lines[0])) == 0 || len(tidy(lines[1])) == 0 {
 		return parseSecret(text)
 	}

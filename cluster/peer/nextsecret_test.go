@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
 var nextSecret = []byte("the secret after the one that all tests have")

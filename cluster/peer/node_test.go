@@ -15,7 +15,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
 var (

@@ -17,9 +17,8 @@ import (
 	"unicode"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/disk"
-	"github.com/hawserdb/hawser/internal/setting"
-	"github.com/hawserdb/hawser/internal/textfile"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 const (
@@ -77,8 +76,8 @@ func ReadSecretOn(files disk.FS, path string) (Secret, error) {
 }
 
 func readSecret(files disk.FS, path string) ([]byte, fs.FileMode, error) {
-	if err := setting.CheckPath(path); err != nil {
-		return nil, 0, secretError(setting.Hidden, err)
+	if err := config.CheckPath(path); err != nil {
+		return nil, 0, secretError(config.Hidden, err)
 	}
 	f, err := disk.Open(files, path)
 	if err != nil {
@@ -113,7 +112,7 @@ func secretError(path string, err error) error {
 
 // parseSecret returns the secret of a file's text.
 func parseSecret(text []byte) (Secret, error) {
-	text = textfile.FromUTF16(text)
+	text = config.FromUTF16(text)
 	raw, rawErr := parseLine(bytes.TrimRight(text, " \t\r\n"))
 	value, err := parseLine(tidy(text))
 	if err != nil {

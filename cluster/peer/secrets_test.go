@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
 var rawSecret = append([]byte("\ufeff"), testSecret...)

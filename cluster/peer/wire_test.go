@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/peerpb"
+	"github.com/hawserdb/hawser/cluster/peer/peerpb"
 )
 
 // counted counts the bytes that arrive on the wire.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // patience is how long a vote that decides nothing waits for company.
@@ -28,14 +28,14 @@ type ballots struct {
 // patient takes note of a command, and reports whether it may wait for others.
 func (b *ballots) patient(c fsm.Command) bool {
 	switch c := c.(type) {
-	case *commit.BeginTxn:
+	case *twophase.BeginTxn:
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if b.missing == nil || len(b.missing) >= maxBallots {
 			b.missing = make(map[hawser.TxnID]int)
 		}
 		b.missing[c.ID] = len(c.Participants)
-	case *commit.VoteTxn:
+	case *twophase.VoteTxn:
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if left := b.missing[c.ID] - 1; left > 0 && c.Yes {

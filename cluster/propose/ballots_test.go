@@ -10,15 +10,15 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-func votes(names ...string) (begin *commit.BeginTxn, votes []*commit.VoteTxn) {
-	begin = &commit.BeginTxn{ID: hawser.TxnID{Namespace: "default", ID: "t"}}
+func votes(names ...string) (begin *twophase.BeginTxn, votes []*twophase.VoteTxn) {
+	begin = &twophase.BeginTxn{ID: hawser.TxnID{Namespace: "default", ID: "t"}}
 	for _, name := range names {
 		agent := hawser.AgentID{Namespace: "default", Name: name}
-		begin.Participants = append(begin.Participants, commit.TxnTask{Agent: agent})
-		votes = append(votes, &commit.VoteTxn{ID: begin.ID, Agent: agent, Yes: true})
+		begin.Participants = append(begin.Participants, twophase.TxnTask{Agent: agent})
+		votes = append(votes, &twophase.VoteTxn{ID: begin.ID, Agent: agent, Yes: true})
 	}
 	return begin, votes
 }

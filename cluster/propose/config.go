@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/trail"
+	"github.com/hawserdb/hawser/fsm/audit"
 )
 
 // Defaults of [Config].
@@ -91,7 +91,7 @@ type Config struct {
 	Held func() error
 	// Note returns what the audit trail says of a command, nil for nothing. It is asked
 	// once the cluster has reached [table.Level2]. Nil for never. It must be quick.
-	Note func(ctx context.Context, c fsm.Command) *trail.Note
+	Note func(ctx context.Context, c fsm.Command) *audit.Note
 	// Why says why the node stood for election, "" if that is not known. It is asked as Note is. Nil for
 	// never.
 	Why func() string

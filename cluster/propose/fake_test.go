@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // rig is a Proposer on a raft and a machine that a test moves by hand.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
-	"github.com/hawserdb/hawser/internal/loop"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // keepBytes is the largest buffer of a command that is kept for the next.
@@ -26,7 +26,7 @@ const keepBytes = 64 << 10
 type Proposer struct {
 	cfg       Config
 	instance  [8]byte // random: the first half of all batch ids
-	tasks     loop.Group
+	tasks     async.Group
 	proposals sync.Pool // of *proposal
 	// wake has capacity 1; a full channel means that the loop will look.
 	wake chan struct{}
@@ -120,7 +120,7 @@ func (p *Proposer) Submit(ctx context.Context, c fsm.Command) (fsm.Result, error
 	if err := fsm.CheckLevel(c, level); err != nil {
 		return fsm.Result{}, err
 	}
-	var note *trail.Note
+	var note *audit.Note
 	if level >= table.Level2 && p.cfg.Note != nil {
 		note = p.cfg.Note(ctx, c)
 	}
@@ -178,7 +178,7 @@ func (p *Proposer) held(c fsm.Command) error {
 	return p.cfg.Held()
 }
 
-func (p *Proposer) encode(c fsm.Command, note *trail.Note, size int) *proposal {
+func (p *Proposer) encode(c fsm.Command, note *audit.Note, size int) *proposal {
 	waiting := p.proposals.Get().(*proposal) // the pool holds nothing else
 	buf := waiting.encoded[:0]
 	if size > 0 {

@@ -12,9 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/archive"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // Claim: what waits together becomes one entry, in order of arrival, and each
@@ -151,12 +150,12 @@ func TestProposer_Refuses(t *testing.T) {
 		"command too large": {command: save(1, maxCommandBytes), want: hawser.CodeTooLarge},
 		"full, import":      {config: full, command: &history.ImportItems{}, want: hawser.CodeStorageFull},
 		"full, part":        {config: full, command: part(1, 10), want: hawser.CodeStorageFull},
-		"full, work":        {config: full, command: &archive.ImportWork{}, want: hawser.CodeStorageFull},
+		"full, work":        {config: full, command: &fsm.ImportWork{}, want: hawser.CodeStorageFull},
 		"storage full":      {config: full, want: hawser.CodeStorageFull},
-		"full, transaction": {config: full, command: &commit.BeginTxn{}, want: hawser.CodeStorageFull},
-		"full, staged":      {config: full, command: &commit.VoteTxn{Agent: agent, Yes: true, State: save(9, 10)}, want: hawser.CodeStorageFull},
-		"full, yes":         {config: full, command: &commit.VoteTxn{Agent: agent, Yes: true}, want: hawser.CodeOK},
-		"full, no":          {config: full, command: &commit.VoteTxn{Agent: agent, Reason: "full"}, want: hawser.CodeOK},
+		"full, transaction": {config: full, command: &twophase.BeginTxn{}, want: hawser.CodeStorageFull},
+		"full, staged":      {config: full, command: &twophase.VoteTxn{Agent: agent, Yes: true, State: save(9, 10)}, want: hawser.CodeStorageFull},
+		"full, yes":         {config: full, command: &twophase.VoteTxn{Agent: agent, Yes: true}, want: hawser.CodeOK},
+		"full, no":          {config: full, command: &twophase.VoteTxn{Agent: agent, Reason: "full"}, want: hawser.CodeOK},
 		"full, delete":      {config: full, command: &history.Delete{Agent: agent}, want: hawser.CodeOK},
 		"full, reclaim":     {config: full, command: &history.Reclaim{Agent: agent, Limit: 1}, want: hawser.CodeOK},
 		"too many wait":     {config: few, prepare: func(r *rig) { r.fill(3, 10) }, want: hawser.CodeOverloaded},

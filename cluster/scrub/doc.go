@@ -21,4 +21,11 @@
 // A [Scrubber] owns two goroutines, ended and joined by Close: one verifies versions, and the other
 // investigates mismatches. So a silent peer never delays the verification of a head. Applied
 // entries are noted on raft's goroutine, which never waits.
+//
+// The package also bounds the memory in which a node rebuilds stored versions.
+//
+// A delta of a few bytes may make a state of 256 MiB, and two of them are held while one is
+// rebuilt. The scrubber, a client's Verify and other nodes that inspect a version rebuild at the
+// same time. All of them pass through the node's single [Gate], which admits one large state at a
+// time and small states without waiting.
 package scrub

@@ -16,8 +16,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/rebuild"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // hanging is the view of a node, and its peers, of which one never answers.
@@ -34,7 +33,7 @@ type hanging struct {
 
 func (h *hanging) scrubber() *Scrubber {
 	return New(Config{
-		Self: "n0", View: func() (View, error) { return hangingView{h}, nil }, Gate: rebuild.New(), Peers: h, Leads: func() bool { return true },
+		Self: "n0", View: func() (View, error) { return hangingView{h}, nil }, Gate: NewGate(), Peers: h, Leads: func() bool { return true },
 		Submit: func(_ context.Context, c fsm.Command) (fsm.Result, error) {
 			h.mu.Lock()
 			defer h.mu.Unlock()

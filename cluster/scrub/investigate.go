@@ -12,8 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/poll"
 )
 
 const (
@@ -100,7 +100,7 @@ func (s *Scrubber) ask(ctx context.Context, voters []string, version hawser.Vers
 	others = map[string]Report{}
 	voting := slices.Contains(voters, s.cfg.Self)
 	what, node = diagnose(own, others, len(voters), voting)
-	for a := range poll.Each(ctx, askTime, poll.Except(voters, s.cfg.Self), func(ctx context.Context, voter string) (Report, error) {
+	for a := range async.PollEach(ctx, askTime, async.Except(voters, s.cfg.Self), func(ctx context.Context, voter string) (Report, error) {
 		return s.cfg.Peers.Stored(ctx, voter, version)
 	}) {
 		if a.Err != nil {

@@ -21,9 +21,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/engine"
-	"github.com/hawserdb/hawser/internal/rebuild"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 // replicas are machines that apply the same commands, each with a Scrubber;
@@ -53,7 +52,7 @@ func newReplicas(t *testing.T, n int) *replicas {
 	for i := range n {
 		r.open(i)
 		r.scrubbers = append(r.scrubbers, New(Config{
-			Self: name(i), View: func() (View, error) { return r.machine(i).View() }, Gate: rebuild.New(),
+			Self: name(i), View: func() (View, error) { return r.machine(i).View() }, Gate: NewGate(),
 			Repair: func(f history.Repair) error { return r.machine(i).Repair(f) },
 			RepairPart: func(f history.Repair, index uint32, data []byte) error {
 				return r.machine(i).RepairPart(f, index, data)

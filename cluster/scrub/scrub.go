@@ -16,9 +16,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/rebuild"
-	"github.com/hawserdb/hawser/internal/record"
 )
 
 // DefaultDelay is the time from a save to its verification. A version that is
@@ -27,7 +26,7 @@ const DefaultDelay = 20 * time.Second
 
 // View is the part of an *fsm.View that a Scrubber reads.
 type View interface {
-	rebuild.View
+	GateView
 	Info() fsm.Info
 	Contents(limit int64) (*history.Contents, error)
 	AgentsAfter(after hawser.AgentID, limit int) ([]hawser.AgentID, error)
@@ -60,7 +59,7 @@ type Config struct {
 	// View returns the newest state.
 	View func() (View, error)
 	// Gate is the node's; versions are rebuilt behind it.
-	Gate *rebuild.Gate
+	Gate *Gate
 	// Repair and RepairPart put a content or a part of it in place.
 	Repair     func(history.Repair) error
 	RepairPart func(r history.Repair, index uint32, data []byte) error
@@ -154,7 +153,7 @@ func (s *Scrubber) OnApplied(applied []fsm.Applied) {
 func shortOf(r *fsm.Result, id hawser.AgentID, number uint64) short {
 	v := &r.Version
 	if v.Agent != id || v.Number != number || r.Place == (table.Place{}) || r.Chain.Deltas != int(r.Place.Position) ||
-		v.Size > rebuild.Large || max(r.Chain.Keyframe, v.StoredSize) > record.MaxInline {
+		v.Size > Large || max(r.Chain.Keyframe, v.StoredSize) > record.MaxInline {
 		return short{}
 	}
 	return short{at: r.Place, sha: v.SHA256}
@@ -261,7 +260,7 @@ func (s *Scrubber) verifyDue(ctx context.Context, v View, t task, start time.Tim
 	for n, ok := 1, true; ok; n++ {
 		if contents == nil && len(t.shorts) > 0 {
 			var err error
-			if contents, err = v.Contents(rebuild.Large); err != nil {
+			if contents, err = v.Contents(Large); err != nil {
 				return err
 			}
 		}

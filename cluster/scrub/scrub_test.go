@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/record"
 )
 
 func agentID(name string) hawser.AgentID { return hawser.AgentID{Namespace: "default", Name: name} }

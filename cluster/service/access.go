@@ -16,8 +16,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/access"
-	words "github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/poll"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/auth"
 )
 
 // maxTokenTTL keeps the end of a token within what the cluster's clock can tell.
@@ -34,10 +34,10 @@ func (s *Service) CreateToken(ctx context.Context, r *hawserv1.CreateTokenReques
 			Code: hawser.CodeInvalid, Op: "create token", Key: r.GetIdentity(), Msg: "it can expire after 100 years at most, and not before now; without a time it never does",
 		}
 	}
-	if err := words.CheckIdentity(r.GetIdentity()); err != nil {
+	if err := auth.CheckIdentity(r.GetIdentity()); err != nil {
 		return nil, err
 	}
-	c.ID, c.Hash = access.TokenID(r.GetId()), words.Hash(r.GetSha256())
+	c.ID, c.Hash = access.TokenID(r.GetId()), auth.Hash(r.GetSha256())
 	return routeCommand(ctx, s, command[*hawserv1.CreateTokenResponse]{
 		request: r, op: "create token", key: r.GetIdentity(), Command: c, duringImport: true,
 		before: func(b *Backend) {
@@ -58,7 +58,7 @@ func (s *Service) RevokeTokens(ctx context.Context, r *hawserv1.RevokeTokensRequ
 	case len(c.ID):
 		c.ID = access.TokenID(r.GetId())
 	case 0:
-		if err := words.CheckIdentity(r.GetIdentity()); err != nil {
+		if err := auth.CheckIdentity(r.GetIdentity()); err != nil {
 			return nil, err
 		}
 	default:
@@ -73,12 +73,12 @@ func (s *Service) RevokeTokens(ctx context.Context, r *hawserv1.RevokeTokensRequ
 // SetRule implements hawserv1.AccessServer.
 func (s *Service) SetRule(ctx context.Context, r *hawserv1.SetRuleRequest) (*hawserv1.SetRuleResponse, error) {
 	m := r.GetRule()
-	role := enum[words.Role](m.GetRole())
+	role := enum[auth.Role](m.GetRole())
 	checked := role
-	if role == words.None { // the rule to remove
-		checked = words.Read
+	if role == auth.None { // the rule to remove
+		checked = auth.Read
 	}
-	rule, err := words.NewRule(m.GetIdentity(), checked, m.GetNamespace(), m.GetPrefix())
+	rule, err := auth.NewRule(m.GetIdentity(), checked, m.GetNamespace(), m.GetPrefix())
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +157,7 @@ func (s *Service) ShowAccess(ctx context.Context, r *hawserv1.ShowAccessRequest)
 	return resp, nil
 }
 
-func ruleToProto(r words.Rule) *hawserv1.AccessRule {
+func ruleToProto(r auth.Rule) *hawserv1.AccessRule {
 	return &hawserv1.AccessRule{Identity: r.Identity, Role: hawserv1.AccessRole(r.Role), Namespace: r.Namespace, Prefix: r.Prefix}
 }
 
@@ -212,7 +212,7 @@ func (s *Service) ListStrangers(ctx context.Context, r *hawserv1.ListStrangersRe
 			others = append(others, m.GetId())
 		}
 	}
-	told := poll.All(ctx, strangersTimeout, others, func(ctx context.Context, node string) (*hawserv1.ListStrangersResponse, error) {
+	told := async.PollAll(ctx, strangersTimeout, others, func(ctx context.Context, node string) (*hawserv1.ListStrangersResponse, error) {
 		conn, err := b.Conn(node)
 		if err != nil {
 			return nil, err

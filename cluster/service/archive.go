@@ -13,10 +13,9 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/archive"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/throttle"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -75,7 +74,7 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 	if r.GetWork() {
 		export = view.ExportAll
 	}
-	out := exported{send: stream.Send, reading: throttle.New(readRate, &b.Machine.Disk().Pacer), m: &hawserv1.ExportResponse{}}
+	out := exported{send: stream.Send, reading: flowcontrol.NewThrottle(readRate, &b.Machine.Disk().Pacer), m: &hawserv1.ExportResponse{}}
 	add := func(item snapshot.Item) error { return out.add(ctx, b.Access.Exported(ctx, item)) }
 	if err = access.Each(add); err == nil {
 		err = export(ctx, namespace, prefix, add)
@@ -90,7 +89,7 @@ func (s *Service) Export(r *hawserv1.ExportRequest, stream grpc.ServerStreamingS
 // exported gathers items into messages.
 type exported struct {
 	send    func(*hawserv1.ExportResponse) error
-	reading *throttle.Throttle
+	reading *flowcontrol.Throttle
 	m       *hawserv1.ExportResponse
 	size    int
 }
@@ -206,7 +205,7 @@ func (b *Backend) restoreArchive(
 	ctx context.Context, m *hawserv1.ImportRequest, next func() (*hawserv1.ImportRequest, error),
 ) (*hawserv1.ImportResponse, error) {
 	if m.GetStart().GetWork() {
-		if err := b.awaitLevel(ctx, &archive.ImportWork{}); err != nil {
+		if err := b.awaitLevel(ctx, &fsm.ImportWork{}); err != nil {
 			return nil, err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/access"
-	words "github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/auth"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -50,7 +50,7 @@ func (b *Backend) restoreAccess(ctx context.Context, archived snapshot.Access) e
 		return err
 	}
 	for _, t := range archived.Tokens {
-		c := &access.AddToken{ID: t.ID, Hash: words.Hash(t.SHA256), Identity: t.Identity, Expires: t.Expires}
+		c := &access.AddToken{ID: t.ID, Hash: auth.Hash(t.SHA256), Identity: t.Identity, Expires: t.Expires}
 		expired := func() bool { return t.Expires != 0 && t.Expires <= b.Now().UnixNano() }
 		if expired() || slices.ContainsFunc(own.Tokens, func(o access.Token) bool { return o.ID == c.ID || o.Hash == c.Hash }) {
 			continue
@@ -60,13 +60,13 @@ func (b *Backend) restoreAccess(ctx context.Context, archived snapshot.Access) e
 		}
 	}
 	for _, r := range archived.Rules {
-		isSame := func(o words.Rule) bool {
+		isSame := func(o auth.Rule) bool {
 			return o.Identity == r.Identity && o.Namespace == r.Namespace && o.Prefix == r.Prefix
 		}
 		if slices.ContainsFunc(own.Rules, isSame) {
 			continue
 		}
-		rule := words.Rule{Identity: r.Identity, Role: words.Role(r.Role), Namespace: r.Namespace, Prefix: r.Prefix}
+		rule := auth.Rule{Identity: r.Identity, Role: auth.Role(r.Role), Namespace: r.Namespace, Prefix: r.Prefix}
 		if _, err := b.insist(ctx, &access.SetRule{Rule: rule}); err != nil {
 			return fmt.Errorf("restore the rules of the archive: %w", err)
 		}

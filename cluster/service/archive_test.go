@@ -19,7 +19,7 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/snapshot"
 )
 

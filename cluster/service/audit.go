@@ -12,10 +12,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	audit "github.com/hawserdb/hawser/cluster/trail"
+	clusteraudit "github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 const (
@@ -37,7 +37,7 @@ func (s *Service) Audit(ctx context.Context, r *hawserv1.AuditRequest) (*hawserv
 		return nil, err
 	}
 	defer closeView(view)
-	log, err := trail.Of(view.Snap)
+	log, err := audit.Of(view.Snap)
 	if err != nil {
 		return nil, err
 	}
@@ -56,8 +56,8 @@ func (s *Service) Audit(ctx context.Context, r *hawserv1.AuditRequest) (*hawserv
 	return resp, nil
 }
 
-func auditQuery(r *hawserv1.AuditRequest) (trail.Query, error) {
-	q := trail.Query{After: r.GetAfter(), Identity: r.GetIdentity(), Version: r.GetVersion(), Refused: r.GetRefused()}
+func auditQuery(r *hawserv1.AuditRequest) (audit.Query, error) {
+	q := audit.Query{After: r.GetAfter(), Identity: r.GetIdentity(), Version: r.GetVersion(), Refused: r.GetRefused()}
 	var err error
 	if q.Since, q.Before, err = spanOf("audit", r.GetSince(), r.GetBefore()); err != nil {
 		return q, err
@@ -69,7 +69,7 @@ func auditQuery(r *hawserv1.AuditRequest) (trail.Query, error) {
 	return q, err
 }
 
-func auditEntry(e *trail.Entry) *hawserv1.AuditEntry {
+func auditEntry(e *audit.Entry) *hawserv1.AuditEntry {
 	m := &hawserv1.AuditEntry{
 		Sequence: e.Sequence, Time: timestamppb.New(table.Unix(e.Time)), Revision: e.Revision,
 		Identity: e.Identity, Proof: e.Proof, Address: e.Address, Instance: e.Instance, Node: e.Node,
@@ -88,7 +88,7 @@ func (s *Service) SetAudit(ctx context.Context, r *hawserv1.SetAuditRequest) (*h
 	if m.GetMaxAge().CheckValid() != nil {
 		return nil, &hawser.Error{Code: hawser.CodeInvalid, Op: "audit", Msg: "it does not say for how long entries are kept"}
 	}
-	c := &trail.SetTrail{Settings: trail.Settings{MaxAge: m.GetMaxAge().AsDuration(), MaxBytes: m.GetMaxBytes(), Reads: m.GetReads()}}
+	c := &audit.SetTrail{Settings: audit.Settings{MaxAge: m.GetMaxAge().AsDuration(), MaxBytes: m.GetMaxBytes(), Reads: m.GetReads()}}
 	return execute(ctx, s, r, "audit", "", c, func(h *hawserv1.Header, _ fsm.Result) *hawserv1.SetAuditResponse {
 		return &hawserv1.SetAuditResponse{Header: h}
 	})
@@ -98,11 +98,11 @@ func (s *Service) SetAudit(ctx context.Context, r *hawserv1.SetAuditRequest) (*h
 // was asked for, then why it failed. A change does not fail for want of a note; the log of the
 // node has it too.
 func (b *Backend) note(ctx context.Context, request any, err error) {
-	n := audit.OfMembers(ctx, request, err)
+	n := clusteraudit.OfMembers(ctx, request, err)
 	if n == nil || b.Machine.Info().Level < table.Level2 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, noteTime)
 	defer cancel()
-	_, _ = b.submit(ctx, &trail.Record{Notes: []trail.Note{*n}})
+	_, _ = b.submit(ctx, &audit.Record{Notes: []audit.Note{*n}})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // collector takes the parts of one content as they come and verifies them: a

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: the members of a large pool, who all ask every two seconds, cost the leader a quarter of a core at
 // most, and no agent is offered to two of them from one look. A small pool is looked at each time.
 func TestFreeAgents(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	for agents, want := range map[int]struct{ least, most int }{500: {3000, 3000}, 100_000: {10, 60}} {
 		synctest.Test(t, func(t *testing.T) {
 			var f freeAgents

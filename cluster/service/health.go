@@ -12,12 +12,12 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/cluster/health"
+	"github.com/hawserdb/hawser/cluster/leader/health"
 	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/alert"
 	"github.com/hawserdb/hawser/fsm/metric"
-	"github.com/hawserdb/hawser/fsm/signal"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 const (
@@ -239,9 +239,9 @@ func markServiceWait(view *fsm.View, h *hawser.InstanceHealth) error {
 	if h.Token == 0 || h.Report.WaitsFor == "" {
 		return nil
 	}
-	open, err := signal.Of(view.Tx(), h.Agent)
+	open, err := alert.Of(view.Tx(), h.Agent)
 	for _, s := range open {
-		if s.Kind == signal.ServiceWait {
+		if s.Kind == alert.ServiceWait {
 			h.State = h.State.Worse(hawser.HealthDegrading)
 			h.Reasons = append(slices.Clip(h.Reasons), s.Kind.String()+" since "+table.Unix(s.Since).UTC().Format(time.RFC3339))
 		}

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/patience"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
 )
 
 // maxForward bounds one attempt at a leader, however busy it is: within routeBudget there must be
@@ -18,14 +18,14 @@ const maxForward = 2 * time.Second
 type leaders struct {
 	mu       sync.Mutex
 	id       string
-	patience *patience.Patience
+	patience *flowcontrol.Patience
 }
 
-func (l *leaders) patienceWith(id string) *patience.Patience {
+func (l *leaders) patienceWith(id string) *flowcontrol.Patience {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.patience == nil || l.id != id {
-		l.id, l.patience = id, new(patience.Patience)
+		l.id, l.patience = id, new(flowcontrol.Patience)
 	}
 	return l.patience
 }

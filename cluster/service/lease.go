@@ -15,12 +15,12 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/cluster/access"
-	"github.com/hawserdb/hawser/cluster/lease"
+	"github.com/hawserdb/hawser/cluster/authz"
+	"github.com/hawserdb/hawser/cluster/leader/lease"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // maxRenewals is the most leases of one message of a KeepAlive.
@@ -189,7 +189,7 @@ func leasesOf(packed []byte) ([]hawser.LeaseID, error) {
 // owner returns the identity to which what the call opens belongs, once all nodes know of owners.
 func (s *Service) owner(ctx context.Context) string {
 	if b := s.backend.Load(); b != nil && b.Machine.Info().Level >= table.Level2 {
-		return access.Owner(ctx)
+		return authz.Owner(ctx)
 	}
 	return ""
 }

@@ -10,8 +10,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/quota"
-	"github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // Limits implements hawserv1.ClusterServer.
@@ -51,7 +51,7 @@ func (s *Service) SetLimits(ctx context.Context, r *hawserv1.SetLimitsRequest) (
 	case (c.Identity == "") == (c.Namespace == ""):
 		err = &hawser.Error{Code: hawser.CodeInvalid, Op: "limits", Msg: "name either an identity or a namespace"}
 	case c.Identity != "":
-		err = access.CheckIdentity(c.Identity)
+		err = auth.CheckIdentity(c.Identity)
 	default:
 		err = hawser.CheckNamespace(c.Namespace)
 	}

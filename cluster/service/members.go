@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/condition"
-	"github.com/hawserdb/hawser/internal/poll"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // Status implements hawserv1.ClusterServer. It is about this node and is
@@ -56,7 +56,7 @@ func (b *Backend) conditionsOfOthers(ctx context.Context, members []*hawserv1.Me
 			others = append(others, m.GetId())
 		}
 	}
-	told := poll.All(ctx, othersTime, others, func(ctx context.Context, node string) (*hawserv1.StatusResponse, error) {
+	told := async.PollAll(ctx, othersTime, others, func(ctx context.Context, node string) (*hawserv1.StatusResponse, error) {
 		conn, err := b.Conn(node)
 		if err != nil {
 			return nil, err

@@ -9,10 +9,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/cluster/health"
+	"github.com/hawserdb/hawser/cluster/leader/health"
 	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // foundingTime is how long a new cluster may need to reach its feature level.

@@ -10,15 +10,15 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	audit "github.com/hawserdb/hawser/cluster/trail"
+	clusteraudit "github.com/hawserdb/hawser/cluster/audit"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // History implements hawserv1.ClusterServer.
 func (s *Service) History(ctx context.Context, r *hawserv1.HistoryRequest) (*hawserv1.HistoryResponse, error) {
-	q := trail.MomentQuery{After: r.GetAfter()}
+	q := audit.MomentQuery{After: r.GetAfter()}
 	var err error
 	if q.Since, q.Before, err = spanOf("history", r.GetSince(), r.GetBefore()); err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func (s *Service) History(ctx context.Context, r *hawserv1.HistoryRequest) (*haw
 		return nil, err
 	}
 	defer closeView(view)
-	log, err := trail.Of(view.Snap)
+	log, err := audit.Of(view.Snap)
 	if err != nil {
 		return nil, err
 	}
@@ -53,9 +53,9 @@ func (s *Service) History(ctx context.Context, r *hawserv1.HistoryRequest) (*haw
 	return resp, nil
 }
 
-func momentToProto(m *trail.Moment, members []string) *hawserv1.Moment {
+func momentToProto(m *audit.Moment, members []string) *hawserv1.Moment {
 	out := &hawserv1.Moment{
-		Sequence: m.Sequence, Time: timestamppb.New(table.Unix(m.Time)), Revision: m.Revision, Kind: uint32(m.Kind), Text: audit.Sentence(m, members...),
+		Sequence: m.Sequence, Time: timestamppb.New(table.Unix(m.Time)), Revision: m.Revision, Kind: uint32(m.Kind), Text: clusteraudit.Sentence(m, members...),
 		Node: m.Node, Instance: m.Instance, Other: m.Other, Name: m.Name, Number: m.Number, Reason: m.Reason, Count: max(m.Count, 1),
 	}
 	if m.Agent != (hawser.AgentID{}) {

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // checkNewNames refuses a command that would store a new name that ends in a space, because lists hide
@@ -51,7 +51,7 @@ func (b *Backend) checkNewName(n table.NewName) error {
 
 // isInUse reports whether an agent, an agent's record, or something of the name's own kind has the name.
 func isInUse(view *fsm.View, n table.NewName) (bool, error) {
-	for _, name := range []string{n.ID.Name, strings.TrimPrefix(n.ID.Name, access.RecordPrefix)} {
+	for _, name := range []string{n.ID.Name, strings.TrimPrefix(n.ID.Name, auth.RecordPrefix)} {
 		if _, family, err := table.ReadAgent(view.Snap, new([]byte), hawser.AgentID{Namespace: n.ID.Namespace, Name: name}); err != nil || family != 0 {
 			return true, err
 		}

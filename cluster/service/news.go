@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -79,7 +79,7 @@ func (s *Service) look() (*Backend, *fsm.View, error) {
 func (n *news) next(ctx context.Context, while time.Duration) (told bool, err error) {
 	events, _, err := someEvents(ctx, n.sub, while)
 	if errors.Is(err, hawser.ErrCompacted) { // the state tells it all
-		return sleep.For(ctx, while), context.Cause(ctx)
+		return async.Sleep(ctx, while), context.Cause(ctx)
 	}
 	for _, e := range events {
 		if (n.txn == "" || e.Txn == n.txn) && (!n.busy || e.Kind != hawser.EventTxnBegun) {

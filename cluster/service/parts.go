@@ -11,10 +11,10 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // SaveParts implements hawserv1.StateServer. The save is executed at the leader
@@ -69,7 +69,7 @@ type incoming struct {
 	first   *hawserv1.SavePartsRequest
 	command *history.Save
 	// vote is the vote that command belongs to, nil for a save.
-	vote *commit.VoteTxn
+	vote *twophase.VoteTxn
 	id   hawser.RequestID
 	// next returns what follows first.
 	next func() (*hawserv1.SavePartsRequest, error)

@@ -23,8 +23,8 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // received is a stream from a caller: messages, then an error, io.EOF if nil.

@@ -18,12 +18,12 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/cluster/access"
-	"github.com/hawserdb/hawser/cluster/quota"
-	"github.com/hawserdb/hawser/cluster/trail"
+	"github.com/hawserdb/hawser/cluster/audit"
+	"github.com/hawserdb/hawser/cluster/authz"
+	"github.com/hawserdb/hawser/cluster/ratelimit"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/tracing"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/internal/telemetry/tracing"
 )
 
 // Path is the way of every call from a port to its handler and back, whether the call comes alone
@@ -37,17 +37,17 @@ import (
 //  6. tell the audit trail, the metrics and the log, and turn the error into a status
 type Path struct {
 	Service *Service
-	Guard   *access.Guard
+	Guard   *authz.Guard
 	Log     *slog.Logger
 	// Tracer may be nil.
 	Tracer *tracing.Tracer
 	// Forwarded marks the port of other nodes. Its calls are answered here or sent back, never
 	// forwarded again. The node that took a call from its client has counted it, so the fields
-	// below are zero, except Limits; see [quota.Keeper.Forwarded].
+	// below are zero, except Limits; see [ratelimit.Keeper.Forwarded].
 	Forwarded bool
 
-	Limits *quota.Keeper
-	Trail  *trail.Gatherer
+	Limits *ratelimit.Keeper
+	Trail  *audit.Gatherer
 	// Observe is told of every finished call.
 	Observe func(method string, code hawser.Code, took time.Duration)
 	// AwaitArchive refuses the calls of programs until an archive was restored.
@@ -59,7 +59,7 @@ type forwardedKey struct{}
 func isForwarded(ctx context.Context) bool { return ctx.Value(forwardedKey{}) != nil }
 
 // Unary is a grpc.UnaryServerInterceptor. A handler that returns neither an answer nor an error
-// has the client repeat the call alone (see package exchange); only the repetition counts.
+// has the client repeat the call alone (see package mux); only the repetition counts.
 func (p *Path) Unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
 	method := info.FullMethod
 	ctx, span := p.begin(ctx, method, req)
@@ -141,7 +141,7 @@ func (p *Path) begin(ctx context.Context, method string, req any) (context.Conte
 	if p.Forwarded {
 		ctx = context.WithValue(ctx, forwardedKey{}, true)
 	}
-	return trail.Source(ctx, method, req), span
+	return audit.Source(ctx, method, req), span
 }
 
 // end ends the span of a call, and returns its status.

@@ -17,9 +17,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	clusteraudit "github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/cluster/service"
-	audit "github.com/hawserdb/hawser/cluster/trail"
-	"github.com/hawserdb/hawser/fsm/trail"
+	"github.com/hawserdb/hawser/fsm/audit"
 )
 
 // Claim: what an operator changes about the members is in the log of the nodes
@@ -44,9 +44,9 @@ func TestUnary_LogsChangesByHand(t *testing.T) {
 func TestUnary_ObservesALongRestoreOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var observed, noted atomic.Uint64
-		gatherer := audit.Start(audit.Config{
-			Settings: func() (trail.Settings, error) { return trail.Settings{Reads: true}, nil },
-			Send: func(_ context.Context, r *trail.Record) error {
+		gatherer := clusteraudit.Start(clusteraudit.Config{
+			Settings: func() (audit.Settings, error) { return audit.Settings{Reads: true}, nil },
+			Send: func(_ context.Context, r *audit.Record) error {
 				noted.Add(r.Notes[0].Count)
 				return nil
 			},

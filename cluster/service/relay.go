@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/loop"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // awaitLeader returns the leader, waiting over an election. It answers before the caller gives up.
@@ -60,7 +60,7 @@ func (b *Backend) untilReplaced(ctx context.Context) (_ context.Context, stop fu
 	leader := b.Leader().ID
 	var looking sync.WaitGroup
 	looking.Go(func() {
-		loop.Every(ctx, leaderLook, func() {
+		async.Every(ctx, leaderLook, func() {
 			if now := b.Leader().ID; now != "" && now != leader {
 				cancel()
 			}

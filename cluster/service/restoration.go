@@ -12,7 +12,6 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/archive"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/snapshot"
 )
@@ -67,7 +66,7 @@ func (r *restoration) restore(ctx context.Context, all [][]byte) error {
 		if r.seen+uint64(n) > r.done {
 			var c fsm.Command = &history.ImportItems{Archive: r.archive, Sequence: r.seen, Items: items[:n]}
 			if work {
-				c = &archive.ImportWork{Archive: r.archive, Sequence: r.seen, Items: items[:n]}
+				c = &fsm.ImportWork{Archive: r.archive, Sequence: r.seen, Items: items[:n]}
 			}
 			result, err := r.b.insist(ctx, c)
 			if err != nil {

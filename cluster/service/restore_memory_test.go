@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // slow is a stream that measures what was allocated before each message, and
@@ -37,7 +37,7 @@ func (s *slow) Send(m *hawserv1.RestoreResponse) error {
 // path and with a base too. Method: before the first message goes, no more is
 // allocated than for a few messages, on a path of 6 MiB.
 func TestRestore_Memory(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	s, _ := start(t)
 	state := noise(2<<20, 1)
 	if _, err := saveParts(t, s, inParts("a", state, 0)); err != nil {

@@ -16,11 +16,11 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/cluster/trail"
+	"github.com/hawserdb/hawser/cluster/audit"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 const (
@@ -157,7 +157,7 @@ func routeCommand[T proto.Message](ctx context.Context, s *Service, c command[T]
 	if err != nil {
 		return none, err
 	}
-	return route(trail.SourceFor(ctx, c.Command), b, leaderCall[T]{
+	return route(audit.SourceFor(ctx, c.Command), b, leaderCall[T]{
 		request: c.request, settles: c.settles,
 		local: func(ctx context.Context, _ uint32) (T, error) {
 			if c.before != nil {
@@ -303,6 +303,6 @@ func fromLeader(err error) error {
 
 // pause waits a moment, or until ctx ends.
 func pause(ctx context.Context) error {
-	sleep.For(ctx, routePause/2+rand.N(routePause))
+	async.Sleep(ctx, routePause/2+rand.N(routePause))
 	return ctx.Err()
 }

@@ -13,15 +13,15 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/cluster/access"
-	"github.com/hawserdb/hawser/cluster/health"
-	"github.com/hawserdb/hawser/cluster/lease"
+	"github.com/hawserdb/hawser/cluster/authz"
+	"github.com/hawserdb/hawser/cluster/leader/health"
+	"github.com/hawserdb/hawser/cluster/leader/lease"
+	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/rebuild"
-	"github.com/hawserdb/hawser/internal/share"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // Proposer takes commands at the leader.
@@ -52,7 +52,7 @@ type Backend struct {
 	Self    string
 	Machine *fsm.Machine
 	// Gate is the node's; versions are rebuilt behind it.
-	Gate     *rebuild.Gate
+	Gate     *scrub.Gate
 	Proposer Proposer
 	Reads    Reads
 	Members  Members
@@ -76,7 +76,7 @@ type Backend struct {
 	// Trend returns the node's own points of the last day.
 	Trend func() []*hawserv1.TrendPoint
 	// Access decides who may do what.
-	Access *access.Guard
+	Access *authz.Guard
 	// CheckUpgraded returns an error unless every member knows [fsm.MaxLevel]. It runs at the leader.
 	CheckUpgraded func() error
 	// LastCopy returns all that the node has.
@@ -88,7 +88,7 @@ type Backend struct {
 	// These are made by [Service.Start]. staging counts the bytes that saves in parts have announced.
 	leaders *leaders
 	turn    *turn
-	staging *share.Places
+	staging *flowcontrol.Places
 }
 
 // Disk is a node's use of its disk, in bytes.
@@ -151,7 +151,7 @@ func (s *Service) Register(server grpc.ServiceRegistrar) {
 
 // Start opens the Service for calls, unless Stop was called.
 func (s *Service) Start(b *Backend) {
-	b.leaders, b.turn, b.staging = new(leaders), newTurn(), share.New(history.MaxStaged, 1)
+	b.leaders, b.turn, b.staging = new(leaders), newTurn(), flowcontrol.NewPlaces(history.MaxStaged, 1)
 	s.backend.Store(b)
 	if s.stopped.Load() {
 		s.backend.Store(nil)

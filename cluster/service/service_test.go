@@ -21,12 +21,12 @@ import (
 
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/cluster/access"
+	"github.com/hawserdb/hawser/cluster/authz"
+	"github.com/hawserdb/hawser/cluster/scrub"
 	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/rebuild"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // leader is a Proposer that applies each command at once, as one log entry.
@@ -89,14 +89,14 @@ func start(t *testing.T) (*Service, *leader) {
 	if _, err := l.apply(&fsm.LeaderStart{Term: 1, Node: "n1-00000000", ClusterID: [16]byte{1}, Generation: 42}); err != nil {
 		t.Fatal(err)
 	}
-	guard, err := access.New(access.Config{View: machine.View, Newest: readsNow{}.Wait, HasLeader: func() bool { return true }, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+	guard, err := authz.New(authz.Config{View: machine.View, Newest: readsNow{}.Wait, HasLeader: func() bool { return true }, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s := New(func() string { return "it is starting" })
 	s.Start(&Backend{
 		Access: guard,
-		Self:   "n1-00000000", Machine: machine, Hub: hub, Gate: rebuild.New(), Proposer: l, Reads: readsNow{}, Members: noMembers{},
+		Self:   "n1-00000000", Machine: machine, Hub: hub, Gate: scrub.NewGate(), Proposer: l, Reads: readsNow{}, Members: noMembers{},
 		Leader:   func() wire.Leader { return wire.Leader{ID: "n1-00000000", Address: "127.0.0.1:1"} },
 		Term:     func() uint64 { return 1 },
 		Conn:     func(string) (*grpc.ClientConn, error) { return nil, errors.New("there is no other node") },

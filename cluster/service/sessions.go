@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm/inbox"
-	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/auth"
 )
 
 // One call ends at most endedAtOnce sessions, and has closingAtOnce commands under way.
@@ -26,7 +26,7 @@ func (s *Service) EndSessions(ctx context.Context, r *hawserv1.EndSessionsReques
 	case r.GetAnonymous() == (r.GetIdentity() != ""):
 		err = &hawser.Error{Code: hawser.CodeInvalid, Op: op, Msg: "name either an identity, or the anonymous sessions"}
 	case !r.GetAnonymous():
-		err = access.CheckIdentity(r.GetIdentity())
+		err = auth.CheckIdentity(r.GetIdentity())
 	}
 	if err != nil {
 		return nil, err

@@ -16,9 +16,9 @@ import (
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/cluster/watch"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
-	"github.com/hawserdb/hawser/internal/exchange"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/rpc/mux"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // lookEvery is how often a stream looks at the state though no event told of a
@@ -43,7 +43,7 @@ func (s *Service) Transact(r *hawserv1.TransactRequest, stream grpc.ServerStream
 		return err
 	}
 	var begun *hawserv1.TransactResponse
-	if !isForwarded(ctx) && !exchange.IsCarried(ctx) {
+	if !isForwarded(ctx) && !mux.IsCarried(ctx) {
 		begun = b.begun(command)
 	}
 	if begun == nil {
@@ -61,14 +61,14 @@ func (s *Service) Transact(r *hawserv1.TransactRequest, stream grpc.ServerStream
 }
 
 // beginCommand checks r and returns the command that it makes.
-func beginCommand(r *hawserv1.TransactRequest) (*commit.BeginTxn, error) {
+func beginCommand(r *hawserv1.TransactRequest) (*twophase.BeginTxn, error) {
 	id, err := wire.TxnIDFromProto(r.GetId())
 	if err != nil {
 		return nil, err
 	}
 	const op = "begin transaction"
 	deadline, why := deadlineOf(r.GetDeadline())
-	c := &commit.BeginTxn{ID: id, Manual: r.GetManual(), Deadline: deadline, Generation: r.GetGeneration()}
+	c := &twophase.BeginTxn{ID: id, Manual: r.GetManual(), Deadline: deadline, Generation: r.GetGeneration()}
 	switch n := len(r.GetParticipants()); {
 	case n == 0:
 		return nil, invalid(op, id, "it has no participants")
@@ -84,7 +84,7 @@ func beginCommand(r *hawserv1.TransactRequest) (*commit.BeginTxn, error) {
 			return nil, err
 		}
 		size += len(task.GetPayload())
-		c.Participants = append(c.Participants, commit.TxnTask{Agent: agent, Payload: task.GetPayload()})
+		c.Participants = append(c.Participants, twophase.TxnTask{Agent: agent, Payload: task.GetPayload()})
 	}
 	if size > hawser.MaxTxnPayload {
 		return nil, tooLarge(op, id, "its payloads have %d bytes, %d are possible", size, hawser.MaxTxnPayload)
@@ -95,7 +95,7 @@ func beginCommand(r *hawserv1.TransactRequest) (*commit.BeginTxn, error) {
 // begun returns how a transaction stands if this node knows that it was begun, else nil. A client
 // begins one again to hear what becomes of it: when the first message did not say it, or the
 // stream broke. The log need not have that.
-func (b *Backend) begun(command *commit.BeginTxn) *hawserv1.TransactResponse {
+func (b *Backend) begun(command *twophase.BeginTxn) *hawserv1.TransactResponse {
 	view, err := b.Machine.View()
 	if err != nil {
 		return nil
@@ -109,7 +109,7 @@ func (b *Backend) begun(command *commit.BeginTxn) *hawserv1.TransactResponse {
 }
 
 // begin begins a transaction at the leader, or learns that it was begun.
-func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, command *commit.BeginTxn) (*hawserv1.TransactResponse, error) {
+func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, command *twophase.BeginTxn) (*hawserv1.TransactResponse, error) {
 	return route(ctx, b, leaderCall[*hawserv1.TransactResponse]{
 		request: r,
 		local: func(ctx context.Context, _ uint32) (*hawserv1.TransactResponse, error) {
@@ -136,7 +136,7 @@ func (b *Backend) begin(ctx context.Context, r *hawserv1.TransactRequest, comman
 // the moment tell, unless there is more to tell before.
 // Whoever has the first participant's events has those of the transaction.
 func (s *Service) tellDecision(
-	stream grpc.ServerStreamingServer[hawserv1.TransactResponse], command *commit.BeginTxn, last *hawserv1.TransactResponse, tell time.Time,
+	stream grpc.ServerStreamingServer[hawserv1.TransactResponse], command *twophase.BeginTxn, last *hawserv1.TransactResponse, tell time.Time,
 ) (err error) {
 	told := false
 	defer func() {
@@ -305,7 +305,7 @@ func (s *Service) Decide(ctx context.Context, r *hawserv1.DecideRequest) (*hawse
 	if err != nil {
 		return nil, err
 	}
-	c := &commit.DecideTxn{ID: id, Commit: r.GetCommit(), Reason: r.GetReason(), Generation: r.GetGeneration()}
+	c := &twophase.DecideTxn{ID: id, Commit: r.GetCommit(), Reason: r.GetReason(), Generation: r.GetGeneration()}
 	return executeTxn(ctx, s, r, "decide", id, c, func(h *hawserv1.Header, t *hawserv1.Transaction) *hawserv1.DecideResponse {
 		return &hawserv1.DecideResponse{Header: h, Transaction: t}
 	})
@@ -320,7 +320,7 @@ func (s *Service) Resolve(ctx context.Context, r *hawserv1.ResolveRequest) (*haw
 	if err != nil {
 		return nil, err
 	}
-	c := &commit.ResolveTxn{ID: id, Agent: agent, Reason: r.GetReason(), Generation: r.GetGeneration()}
+	c := &twophase.ResolveTxn{ID: id, Agent: agent, Reason: r.GetReason(), Generation: r.GetGeneration()}
 	return executeTxn(ctx, s, r, "resolve", id, c, func(h *hawserv1.Header, t *hawserv1.Transaction) *hawserv1.ResolveResponse {
 		return &hawserv1.ResolveResponse{Header: h, Transaction: t}
 	})
@@ -332,7 +332,7 @@ func (s *Service) Forget(ctx context.Context, r *hawserv1.ForgetRequest) (*hawse
 	if err != nil {
 		return nil, err
 	}
-	c := &commit.ForgetTxn{ID: id, Generation: r.GetGeneration()}
+	c := &twophase.ForgetTxn{ID: id, Generation: r.GetGeneration()}
 	return executeTxn(ctx, s, r, "forget", id, c, func(h *hawserv1.Header, _ *hawserv1.Transaction) *hawserv1.ForgetResponse {
 		return &hawserv1.ForgetResponse{Header: h}
 	})

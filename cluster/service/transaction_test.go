@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // heard is a stream whose caller leaves after the first message, and notes when that came.
@@ -43,7 +43,7 @@ func TestTransact_TellsInTime(t *testing.T) {
 			}
 			var begun time.Time
 			l.fail = func(_ int, c fsm.Command) (bool, error) {
-				if _, ok := c.(*commit.BeginTxn); ok && !prepared {
+				if _, ok := c.(*twophase.BeginTxn); ok && !prepared {
 					time.Sleep(beginningAfter)
 				}
 				begun = time.Now()
@@ -61,7 +61,7 @@ func TestTransact_TellsInTime(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					for _, c := range []fsm.Command{command, &commit.VoteTxn{ID: id, Agent: command.Participants[0].Agent, Yes: true, Quiet: true}} {
+					for _, c := range []fsm.Command{command, &twophase.VoteTxn{ID: id, Agent: command.Participants[0].Agent, Yes: true, Quiet: true}} {
 						if res, err := l.Submit(t.Context(), c); err != nil || res.Err != nil {
 							t.Fatalf("%T: %v %v", c, err, res.Err)
 						}
@@ -75,7 +75,7 @@ func TestTransact_TellsInTime(t *testing.T) {
 					t.Fatalf("told %v", stream.messages)
 				}
 				shortest = min(shortest, stream.at.Sub(begun))
-				if _, err := l.Submit(t.Context(), &commit.DecideTxn{ID: id, Reason: "over"}); err != nil {
+				if _, err := l.Submit(t.Context(), &twophase.DecideTxn{ID: id, Reason: "over"}); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
-	"github.com/hawserdb/hawser/cluster/trend"
-	"github.com/hawserdb/hawser/internal/poll"
+	"github.com/hawserdb/hawser/cluster/monitor"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // trendTime bounds the question to the other nodes for their points.
@@ -23,7 +23,7 @@ func (s *Service) Trend(ctx context.Context, r *hawserv1.TrendRequest) (*hawserv
 	if err != nil {
 		return nil, err
 	}
-	resp := &hawserv1.TrendResponse{Header: b.here(), Step: durationpb.New(trend.Step), Points: b.Trend()}
+	resp := &hawserv1.TrendResponse{Header: b.here(), Step: durationpb.New(monitor.Step), Points: b.Trend()}
 	if isForwarded(ctx) {
 		return resp, nil
 	}
@@ -37,7 +37,7 @@ func (s *Service) Trend(ctx context.Context, r *hawserv1.TrendRequest) (*hawserv
 			resp.Missing = append(resp.Missing, m.GetId())
 		}
 	}
-	told := poll.All(ctx, trendTime, others, func(ctx context.Context, node string) (*hawserv1.TrendResponse, error) {
+	told := async.PollAll(ctx, trendTime, others, func(ctx context.Context, node string) (*hawserv1.TrendResponse, error) {
 		conn, err := b.Conn(node)
 		if err != nil {
 			return nil, err
@@ -50,6 +50,6 @@ func (s *Service) Trend(ctx context.Context, r *hawserv1.TrendRequest) (*hawserv
 		}
 		resp.Points = append(resp.Points, told[node].GetPoints()...)
 	}
-	resp.Points = trend.Merge(resp.GetPoints())
+	resp.Points = monitor.Merge(resp.GetPoints())
 	return resp, nil
 }

@@ -7,10 +7,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/pacer"
-	"github.com/hawserdb/hawser/internal/record"
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 const (
@@ -37,7 +37,7 @@ func newTurn() *turn {
 
 // take waits for the turn of a part. At latest, or when ctx ends, the part goes without it.
 // The caller calls staged when the part is through.
-func (t *turn) take(ctx context.Context, p *pacer.Pacer, latest time.Time) (staged func()) {
+func (t *turn) take(ctx context.Context, p *flowcontrol.Pacer, latest time.Time) (staged func()) {
 	if !p.IsBusy() {
 		return func() {}
 	}
@@ -47,7 +47,7 @@ func (t *turn) take(ctx context.Context, p *pacer.Pacer, latest time.Time) (stag
 	case <-ctx.Done():
 		return func() {}
 	case rested := <-t.free:
-		_ = sleep.For(ctx, time.Until(rested)) // cut short at latest
+		_ = async.Sleep(ctx, time.Until(rested)) // cut short at latest
 	}
 	began := time.Now()
 	return func() { t.free <- time.Now().Add(p.Rest(time.Since(began))) }

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/throttle"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 const (
@@ -43,7 +43,7 @@ func (s *Service) Verify(r *hawserv1.VerifyRequest, stream grpc.ServerStreamingS
 		return err
 	}
 	closeView(view)
-	v := verification{b: b, stream: stream, reading: throttle.New(readRate, &b.Machine.Disk().Pacer)}
+	v := verification{b: b, stream: stream, reading: flowcontrol.NewThrottle(readRate, &b.Machine.Disk().Pacer)}
 	return v.run(namespace, prefix)
 }
 
@@ -64,7 +64,7 @@ func scopeOf(namespace, prefix string) (string, string, error) {
 type verification struct {
 	b       *Backend
 	stream  grpc.ServerStreamingServer[hawserv1.VerifyResponse]
-	reading *throttle.Throttle
+	reading *flowcontrol.Throttle
 	sum     hawserv1.VerifyResponse
 	// told is the time of the last message.
 	told time.Time

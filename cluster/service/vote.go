@@ -12,14 +12,14 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/history"
-	"github.com/hawserdb/hawser/internal/delta"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/codec/delta"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // staging returns the vote that a save is, nil when it is one.
-func staging(command *history.Save, m *hawserv1.StagedVote) (*commit.VoteTxn, error) {
+func staging(command *history.Save, m *hawserv1.StagedVote) (*twophase.VoteTxn, error) {
 	if m == nil {
 		return nil, nil //nolint:nilnil // nil says that it is a save, as documented
 	}
@@ -36,7 +36,7 @@ func staging(command *history.Save, m *hawserv1.StagedVote) (*commit.VoteTxn, er
 	if len(command.Consume) > 0 || len(command.Emit) > 0 {
 		return nil, invalid("save", command.Agent, "a vote consumes and sends no messages")
 	}
-	return &commit.VoteTxn{
+	return &twophase.VoteTxn{
 		ID: id, Agent: command.Agent, Yes: true, Fence: command.Fence, Quiet: m.GetQuiet(), State: command, Generation: command.Request.Generation,
 	}, nil
 }
@@ -44,7 +44,7 @@ func staging(command *history.Save, m *hawserv1.StagedVote) (*commit.VoteTxn, er
 // stageVote runs a vote with a state at this node. The state is rebuilt
 // first: once it is committed it is too late to find out that its hash is
 // wrong.
-func (b *Backend) stageVote(ctx context.Context, vote *commit.VoteTxn) (*hawserv1.SaveResponse, error) {
+func (b *Backend) stageVote(ctx context.Context, vote *twophase.VoteTxn) (*hawserv1.SaveResponse, error) {
 	if vote.State.Content.Parts == 0 { // else that was done as they came
 		if err := b.rebuildVote(ctx, vote.State); err != nil {
 			return nil, err
@@ -88,7 +88,7 @@ func (b *Backend) rebuildVote(ctx context.Context, state *history.Save) error {
 }
 
 // voted reports whether a vote was taken before its parts came again.
-func (b *Backend) voted(ctx context.Context, vote *commit.VoteTxn) (*hawserv1.SaveResponse, error) {
+func (b *Backend) voted(ctx context.Context, vote *twophase.VoteTxn) (*hawserv1.SaveResponse, error) {
 	if err := b.linearizable(ctx); err != nil {
 		return nil, err
 	}
@@ -113,7 +113,7 @@ func (s *Service) Vote(ctx context.Context, r *hawserv1.VoteRequest) (*hawserv1.
 	if err := checkReason("vote", id, r.GetReason(), false); err != nil {
 		return nil, err
 	}
-	c := &commit.VoteTxn{
+	c := &twophase.VoteTxn{
 		ID: id, Agent: agent, Yes: r.GetYes(), Fence: r.GetFence(), Reason: r.GetReason(), Quiet: r.GetQuiet(), Generation: r.GetGeneration(),
 	}
 	return executeTxn(ctx, s, r, "vote", id, c, func(h *hawserv1.Header, t *hawserv1.Transaction) *hawserv1.VoteResponse {
@@ -127,7 +127,7 @@ func (s *Service) Acknowledge(ctx context.Context, r *hawserv1.AcknowledgeReques
 	if err != nil {
 		return nil, err
 	}
-	c := &commit.AcknowledgeTxn{ID: id, Agent: agent, Committed: r.GetCommitted(), Fence: r.GetFence(), Generation: r.GetGeneration()}
+	c := &twophase.AcknowledgeTxn{ID: id, Agent: agent, Committed: r.GetCommitted(), Fence: r.GetFence(), Generation: r.GetGeneration()}
 	return executeTxn(ctx, s, r, "acknowledge", id, c, func(h *hawserv1.Header, _ *hawserv1.Transaction) *hawserv1.AcknowledgeResponse {
 		return &hawserv1.AcknowledgeResponse{Header: h}
 	})

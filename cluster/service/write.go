@@ -9,10 +9,10 @@ import (
 	"github.com/hawserdb/hawser"
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 )
 
 // Save implements hawserv1.StateServer.
@@ -46,7 +46,7 @@ func (s *Service) Save(ctx context.Context, r *hawserv1.SaveRequest) (*hawserv1.
 }
 
 // save runs command at this node, or the vote that it belongs to.
-func (b *Backend) save(ctx context.Context, command *history.Save, vote *commit.VoteTxn) (*hawserv1.SaveResponse, error) {
+func (b *Backend) save(ctx context.Context, command *history.Save, vote *twophase.VoteTxn) (*hawserv1.SaveResponse, error) {
 	if vote != nil {
 		return b.stageVote(ctx, vote)
 	}

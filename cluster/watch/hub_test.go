@@ -15,7 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // log stands for the machine: all events, of which the oldest may be trimmed.
@@ -97,7 +97,7 @@ func subscribe(t *testing.T, h *Hub, f Filter, after hawser.Revision) *Subscript
 // those of one revision come together. Method: random commits beside readers of
 // every kind of filter, compared with the log.
 func TestHub_EveryEventOnce(t *testing.T) {
-	l, rng := &log{}, rand.New(rand.NewPCG(testseed.Of(t), 0))
+	l, rng := &log{}, rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	names := []string{"a", "b", "crew", "crew/a", "crew/b", "crewman"}
 	for range 200 {
 		l.commit(nil, names[rng.IntN(len(names))], rng.IntN(3))

@@ -14,8 +14,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const flagEverywhere = "everywhere"
@@ -90,7 +90,7 @@ func rulesFor(rules []client.AccessRule, namespace, agent string) ([]client.Acce
 		return nil, err
 	}
 	return slices.DeleteFunc(rules, func(r client.AccessRule) bool {
-		return !access.Rule{Namespace: r.Namespace, Prefix: r.Prefix}.Covers(id.Namespace, id.Name)
+		return !auth.Rule{Namespace: r.Namespace, Prefix: r.Prefix}.Covers(id.Namespace, id.Name)
 	}), nil
 }
 
@@ -124,9 +124,9 @@ Examples:
 			}
 			if wantsJSON(c) {
 				return p.writeJSON(struct {
-					Enforced bool              `json:"enforced"`
-					Rules    []view.AccessRule `json:"rules"`
-				}{state.Enforced, view.All(state.Rules, view.OfAccessRule)})
+					Enforced bool                  `json:"enforced"`
+					Rules    []jsonview.AccessRule `json:"rules"`
+				}{state.Enforced, jsonview.All(state.Rules, jsonview.OfAccessRule)})
 			}
 			t := newTable("IDENTITY", "ROLE", "AGENTS")
 			for _, rule := range state.Rules {
@@ -182,16 +182,16 @@ func lacksWhole(ctx context.Context, conn *client.Client) string {
 	if err != nil {
 		return "it takes a token, and the role read for the whole cluster"
 	}
-	return "it takes the role read for the whole cluster: " + access.Rule{Identity: may.Identity, Role: access.Read}.Grant()
+	return "it takes the role read for the whole cluster: " + auth.Rule{Identity: may.Identity, Role: auth.Read}.Grant()
 }
 
 // grantFor returns how an administrator gives somebody what an explanation says is missing.
 func grantFor(x client.AccessExplanation, namespace, agent string) string {
-	role, err := access.ParseRole(x.Needed)
-	if err != nil || role == access.Admin || x.Identity == "" {
+	role, err := auth.ParseRole(x.Needed)
+	if err != nil || role == auth.Admin || x.Identity == "" {
 		return ""
 	}
-	rule := access.Rule{Identity: x.Identity, Role: role}
+	rule := auth.Rule{Identity: x.Identity, Role: role}
 	if !x.WholeCluster {
 		rule.Namespace, rule.Prefix = namespace, agent
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const (
@@ -143,7 +143,7 @@ func (p *program) strangers(c *cli.Context, conn *client.Client, call caller) er
 		say(p.stderr, "these nodes did not answer, and clients that called only them are missing here: %s\n", escape(strings.Join(silent, ", ")))
 	}
 	if wantsJSON(c) {
-		return p.writeJSON(view.All(found, view.OfStranger))
+		return p.writeJSON(jsonview.All(found, jsonview.OfStranger))
 	}
 	if len(found) == 0 {
 		say(p.stderr, "nobody who called in the last hour would be locked out\n")

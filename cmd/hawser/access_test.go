@@ -16,7 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/cluster/access"
+	"github.com/hawserdb/hawser/cluster/authz"
 	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/hawsertest"
 )
@@ -27,8 +27,8 @@ func TestReference_AccessTable(t *testing.T) {
 	t.Parallel()
 	var text strings.Builder
 	text.WriteString("### gRPC\n\n| call | role | for |\n|---|---|---|\n")
-	byCall := map[string]access.Row{}
-	for _, row := range access.Table {
+	byCall := map[string]authz.Row{}
+	for _, row := range authz.Table {
 		call := path.Base(row.Method)
 		if _, twice := byCall[call]; !twice {
 			byCall[call] = row

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 func (p *program) agentClaims() *cli.Command {
@@ -30,7 +30,7 @@ func (p *program) agentClaims() *cli.Command {
 			if err != nil {
 				return err
 			}
-			return p.resultTable(c, view.All(holdings, viewHolding), holdingsTable(holdings))
+			return p.resultTable(c, jsonview.All(holdings, viewHolding), holdingsTable(holdings))
 		}),
 	}
 }

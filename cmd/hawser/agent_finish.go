@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const flagOnce = "once"
@@ -76,7 +76,7 @@ func (f *finish) record(ctx context.Context) error {
 	d := agent.Decision{At: time.Now(), By: f.conn.Instance(), Action: finished, Outcome: "the command has ended well"}
 	for {
 		_, err := agent.WriteRecord(ctx, f.conn, f.name, agent.Record{Last: d})
-		if err == nil || !passes(err) || !sleep.For(ctx, restartPause) {
+		if err == nil || !passes(err) || !async.Sleep(ctx, restartPause) {
 			return err
 		}
 	}

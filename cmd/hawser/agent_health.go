@@ -15,7 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const flagResults = "results"
@@ -44,7 +44,7 @@ Examples:
 			case err != nil:
 				return err
 			case wantsJSON(c):
-				return p.writeJSON(view.All(list, viewHealth))
+				return p.writeJSON(jsonview.All(list, viewHealth))
 			case len(list) == 0:
 				say(p.stderr, "hawser: no running process reports its health\n")
 				return nil
@@ -136,7 +136,7 @@ func listAnomalies(ctx context.Context, conn *client.Client, prefix string) ([]a
 		if err != nil {
 			return nil, err
 		}
-		for _, found := range view.OfAnomalies(f) {
+		for _, found := range jsonview.OfAnomalies(f) {
 			list = append(list, anomalyView{Anomaly: found, Since: found.Since})
 		}
 	}
@@ -149,7 +149,7 @@ func listAnomalies(ctx context.Context, conn *client.Client, prefix string) ([]a
 			if r.LastOdd != "" {
 				what += ", the last one: " + r.LastOdd
 			}
-			list = append(list, anomalyView{Anomaly: view.Anomaly{Agent: h.Agent.Name, Detector: hawser.DetectorMetrics, What: what}, Instance: h.Instance})
+			list = append(list, anomalyView{Anomaly: jsonview.Anomaly{Agent: h.Agent.Name, Detector: hawser.DetectorMetrics, What: what}, Instance: h.Instance})
 		}
 	}
 	return list, nil

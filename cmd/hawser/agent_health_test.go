@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // Claim: how instances do, what came of their reports, and what is odd about agents is
@@ -55,9 +55,9 @@ func TestProcesses_Health(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	var found []view.Health
+	var found []jsonview.Health
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		found = decode[[]view.Health](t, f.want(t, 0, "", "agent", "health", "crew", "-o", "json").stdout)
+		found = decode[[]jsonview.Health](t, f.want(t, 0, "", "agent", "health", "crew", "-o", "json").stdout)
 		if len(found) == 1 && found[0].State == hawser.HealthUnhealthy && found[0].Steps > 30 {
 			break
 		}

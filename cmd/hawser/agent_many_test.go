@@ -20,7 +20,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // operator types command lines for a cluster.
@@ -71,7 +71,7 @@ func (meanwhile slowYes) Read(b []byte) (int, error) {
 // Claim: delete and undelete with --prefix change nothing without a yes, touch only what they have shown, say
 // what they left out, and can be repeated. The list of namespaces follows the bytes.
 func TestAgents_DeleteAndUndeleteByPrefix(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	o := operator{t, startAtMaxLevel(t)}
 	const all = "crew crew/a crew/b crew/c crew/d crewman"
@@ -161,7 +161,7 @@ func TestNamespaceList_ExplainsMissingSizes(t *testing.T) {
 
 // Claim: a restore gives a prefix another name, can be repeated, and asks before it changes agents that exist.
 func TestRestore_PrefixUnderAnotherName(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	o := operator{t, startAtMaxLevel(t)}
 	for _, name := range []string{"crew", "crew/a", "crewman"} {
@@ -187,7 +187,7 @@ func TestRestore_PrefixUnderAnotherName(t *testing.T) {
 // Claim: a drop keeps the message in a file first, makes no version, is in the audit trail, and leaves the other
 // messages. It needs --force while the agent has an owner.
 func TestMessage_Drop(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	o := operator{t, startAtMaxLevel(t)}
 	o.types(codeOK, "{}", "state save books")

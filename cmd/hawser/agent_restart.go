@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // When a command is run again.
@@ -72,7 +72,7 @@ func (p *program) runAgain(c *cli.Context, conn *client.Client, claim *client.Cl
 			return s.err
 		}
 		say(p.stderr, "hawser: the command has ended, and is run again after %v\n", restartPause)
-		if sleep.For(ctx, restartPause) {
+		if async.Sleep(ctx, restartPause) {
 			_ = s.Act(ctx, recovery.Restart, agent.Decision{}) // what hinders it is observed next
 		}
 	}

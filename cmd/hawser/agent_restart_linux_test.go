@@ -8,12 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: a daemon that the command has started can write to standard error after "agent run" has ended.
 func TestRestart_DaemonKeepsStandardError(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	const script = `setsid sh -c 'touch "$1"; while kill -0 $0 2>/dev/null; do sleep 0.1; done; echo late >&2' $PPID "$0" &
 		until [ -e "$0" ]; do sleep 0.1; done`

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 func (p *program) agentShow() *cli.Command {
@@ -38,7 +38,7 @@ func (p *program) agentShow() *cli.Command {
 
 // printAgent prints a line for each plain key of the agent's view, and some lines about its head.
 func (p *program) printAgent(a hawser.Agent) error {
-	pairs := append([]string{"agent", a.ID.String()}, plainKeys(view.OfAgent(a), "namespace", "agent")...)
+	pairs := append([]string{"agent", a.ID.String()}, plainKeys(jsonview.OfAgent(a), "namespace", "agent")...)
 	v := a.Version
 	if v == nil {
 		return fields(p.stdout, append(pairs, "state", "deleted")...)

@@ -14,12 +14,12 @@ import (
 
 	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: undelete names the last eight deletes, however many the history has.
 func TestUndelete_NamesTheLastDeletes(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	c := startAtMaxLevel(t)
 	agent := c.Client().Agent("a")

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 func (p *program) agentWaiting() *cli.Command {
@@ -40,7 +40,7 @@ Examples:
 		Flags: []cli.Flag{limitFlag()},
 		Action: listed(p, func(ctx context.Context, c *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Waiting, error] {
 			return conn.Waiting(ctx, c.Args().First(), beyond(limit), p.tellLooked())
-		}, view.OfWaiting, columns[hawser.Waiting]{
+		}, jsonview.OfWaiting, columns[hawser.Waiting]{
 			[]string{"KIND", "AGENT", "WHAT", "SINCE", "INSTANCE", "TEXT"},
 			func(w hawser.Waiting) []string {
 				return []string{w.Kind.String(), w.Agent.Name, cmp.Or(w.ID, optional(w.Number)), clock(w.Since), w.Instance, w.Text}

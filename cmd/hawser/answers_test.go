@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // reader is who reads a command's output: each piece takes it a while.
@@ -28,7 +28,7 @@ func (r *reader) Write(p []byte) (int, error) {
 // Claim: a long answer may take longer than --timeout in all. A node that stops in the middle
 // of it is told from one that does not run.
 func TestAnswers_TimeoutOfEach(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	for i := range 250 { // three pages

@@ -12,8 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/contexts"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
 // arrange puts a command line into the one order that cli/v2 understands:
@@ -217,7 +217,7 @@ func (a *arranger) inContext(app *cli.App, getenv func(string) string) func(stri
 		return getenv
 	}
 	if !a.set[flagTokenFile] {
-		app.Metadata = map[string]any{tokenOfEnvironment: setting.Text(inContext("HAWSER_TOKEN"))}
+		app.Metadata = map[string]any{tokenOfEnvironment: config.Text(inContext("HAWSER_TOKEN"))}
 	}
 	return inContext
 }
@@ -259,9 +259,9 @@ func (a *arranger) environment(getenv func(string) string) []string {
 // fromEnvironment returns what the value of a variable means for a flag.
 func fromEnvironment(f cli.Flag, value string) string {
 	if isBoolean(f) {
-		return setting.Truth(value)
+		return config.Truth(value)
 	}
-	return setting.Text(value)
+	return config.Text(value)
 }
 
 func isBoolean(f cli.Flag) bool {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // spy returns the app with every leaf's action replaced by one that notes the
@@ -80,7 +80,7 @@ func value(f cli.Flag) string {
 // by each of its names; global flags also before the command. Method: what the
 // leaf saw is compared.
 func TestArrange_EveryFlagOfEveryLeafAnywhere(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	for _, leaf := range leaves((&program{}).app().Commands) {
 		path := strings.Fields(leaf.HelpName)[1:]

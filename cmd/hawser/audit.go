@@ -15,7 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const flagSince = "since"
@@ -77,7 +77,7 @@ func (p *program) printAudit(ctx context.Context, c *cli.Context, conn *client.C
 			return nil // it was interrupted, which is how it ends
 		case err != nil:
 		case wantsJSON(c):
-			err = p.writeLine(view.OfAuditEntry(e, hawser.Code.String))
+			err = p.writeLine(jsonview.OfAuditEntry(e, hawser.Code.String))
 		case q.Follow:
 			t.add(auditRow(e)...)
 			err = t.write(p.stdout)

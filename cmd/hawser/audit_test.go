@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // Claim: one command says who removed a version, from where and as which instance, whichever node
@@ -35,9 +35,9 @@ func TestProcesses_Audit(t *testing.T) {
 	f.want(t, 0, "", "cluster", "transfer")
 
 	out := f.want(t, 0, "", "audit", "--since", "1h", "--agent", "crew/a", "--version", "2", "-o", "json").stdout
-	var found []view.AuditEntry
+	var found []jsonview.AuditEntry
 	for line := range strings.Lines(out) {
-		var e view.AuditEntry
+		var e jsonview.AuditEntry
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
@@ -74,7 +74,7 @@ func TestProcesses_Audit(t *testing.T) {
 		t.Errorf("as Markdown: %s", markdown)
 	}
 	for line := range strings.Lines(f.want(t, 0, "", "cluster", "history", "--since", "1h", "--until", "0s", "-o", "json").stdout) {
-		var m view.Moment
+		var m jsonview.Moment
 		if err := json.Unmarshal([]byte(line), &m); err != nil || m.Kind == "" || m.Text == "" {
 			t.Errorf("%q: %v", line, err)
 		}

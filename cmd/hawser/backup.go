@@ -11,9 +11,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/s3"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/backupstore/s3"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // Flags that say where a cluster keeps archives of itself.
@@ -40,7 +40,7 @@ func placeFlag() cli.Flag {
 }
 
 // openPlace returns the place with an address, nil for none.
-func openPlace(address string) (archives.Place, error) {
+func openPlace(address string) (backupstore.Place, error) {
 	switch {
 	case address == "":
 		return nil, nil
@@ -51,11 +51,11 @@ func openPlace(address string) (archives.Place, error) {
 		}
 		return bucket, nil
 	}
-	return archives.Directory(setting.InHome(address)), nil
+	return backupstore.Directory(config.InHome(address)), nil
 }
 
 // placeOf returns the place that a command line names.
-func placeOf(c *cli.Context) (archives.Place, error) {
+func placeOf(c *cli.Context) (backupstore.Place, error) {
 	place, err := openPlace(c.String(flagBackupTo))
 	if err == nil && place == nil {
 		err = usageErrorf("--%s is missing: name the directory or bucket of the archives", flagBackupTo)

@@ -11,41 +11,41 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
 // candidate is the newest archive of a cluster. Its header is zero if it cannot be opened.
 type candidate struct {
-	archives.File
+	backupstore.File
 	header snapshot.Header
 }
 
 // chooseArchive returns the newest archive of the cluster with an id, or of the only cluster in a place
 // if the id is "". Clusters whose place another one has taken do not count then.
-func (p *program) chooseArchive(ctx context.Context, place archives.Place, id string, secrets seal.Secrets) (archives.File, error) {
-	files, _, err := archives.List(ctx, place, "")
+func (p *program) chooseArchive(ctx context.Context, place backupstore.Place, id string, secrets encryption.Secrets) (backupstore.File, error) {
+	files, _, err := backupstore.List(ctx, place, "")
 	if err != nil {
-		return archives.File{}, err
+		return backupstore.File{}, err
 	}
-	byCluster := map[string][]archives.File{}
+	byCluster := map[string][]backupstore.File{}
 	for _, f := range files {
 		byCluster[f.Cluster] = append(byCluster[f.Cluster], f)
 	}
 	clusters := slices.Sorted(maps.Keys(byCluster))
-	newest, successor := map[string]archives.File{}, map[string]string{}
+	newest, successor := map[string]backupstore.File{}, map[string]string{}
 	for _, cluster := range clusters {
 		found := candidateOf(ctx, place, byCluster[cluster], secrets)
 		newest[cluster] = found.File
 		if found.header.Continues != [16]byte{} {
-			successor[archives.ClusterOf(found.header.Continues)] = cluster
+			successor[backupstore.ClusterOf(found.header.Continues)] = cluster
 		}
 	}
 	if id != "" {
 		i := slices.IndexFunc(clusters, func(cluster string) bool { return strings.HasPrefix(id, cluster) })
 		if i < 0 {
-			return archives.File{}, fmt.Errorf("%s has no archive of the cluster", place)
+			return backupstore.File{}, fmt.Errorf("%s has no archive of the cluster", place)
 		}
 		if next := successor[clusters[i]]; next != "" {
 			say(p.stderr, "hawser: cluster %s has taken the place of %s, whose archive this is; change --%s to drill the new one\n", next, clusters[i], flagCluster)
@@ -54,18 +54,18 @@ func (p *program) chooseArchive(ctx context.Context, place archives.Place, id st
 	}
 	switch clusters = slices.DeleteFunc(clusters, func(cluster string) bool { return successor[cluster] != "" }); len(clusters) {
 	case 0:
-		return archives.File{}, fmt.Errorf("%s has no archive of the cluster", place)
+		return backupstore.File{}, fmt.Errorf("%s has no archive of the cluster", place)
 	case 1:
 		return newest[clusters[0]], nil
 	}
-	return archives.File{}, usageErrorf("%s has archives of several clusters, such as %s and %s: choose one with --%s ID", place, clusters[0], clusters[1], flagCluster)
+	return backupstore.File{}, usageErrorf("%s has archives of several clusters, such as %s and %s: choose one with --%s ID", place, clusters[0], clusters[1], flagCluster)
 }
 
 // candidateOf returns the newest of the archives of one cluster. If some have dates in the future, either
 // their clock was wrong or this machine's is, so the revision decides.
-func candidateOf(ctx context.Context, place archives.Place, files []archives.File, secrets seal.Secrets) candidate {
-	open := func(f archives.File) candidate {
-		a, done, err := archives.Open(ctx, place, f.Name, secrets)
+func candidateOf(ctx context.Context, place backupstore.Place, files []backupstore.File, secrets encryption.Secrets) candidate {
+	open := func(f backupstore.File) candidate {
+		a, done, err := backupstore.Open(ctx, place, f.Name, secrets)
 		if err != nil {
 			return candidate{File: f} // the drill says what is wrong with it
 		}
@@ -73,7 +73,7 @@ func candidateOf(ctx context.Context, place archives.Place, files []archives.Fil
 		return candidate{f, a.Header()}
 	}
 	first := open(files[0])
-	if future, past := archives.SplitAt(files, time.Now()); len(future) > 0 && len(past) > 0 {
+	if future, past := backupstore.SplitAt(files, time.Now()); len(future) > 0 && len(past) > 0 {
 		if other := open(past[0]); other.header.Generation == 0 || other.header.Revision >= first.header.Revision {
 			return other
 		}

@@ -16,10 +16,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/internal/seal"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -59,7 +59,7 @@ Examples:
 			if err != nil {
 				view.Error = err.Error()
 			}
-			if path := setting.InHome(c.String(flagTextfile)); path != "" && c.Err() == nil {
+			if path := config.InHome(c.String(flagTextfile)); path != "" && c.Err() == nil {
 				err = errors.Join(err, writeTextfile(path, view.metrics(begun)))
 			}
 			if wantsJSON(c) {
@@ -118,13 +118,13 @@ func writeTextfile(path, text string) error {
 }
 
 // drillNewest tries the newest archive of a place, good or not.
-func (p *program) drillNewest(c *cli.Context, place archives.Place, secrets seal.Secrets) (view drillView, err error) {
+func (p *program) drillNewest(c *cli.Context, place backupstore.Place, secrets encryption.Secrets) (view drillView, err error) {
 	newest, err := p.chooseArchive(c.Context, place, c.String(flagCluster), secrets)
 	if err != nil {
 		return view, err
 	}
 	view.Archive, view.Begun = newest.Name, newest.At
-	a, closeFile, err := archives.Open(c.Context, place, newest.Name, secrets)
+	a, closeFile, err := backupstore.Open(c.Context, place, newest.Name, secrets)
 	if err != nil {
 		return view, err
 	}
@@ -135,7 +135,7 @@ func (p *program) drillNewest(c *cli.Context, place archives.Place, secrets seal
 }
 
 // rehearseRestore restores an archive into a cluster of its own, and compares.
-func (p *program) rehearseRestore(c *cli.Context, a *snapshot.Archive, secrets seal.Secrets) (err error) {
+func (p *program) rehearseRestore(c *cli.Context, a *snapshot.Archive, secrets encryption.Secrets) (err error) {
 	report, err := p.verifyArchive(c.Context, a)
 	if err == nil {
 		err = report.Err()
@@ -152,7 +152,7 @@ func (p *program) rehearseRestore(c *cli.Context, a *snapshot.Archive, secrets s
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	nodes, err := procs.PlanFree(dir, 1)
+	nodes, err := localcluster.PlanFree(dir, 1)
 	if err != nil {
 		return err
 	}

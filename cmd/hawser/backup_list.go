@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/backupstore"
 )
 
 func (p *program) backupList() *cli.Command {
@@ -25,7 +25,7 @@ Examples:
 			if err != nil {
 				return err
 			}
-			complete, unfinished, err := archives.List(c.Context, place, "")
+			complete, unfinished, err := backupstore.List(c.Context, place, "")
 			if err != nil {
 				return err
 			}
@@ -39,7 +39,7 @@ Examples:
 				if !v.Complete {
 					name += " (unfinished)"
 				}
-				if future, _ := archives.SplitAt([]archives.File{{At: v.Begun}}, time.Now()); len(future) > 0 {
+				if future, _ := backupstore.SplitAt([]backupstore.File{{At: v.Begun}}, time.Now()); len(future) > 0 {
 					name += " (dated in the future)"
 				}
 				t.add(v.Begun.Format(time.RFC3339), ageText(roughly(max(0, time.Since(v.Begun)))), byteCount(v.Size), v.Cluster, name)

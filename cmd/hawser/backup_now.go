@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/backupstore"
 )
 
 // clockLevel is the feature level from which every node tells the cluster's time in its status.
@@ -51,7 +51,7 @@ Examples:
 }
 
 // runTo makes an archive in a place.
-func (j saveJob) runTo(ctx context.Context, from *client.Client, place archives.Place) (savedView, error) {
+func (j saveJob) runTo(ctx context.Context, from *client.Client, place backupstore.Place) (savedView, error) {
 	status, err := from.Cluster().Status(ctx)
 	if err != nil {
 		return savedView{}, err
@@ -64,10 +64,10 @@ func (j saveJob) runTo(ctx context.Context, from *client.Client, place archives.
 	if status.FeatureLevel < clockLevel { // older followers tell the time of the last entry
 		at = time.Now()
 	}
-	name := archives.Name(archives.ClusterOf([16]byte(id)), at)
+	name := backupstore.Name(backupstore.ClusterOf([16]byte(id)), at)
 	j.path = place.String() + "/" + name
 	var saved savedView
-	err = archives.Write(ctx, place, name, j.secrets, func(f io.Writer) (err error) {
+	err = backupstore.Write(ctx, place, name, j.secrets, func(f io.Writer) (err error) {
 		saved, err = j.write(ctx, from, f)
 		return err
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/archives"
+	"github.com/hawserdb/hawser/internal/backupstore"
 )
 
 // Claim: an archive that a person makes stands among those of the nodes, and is one.
@@ -60,7 +60,7 @@ func TestBackup_PolicyOfALaterLevel(t *testing.T) {
 // the audit trail tells such a delete from one that can be undone.
 func TestBackup_Purged(t *testing.T) {
 	t.Parallel()
-	place := archives.Directory(t.TempDir())
+	place := backupstore.Directory(t.TempDir())
 	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
 		cfg.Backup = cluster.Backup{To: place, Every: 6 * time.Hour, Keep: 30 * 24 * time.Hour}
 	}))

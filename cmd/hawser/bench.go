@@ -14,8 +14,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 // Bounds of a benchmark.
@@ -109,13 +109,13 @@ func benchNames(n int) (prefix string, names []string) {
 }
 
 // measure has the plan's clients repeat a call during the warm-up and the plan's duration.
-func (plan benchPlan) measure(ctx context.Context, call load.Call) benchResult {
-	return plan.measureDuring(ctx, call, func() { sleep.For(ctx, plan.duration) })
+func (plan benchPlan) measure(ctx context.Context, call loadgen.Call) benchResult {
+	return plan.measureDuring(ctx, call, func() { async.Sleep(ctx, plan.duration) })
 }
 
 // measureDuring has the plan's clients repeat a call during the warm-up, and then until during returns.
-func (plan benchPlan) measureDuring(ctx context.Context, call load.Call, during func()) benchResult {
-	var calls load.Tally
+func (plan benchPlan) measureDuring(ctx context.Context, call loadgen.Call, during func()) benchResult {
+	var calls loadgen.Tally
 	return summarise(plan, &calls, calls.Run(ctx, plan.clients, call, benchWarmUp, during))
 }
 
@@ -127,18 +127,18 @@ type benchResult struct {
 	DurationS float64 `json:"duration_s"`
 	Ops       uint64  `json:"ops"`
 	OpsS      float64 `json:"ops_s"`
-	load.Times
+	loadgen.Times
 	P95    float64 `json:"p95_ms"`
 	Errors uint64  `json:"errors"`
 	// failure is nil unless no operation succeeded.
 	failure error
 }
 
-func summarise(plan benchPlan, calls *load.Tally, took time.Duration) benchResult {
+func summarise(plan benchPlan, calls *loadgen.Tally, took time.Duration) benchResult {
 	r := benchResult{
-		Clients: plan.clients, Agents: plan.agents, Size: plan.size, DurationS: load.Round(took.Seconds()),
-		Ops: calls.Count(), OpsS: load.PerSecond(calls.Count(), took),
-		Times: calls.Times(), P95: load.Millis(calls.Quantile(0.95)), Errors: calls.Failed(),
+		Clients: plan.clients, Agents: plan.agents, Size: plan.size, DurationS: loadgen.Round(took.Seconds()),
+		Ops: calls.Count(), OpsS: loadgen.PerSecond(calls.Count(), took),
+		Times: calls.Times(), P95: loadgen.Millis(calls.Quantile(0.95)), Errors: calls.Failed(),
 	}
 	switch {
 	case r.Ops == 0 && r.Errors > 0:

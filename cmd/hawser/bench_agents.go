@@ -12,8 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 func (p *program) benchAgents() *cli.Command {
@@ -96,9 +96,9 @@ func report(ctx context.Context, reporters []client.Reporter, d time.Duration) f
 		for i := range reporters {
 			reporters[i].Set(hawser.HealthReport{Steps: uint64(steps), Limit: time.Minute})
 		}
-		sleep.For(ctx, time.Duration(steps)*time.Second-time.Since(begin))
+		async.Sleep(ctx, time.Duration(steps)*time.Second-time.Since(begin))
 	}
-	return load.PerSecond(steps*len(reporters), time.Since(begin))
+	return loadgen.PerSecond(steps*len(reporters), time.Since(begin))
 }
 
 // countStates fills States and Stale from the leader's list of the agents below prefix.

@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 func (p *program) benchFailover() *cli.Command {
@@ -42,7 +42,7 @@ type failoverResult struct {
 	DurationS float64 `json:"duration_s"`
 	Writes    uint64  `json:"writes"`
 	Errors    uint64  `json:"errors"`
-	load.Times
+	loadgen.Times
 	// LongestGap is the longest time without an acknowledged write; it began
 	// LongestGapAt after the start.
 	LongestGap   float64 `json:"longest_gap_ms"`
@@ -110,7 +110,7 @@ func (a *acknowledgements) longest(now time.Time) (gap time.Duration, from time.
 func summariseFailover(r benchResult, longest, at time.Duration) failoverResult {
 	return failoverResult{
 		Clients: r.Clients, Size: r.Size, DurationS: r.DurationS, Writes: r.Ops, Errors: r.Errors, Times: r.Times,
-		LongestGap: load.Millis(longest), LongestGapAt: load.Round(at.Seconds()),
+		LongestGap: loadgen.Millis(longest), LongestGapAt: loadgen.Round(at.Seconds()),
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 // Claim: the longest gap is the longest between neighbours in time, whatever
@@ -57,10 +57,10 @@ func TestAcknowledgements_Restart(t *testing.T) {
 
 // Claim: the result has the documented keys' meaning, in their units.
 func TestSummariseFailover(t *testing.T) {
-	got := summariseFailover(benchResult{Clients: 4, Size: 64, DurationS: 5, Ops: 10, Times: load.Times{P50: 1, P99: 3, Max: 4}, Errors: 2},
+	got := summariseFailover(benchResult{Clients: 4, Size: 64, DurationS: 5, Ops: 10, Times: loadgen.Times{P50: 1, P99: 3, Max: 4}, Errors: 2},
 		250*time.Millisecond, 1500*time.Millisecond)
 	want := failoverResult{
-		Clients: 4, Size: 64, DurationS: 5, Writes: 10, Errors: 2, Times: load.Times{P50: 1, P99: 3, Max: 4}, LongestGap: 250, LongestGapAt: 1.5,
+		Clients: 4, Size: 64, DurationS: 5, Writes: 10, Errors: 2, Times: loadgen.Times{P50: 1, P99: 3, Max: 4}, LongestGap: 250, LongestGapAt: 1.5,
 	}
 	if got != want {
 		t.Errorf("%+v, want %+v", got, want)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 func (p *program) benchLarge() *cli.Command {
@@ -88,14 +88,14 @@ func measureLarge(ctx context.Context, plan benchPlan, conns []*client.Client, s
 		return r, err
 	}
 	r = largeResult{
-		LargeSize: size, LargeSaves: saved, LargeMiBS: load.Round(float64(saved*size) / (1 << 20) / max(beside.DurationS, 0.001)),
+		LargeSize: size, LargeSaves: saved, LargeMiBS: loadgen.Round(float64(saved*size) / (1 << 20) / max(beside.DurationS, 0.001)),
 		Clients: plan.clients, Size: plan.size,
 		AloneOpsS: alone.OpsS, AloneP50: alone.P50, AloneP99: alone.P99,
 		BesideOpsS: beside.OpsS, BesideP50: beside.P50, BesideP99: beside.P99,
 		Elections: after.Term - before.Term, Errors: alone.Errors + beside.Errors,
 	}
 	if r.AloneP99 > 0 {
-		r.P99Ratio = load.Round(r.BesideP99 / r.AloneP99)
+		r.P99Ratio = loadgen.Round(r.BesideP99 / r.AloneP99)
 	}
 	return r, nil
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 func (p *program) benchLeases() *cli.Command {
@@ -58,7 +58,7 @@ func (p *program) runBenchLeases(c *cli.Context) error {
 			return err
 		}
 		r.TakenPerS = rate
-		if r.Nodes, err = coresDuring(c.Context, conns[0], func() { sleep.For(c.Context, d) }); err != nil {
+		if r.Nodes, err = coresDuring(c.Context, conns[0], func() { async.Sleep(c.Context, d) }); err != nil {
 			return err
 		}
 		if r.Lost, err = releaseAll(c.Context, locks); err != nil {
@@ -76,11 +76,11 @@ func (p *program) runBenchLeases(c *cli.Context) error {
 // acquireAll acquires n claims or locks, and also returns how many it got in a second.
 func acquireAll[H held](ctx context.Context, n int, acquire func(i int) (H, error)) (all []H, perSecond float64, err error) {
 	all, begin := make([]H, n), time.Now()
-	err = load.Each(ctx, n, benchAtOnce, func(i int) (err error) {
+	err = loadgen.Each(ctx, n, benchAtOnce, func(i int) (err error) {
 		all[i], err = acquire(i)
 		return err
 	})
-	return all, load.PerSecond(n, time.Since(begin)), err
+	return all, loadgen.PerSecond(n, time.Since(begin)), err
 }
 
 // releaseAll releases claims or locks, even after ctx has ended. It returns how many were lost before.
@@ -91,5 +91,5 @@ func releaseAll[H held](ctx context.Context, all []H) (lost int, err error) {
 		}
 	}
 	ctx = context.WithoutCancel(ctx)
-	return lost, load.Each(ctx, len(all), benchAtOnce, func(i int) error { return all[i].Release(ctx) })
+	return lost, loadgen.Each(ctx, len(all), benchAtOnce, func(i int) error { return all[i].Release(ctx) })
 }

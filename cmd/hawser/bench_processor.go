@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
-	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/loadgen"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
 // nodeCores is how much processor time a node's process used during a measurement.
@@ -48,7 +48,7 @@ func coresDuring(ctx context.Context, conn *client.Client, during func()) ([]nod
 		n := nodeCores{Node: m.Name, Leader: m.ID == s.Leader}
 		first, hasFirst := before[m.ID]
 		if last, hasLast := after[m.ID]; hasFirst && hasLast && last >= first {
-			n.Cores = new(load.Round((last - first) / elapsed))
+			n.Cores = new(loadgen.Round((last - first) / elapsed))
 		}
 		nodes = append(nodes, n)
 	}
@@ -61,7 +61,7 @@ func coresDuring(ctx context.Context, conn *client.Client, during func()) ([]nod
 func processorSeconds(ctx context.Context, members []client.Member) map[string]float64 {
 	used := map[string]float64{}
 	for _, m := range members {
-		if seconds, err := procs.Metric(ctx, &http.Client{Timeout: metricsTime}, m.HTTPAddress, "process_cpu_seconds_total"); err == nil {
+		if seconds, err := localcluster.Metric(ctx, &http.Client{Timeout: metricsTime}, m.HTTPAddress, "process_cpu_seconds_total"); err == nil {
 			used[m.ID] = seconds
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 func (p *program) benchSave() *cli.Command {
@@ -42,7 +42,7 @@ Example:
 		Action: func(c *cli.Context) error {
 			return withPlan(c, func(plan benchPlan, conns []*client.Client) error {
 				w := newWorkers(plan, conns)
-				if err := load.Each(c.Context, len(w), len(w), func(i int) error { return w.saveEach(c.Context, i) }); err != nil {
+				if err := loadgen.Each(c.Context, len(w), len(w), func(i int) error { return w.saveEach(c.Context, i) }); err != nil {
 					return err
 				}
 				return p.printBench(c, plan.measure(c.Context, w.restore))
@@ -80,7 +80,7 @@ func newWorkers(plan benchPlan, conns []*client.Client) workers {
 	return w
 }
 
-// save is a [load.Call]. It saves a random state, which travels whole because no delta can shorten it.
+// save is a [loadgen.Call]. It saves a random state, which travels whole because no delta can shorten it.
 func (w workers) save(ctx context.Context, i, n int) error {
 	state := w[i].state
 	for at := 0; at < len(state); at += 8 {
@@ -103,7 +103,7 @@ func (w workers) saveEach(ctx context.Context, i int) error {
 	return nil
 }
 
-// restore is a [load.Call].
+// restore is a [loadgen.Call].
 func (w workers) restore(ctx context.Context, i, n int) error {
 	_, err := w[i].agents[n%len(w[i].agents)].Restore(ctx)
 	return err

@@ -8,13 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 // Claim: the result has the documented keys' meaning: operations of the
 // measured time per second, errors summed.
 func TestSummarise(t *testing.T) {
-	var calls load.Tally
+	var calls loadgen.Tally
 	for range 10 {
 		calls.Add(2 * time.Millisecond)
 	}
@@ -22,7 +22,7 @@ func TestSummarise(t *testing.T) {
 		calls.Fail(errors.New("refused"))
 	}
 	got := summarise(benchPlan{clients: 2, agents: 4, size: 8}, &calls, 5*time.Second)
-	want := benchResult{Clients: 2, Agents: 4, Size: 8, DurationS: 5, Ops: 10, OpsS: 2, Times: load.Times{P50: 2, P99: 2, Max: 2}, P95: 2, Errors: 3}
+	want := benchResult{Clients: 2, Agents: 4, Size: 8, DurationS: 5, Ops: 10, OpsS: 2, Times: loadgen.Times{P50: 2, P99: 2, Max: 2}, P95: 2, Errors: 3}
 	if got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}

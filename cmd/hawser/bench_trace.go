@@ -17,8 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
-	"github.com/hawserdb/hawser/internal/trace"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 const (
@@ -89,7 +88,7 @@ func traceHistories(dir string, n, steps int, seed uint64) ([][][]byte, error) {
 			steps = traceSteps
 		}
 		for i := range histories {
-			histories[i] = slices.Collect(trace.Generate(seed+uint64(i), steps))
+			histories[i] = slices.Collect(loadgen.GenerateTrace(seed+uint64(i), steps))
 		}
 		return histories, nil
 	}
@@ -100,7 +99,7 @@ func traceHistories(dir string, n, steps int, seed uint64) ([][][]byte, error) {
 	histories := make([][][]byte, 0, len(folders))
 	for _, folder := range folders {
 		var states [][]byte
-		for state, err := range trace.Load(folder) {
+		for state, err := range loadgen.LoadTrace(folder) {
 			if err != nil {
 				return nil, err
 			}
@@ -137,7 +136,7 @@ type traceBench struct {
 	conn      *client.Client
 	sent      atomic.Int64 // bytes written to connections
 
-	saves        load.Tally
+	saves        loadgen.Tally
 	contentBytes atomic.Int64
 }
 
@@ -170,7 +169,7 @@ func (t *traceBench) run(c *cli.Context, agents int) (traceResult, error) {
 	}
 	_, names := benchNames(agents)
 	begin, sentBefore := time.Now(), t.sent.Load()
-	err = load.Each(c.Context, agents, agents, func(i int) error {
+	err = loadgen.Each(c.Context, agents, agents, func(i int) error {
 		return t.agent(c.Context, t.conn.Agent(names[i]), t.histories[i%len(t.histories)])
 	})
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 // compactBudget is what compacting one node may take.
@@ -57,7 +57,7 @@ type traceResult struct {
 	Saves     uint64  `json:"saves"`
 	DurationS float64 `json:"duration_s"`
 	SavesS    float64 `json:"saves_s"`
-	load.Times
+	loadgen.Times
 	// ContentBytes is what the agents saved; SentBytes what the client wrote to
 	// its connections for it; EngineBytes and LogBytes what one node has more
 	// on disk, after compaction, and has appended to its log.
@@ -71,16 +71,16 @@ type traceResult struct {
 
 func (t *traceBench) summarise(agents int, took time.Duration, sent int64, before, after client.Disk) traceResult {
 	r := traceResult{
-		Agents: agents, Histories: len(t.histories), Saves: t.saves.Count(), DurationS: load.Round(took.Seconds()),
-		SavesS: load.PerSecond(t.saves.Count(), took), Times: t.saves.Times(),
+		Agents: agents, Histories: len(t.histories), Saves: t.saves.Count(), DurationS: loadgen.Round(took.Seconds()),
+		SavesS: loadgen.PerSecond(t.saves.Count(), took), Times: t.saves.Times(),
 		ContentBytes: t.contentBytes.Load(), SentBytes: sent,
 		EngineBytes: after.Engine - before.Engine, LogBytes: after.LogAppended - before.LogAppended,
 	}
 	if r.SentBytes > 0 {
-		r.ContentPerSent = load.Round(float64(r.ContentBytes) / float64(r.SentBytes))
+		r.ContentPerSent = loadgen.Round(float64(r.ContentBytes) / float64(r.SentBytes))
 	}
 	if r.EngineBytes > 0 {
-		r.ContentPerEngine = load.Round(float64(r.ContentBytes) / float64(r.EngineBytes))
+		r.ContentPerEngine = loadgen.Round(float64(r.ContentBytes) / float64(r.EngineBytes))
 	}
 	return r
 }

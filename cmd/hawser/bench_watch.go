@@ -16,7 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 func (p *program) benchWatch() *cli.Command {
@@ -43,7 +43,7 @@ type watchResult struct {
 	Saves     uint64  `json:"saves"`
 	Errors    uint64  `json:"errors"`
 	Delivered uint64  `json:"delivered"`
-	load.Times
+	loadgen.Times
 }
 
 // watchersPerConn is how many watch on one connection.
@@ -55,7 +55,7 @@ type watchBench struct {
 	sent   []atomic.Int64 // when the newest save of an agent was sent; 0 after its event
 	saving []sync.Mutex
 	// events has the times from saves to their events, and the failures of saves and watches.
-	events    load.Tally
+	events    loadgen.Tally
 	saves     atomic.Uint64
 	delivered atomic.Uint64
 	ready     sync.WaitGroup
@@ -108,7 +108,7 @@ func (p *program) measureWatches(c *cli.Context, b *watchBench, rate int) error 
 
 func (p *program) printWatch(c *cli.Context, b *watchBench, took time.Duration) error {
 	r := watchResult{
-		Watchers: len(b.agents), DurationS: load.Round(took.Seconds()), Saves: b.saves.Load(), Errors: b.events.Failed(), Delivered: b.delivered.Load(),
+		Watchers: len(b.agents), DurationS: loadgen.Round(took.Seconds()), Saves: b.saves.Load(), Errors: b.events.Failed(), Delivered: b.delivered.Load(),
 		Times: b.events.Times(),
 	}
 	if wantsJSON(c) {

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var calmDuration = flag.Duration("calm.duration", 4*time.Second, "how long TestCalm looks on: idle, loaded, and starved (at most a minute)")
@@ -28,7 +28,7 @@ var calmDuration = flag.Duration("calm.duration", 4*time.Second, "how long TestC
 // Method: the term after each is the one before, the leader is the same.
 // `make calm` looks on for ten minutes each.
 func TestCalm(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	starved := min(*calmDuration, time.Minute)
 	f, disks := startOnDisks(t, 3)
 	steps := []struct {
@@ -183,7 +183,7 @@ func (f *fleet) stall(t *testing.T, disks []string, node int) (fair bool) {
 func startOnDisks(t *testing.T, nodes int) (f *fleet, disks []string) {
 	t.Helper()
 	dir := t.TempDir()
-	plan, err := procs.PlanFree(dir, nodes)
+	plan, err := localcluster.PlanFree(dir, nodes)
 	if err != nil {
 		t.Fatal(err)
 	}

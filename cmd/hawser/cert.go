@@ -16,8 +16,8 @@ import (
 
 	"github.com/hawserdb/hawser/cluster/membership"
 	"github.com/hawserdb/hawser/gateway"
-	"github.com/hawserdb/hawser/internal/authority"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
 const (
@@ -66,7 +66,7 @@ Example:
 			if err != nil {
 				return err
 			}
-			made, err := authority.New("Hawser", valid)
+			made, err := tlsutil.NewAuthority("Hawser", valid)
 			if err != nil {
 				return err
 			}
@@ -116,7 +116,7 @@ func hostFlag(of string) cli.Flag {
 }
 
 func certifiedHosts(c *cli.Context) ([]string, error) {
-	hosts := setting.Addresses(c.StringSlice(flagHost)...)
+	hosts := config.Addresses(c.StringSlice(flagHost)...)
 	for i, host := range hosts {
 		if strings.ContainsAny(host, "/*") || strings.Count(host, ":") == 1 {
 			return nil, usageErrorf("--%s %q: must be a host name or an IP address, without a port", flagHost, host)
@@ -141,7 +141,7 @@ Example:
 			dirFlag(), validFlag("90d"), &cli.BoolFlag{Name: flagIfMissing, Usage: "keep an existing certificate, and succeed"},
 		}, authorityFlags()...),
 		Action: func(c *cli.Context) error {
-			dir := setting.InHome(c.String(flagDir))
+			dir := config.InHome(c.String(flagDir))
 			if own, _ := certificateFiles(c.Args().First()); c.Bool(flagIfMissing) && isThere(filepath.Join(dir, own)) {
 				return nil
 			}
@@ -154,7 +154,7 @@ Example:
 				return err
 			}
 			if trusted := filepath.Join(dir, caFile); !isThere(trusted) {
-				text, err := os.ReadFile(setting.InHome(c.String(flagCA)))
+				text, err := os.ReadFile(config.InHome(c.String(flagCA)))
 				if err == nil {
 					err = writeNew(trusted, text)
 				}
@@ -185,12 +185,12 @@ func validFor(c *cli.Context) (time.Duration, error) {
 }
 
 // openAuthority returns the authority that signs, and how long its new certificate is valid.
-func openAuthority(c *cli.Context) (*authority.Authority, time.Duration, error) {
+func openAuthority(c *cli.Context) (*tlsutil.Authority, time.Duration, error) {
 	valid, err := validFor(c)
 	if err != nil {
 		return nil, 0, err
 	}
-	signer, err := authority.Open(setting.InHome(c.String(flagCA)), setting.InHome(c.String(flagCAKey)))
+	signer, err := tlsutil.OpenAuthority(config.InHome(c.String(flagCA)), config.InHome(c.String(flagCAKey)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, 0, hint(err, "make an authority with \"hawser cert create-ca\", or name its files with --%s and --%s", flagCA, flagCAKey)
 	}
@@ -219,9 +219,9 @@ type madeView struct {
 }
 
 // writeCertificate writes two new files, and says what to do next. If it fails, it leaves none.
-func (p *program) writeCertificate(c *cli.Context, name string, made authority.Made, next string) error {
+func (p *program) writeCertificate(c *cli.Context, name string, made tlsutil.Made, next string) error {
 	certFile, keyFile := certificateFiles(name)
-	dir := setting.InHome(c.String(flagDir))
+	dir := config.InHome(c.String(flagDir))
 	certFile, keyFile = filepath.Join(dir, certFile), filepath.Join(dir, keyFile)
 	if err := writeNew(keyFile, made.Key); err != nil {
 		return fmt.Errorf("write the key: %w", err)

@@ -11,10 +11,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/pemfile"
-	"github.com/hawserdb/hawser/internal/setting"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // certificateView is a certificate as JSON. Keys are stable: add, never rename.
@@ -38,11 +38,11 @@ func (p *program) certShow() *cli.Command {
 Example:
    hawser cert show ci-runner.pem`,
 		Action: func(c *cli.Context) error {
-			certificates, err := pemfile.Certificates(setting.InHome(c.Args().First()))
+			certificates, err := tlsutil.Certificates(config.InHome(c.Args().First()))
 			if err != nil {
 				return err
 			}
-			views := view.All(certificates, viewCertificate)
+			views := jsonview.All(certificates, viewCertificate)
 			t := newTable("KIND", "NAME", "ENDS", "HOSTS", "ISSUER")
 			for _, v := range views {
 				t.add(v.Kind, v.Name, v.Ends, strings.Join(v.Hosts, ","), v.Issuer)
@@ -55,13 +55,13 @@ Example:
 func viewCertificate(c *x509.Certificate) certificateView {
 	sum := sha256.Sum256(c.Raw)
 	v := certificateView{
-		Kind: "client", Name: access.CertificateName(c), Hosts: append([]string{}, c.DNSNames...),
+		Kind: "client", Name: auth.CertificateName(c), Hosts: append([]string{}, c.DNSNames...),
 		Begins: timestamp(c.NotBefore), Ends: timestamp(c.NotAfter), Issuer: c.Issuer.CommonName, SHA256: hex.EncodeToString(sum[:]),
 	}
 	switch {
 	case c.IsCA:
 		v.Kind, v.Name = "authority", c.Subject.CommonName
-	case access.IsNode(c):
+	case auth.IsNode(c):
 		v.Kind, v.Name = "node", c.Subject.CommonName
 	}
 	for _, ip := range c.IPAddresses {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/pemfile"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
 // Claim: three commands make certificates with which TLS works in both directions: the node's
@@ -35,7 +35,7 @@ func TestCert_MakesACluster(t *testing.T) {
 			t.Errorf("%q again: %+v", line, got)
 		}
 	}
-	roots, err := pemfile.Pool(in("ca.pem"))
+	roots, err := tlsutil.Pool(in("ca.pem"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func TestCert_MakesACluster(t *testing.T) {
 		{"team-ci@example", "", x509.ExtKeyUsageClientAuth, true},
 		{"team-ci@example", "", x509.ExtKeyUsageServerAuth, false},
 	} {
-		pair, err := pemfile.KeyPair(in(test.file+".pem"), in(test.file+"-key.pem"))
+		pair, err := tlsutil.KeyPair(in(test.file+".pem"), in(test.file+"-key.pem"))
 		if err != nil {
 			t.Fatal(err)
 		}

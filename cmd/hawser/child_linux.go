@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/proctable"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 // start starts a command that is killed when this process dies, however that
@@ -53,7 +53,7 @@ func adopt(command int) (stop func()) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		for {
-			for p := range proctable.All() {
+			for p := range procfs.Processes() {
 				if p.Parent == os.Getpid() && !p.Runs() && p.ID != command { // for which start waits
 					_, _ = syscall.Wait4(p.ID, nil, syscall.WNOHANG, nil)
 				}

@@ -10,7 +10,7 @@ import (
 	"os/exec"
 	"syscall"
 
-	"github.com/hawserdb/hawser/internal/proctable"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 // grouped has a command start in a process group of its own, by which all that it has
@@ -47,7 +47,7 @@ func remains(child *exec.Cmd) bool {
 		return false
 	}
 	found := false
-	for p := range proctable.All() {
+	for p := range procfs.Processes() {
 		found = true
 		if p.Group == group && p.Runs() {
 			return true

@@ -14,7 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const (
@@ -93,7 +93,7 @@ func (p *program) printMoments(c *cli.Context, moments iter.Seq2[client.Moment, 
 func (p *program) writeMoments(moments iter.Seq2[client.Moment, error]) error {
 	for m, err := range moments {
 		if err == nil {
-			err = p.writeLine(view.OfMoment(m))
+			err = p.writeLine(jsonview.OfMoment(m))
 		}
 		if err != nil {
 			return err

@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 func (p *program) clusterMembers() *cli.Command {
@@ -23,7 +23,7 @@ func (p *program) clusterMembers() *cli.Command {
 				return err
 			}
 			if wantsJSON(c) {
-				return p.writeJSON(view.All(members, view.OfMember))
+				return p.writeJSON(jsonview.All(members, jsonview.OfMember))
 			}
 			return p.printMembers(members, 0)
 		}),

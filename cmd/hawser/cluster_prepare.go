@@ -12,9 +12,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/internal/access"
-	"github.com/hawserdb/hawser/internal/authority"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
 const (
@@ -53,16 +53,16 @@ func (p *program) runPrepare(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	dir := setting.InHome(c.Args().First())
+	dir := config.InHome(c.Args().First())
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	in := func(file string) string { return filepath.Join(dir, file) }
 	if err := errors.Join(
 		unlessThere(in(secretFile), func() error { return writeFile(in(secretFile), []byte(peer.NewSecret()+"\n")) }),
-		unlessThere(in(adminTokenFile), func() error { return writeFile(in(adminTokenFile), []byte(access.NewToken()+"\n")) }),
+		unlessThere(in(adminTokenFile), func() error { return writeFile(in(adminTokenFile), []byte(auth.NewToken()+"\n")) }),
 		unlessThere(in(caFile), func() error {
-			made, err := authority.New("Hawser", 10*365*day)
+			made, err := tlsutil.NewAuthority("Hawser", 10*365*day)
 			return writePair(in(caFile), in(caKeyFile), made, err)
 		}),
 	); err != nil {
@@ -70,7 +70,7 @@ func (p *program) runPrepare(c *cli.Context) error {
 	}
 	certFile, keyFile := certificateFiles(nodesName)
 	if err := unlessThere(in(certFile), func() error {
-		signer, err := authority.Open(in(caFile), in(caKeyFile))
+		signer, err := tlsutil.OpenAuthority(in(caFile), in(caKeyFile))
 		if err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func unlessThere(path string, write func() error) error {
 }
 
 // writePair writes a certificate after its key, so that a certificate that is there has one.
-func writePair(certFile, keyFile string, made authority.Made, err error) error {
+func writePair(certFile, keyFile string, made tlsutil.Made, err error) error {
 	if err != nil {
 		return err
 	}

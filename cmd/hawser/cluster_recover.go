@@ -15,8 +15,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/cluster/membership"
-	"github.com/hawserdb/hawser/cluster/salvage"
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/cluster/recovery"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 )
 
 const (
@@ -108,7 +108,7 @@ func (p *program) runRecover(c *cli.Context) (err error) {
 	if err := checkNamedOnce(c.Args().Slice()); err != nil {
 		return err
 	}
-	found, err := salvage.Compare(c.Context, disk.OS, c.Args().Slice(), c.String(flagScratch), secrets, nil)
+	found, err := recovery.Compare(c.Context, disk.OS, c.Args().Slice(), c.String(flagScratch), secrets, nil)
 	if err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func checkNamedOnce(dirs []string) error {
 	return nil
 }
 
-func viewRecovery(found *salvage.Comparison, loss salvage.Loss) recoverView {
+func viewRecovery(found *recovery.Comparison, loss recovery.Loss) recoverView {
 	best := found.Best()
 	view := recoverView{
 		Cluster: best.Cluster.String(), Best: best.Dir, NothingLost: loss.Nothing, Majority: loss.Majority,
@@ -187,7 +187,7 @@ func viewRecovery(found *salvage.Comparison, loss salvage.Loss) recoverView {
 	return view
 }
 
-func (p *program) printRecovery(view recoverView, loss salvage.Loss) error {
+func (p *program) printRecovery(view recoverView, loss recovery.Loss) error {
 	t := newTable("DIRECTORY", "NODE", "TERM", "LAST ENTRY", "AGENTS", "LAST CHANGE", "")
 	for _, d := range view.Directories {
 		note := ""
@@ -212,7 +212,7 @@ func (p *program) printRecovery(view recoverView, loss salvage.Loss) error {
 }
 
 // lossText says in words what may be lost.
-func lossText(view recoverView, loss salvage.Loss) string {
+func lossText(view recoverView, loss recovery.Loss) string {
 	lines := []string{"kept: everything that " + view.Best + " has"}
 	if view.MissingEntries > 0 {
 		lines = append(lines, fmt.Sprintf("lost: at least %d log entries that node %s had acknowledged", view.MissingEntries, loss.Witness))

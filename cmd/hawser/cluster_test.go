@@ -20,7 +20,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 func decode[T any](t *testing.T, text string) T {
@@ -183,7 +183,7 @@ const recoverArchive = "hawser recover archive"
 // transaction takes a participant that is gone, of which the machine's scripts
 // tell (fsm/testdata/scripts/txns_owners).
 func TestProcesses_EveryExampleRuns(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	dir := t.TempDir()
@@ -273,7 +273,7 @@ func (f *fleet) makeExampleAgents(t *testing.T, dir string) {
 // Method: with the agents and archives that they name; what restores, restores
 // into a new cluster.
 func TestProcesses_EverySnapshotExampleRuns(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	source, target := startFleet(t, 1), startFleet(t, 1)
 	dir := t.TempDir()

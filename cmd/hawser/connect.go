@@ -15,8 +15,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/pemfile"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
 // action is the work of a command that asks nodes.
@@ -128,7 +128,7 @@ func clientConfig(c *cli.Context, addresses []string) (client.Config, error) {
 	if id := c.String(flagCluster); id != "" && (client.Config{Cluster: id}).Validate() != nil {
 		return client.Config{}, usageErrorf("--%s %q: must be 32 hex digits, as \"hawser cluster status\" shows them", flagCluster, id)
 	}
-	trust, err := pemfile.Trust(c.String(flagTLSCA))
+	trust, err := tlsutil.Trust(c.String(flagTLSCA))
 	if err != nil {
 		return client.Config{}, fmt.Errorf("--%s: %w", flagTLSCA, err)
 	}
@@ -153,7 +153,7 @@ func checkPort(ctx context.Context, address string) error {
 	return nil
 }
 
-func endpoints(c *cli.Context) []string { return setting.Addresses(c.String(flagEndpoints)) }
+func endpoints(c *cli.Context) []string { return config.Addresses(c.String(flagEndpoints)) }
 
 // notInACluster is how a node says that it waits to found or join a cluster.
 const notInACluster = "does not belong to a cluster yet"

@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/fsm/inbox"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // Claim: what can never work is refused at once: a port that is none, and a list of
@@ -46,7 +46,7 @@ func TestClientConfig_RefusesAtOnce(t *testing.T) {
 func TestSplitAddresses(t *testing.T) {
 	want := []string{"a:1", "b:2"}
 	for _, list := range []string{"a:1,b:2", " a:1 , b:2,", "\ufeffa:1,b:2\r\n", "a:1,b:2,a:1"} {
-		if got := setting.Addresses(list); !slices.Equal(got, want) {
+		if got := config.Addresses(list); !slices.Equal(got, want) {
 			t.Errorf("%q gives %q", list, got)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/contexts"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
 const flagURL = "url"
@@ -70,7 +70,7 @@ func contextOf(c *cli.Context) (map[string]string, error) {
 			continue
 		}
 		if isFile := flag == flagTLSCA && value != "system" || flag == flagCert || flag == flagKey || flag == flagTokenFile; isFile {
-			path, err := filepath.Abs(setting.InHome(value))
+			path, err := filepath.Abs(config.InHome(value))
 			if err != nil {
 				return nil, err
 			}
@@ -82,7 +82,7 @@ func contextOf(c *cli.Context) (map[string]string, error) {
 		return nil, usageErrorf("--%s is missing: where is the cluster?", flagEndpoints)
 	}
 	conn, err := client.Dial(client.Config{ // which connects to nothing yet
-		Endpoints: setting.Addresses(said[keyOf(flagEndpoints)]), Cluster: said[flagCluster], Namespace: said[flagNamespace],
+		Endpoints: config.Addresses(said[keyOf(flagEndpoints)]), Cluster: said[flagCluster], Namespace: said[flagNamespace],
 		Files: client.Files{CA: said[keyOf(flagTLSCA)], Certificate: said[keyOf(flagCert)], Key: said[keyOf(flagKey)], Token: said[keyOf(flagTokenFile)]},
 	})
 	if err != nil {
@@ -167,7 +167,7 @@ func (p *program) contextList() *cli.Command {
 			for _, name := range f.Names() {
 				said := f.Contexts[name]
 				for key, value := range said {
-					said[key] = setting.Redact(value)
+					said[key] = config.Redact(value)
 				}
 				inUse := ""
 				if name == f.Use {

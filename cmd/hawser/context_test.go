@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/contexts"
+	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
 // Claim: a context is kept with the paths of its files and never with a token, is used by

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var creationsAgents = flag.Int("creations.agents", 2000, "agents that TestCreations makes at least")
@@ -36,7 +36,7 @@ const (
 // meanwhile. One whose save has failed is not there. Method: every error is kept; what is
 // unknown is repeated with its id until it is known. -creations.agents=100000 makes more.
 func TestCreations(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	c := &creations{failed: map[string]error{}, errors: map[string]int{}}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 func (p *program) cut() *cli.Command {
@@ -64,7 +64,7 @@ func (p *program) cutList() *cli.Command {
 		Flags:       []cli.Flag{limitFlag()},
 		Action: listed(p, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.Cut, error] {
 			return conn.Cuts(ctx, beyond(limit))
-		}, view.OfCut, cutColumns),
+		}, jsonview.OfCut, cutColumns),
 	}
 }
 
@@ -102,7 +102,7 @@ func (p *program) cutShow() *cli.Command {
 
 func (p *program) printCut(c *cli.Context, cut hawser.Cut) error {
 	if wantsJSON(c) {
-		return p.writeJSON(view.OfCut(cut))
+		return p.writeJSON(jsonview.OfCut(cut))
 	}
 	pairs := []string{"cut", cut.Name.Name, "created", clock(cut.CreatedAt), "revision", fmt.Sprint(cut.Revision), "of", cutOf(cut), "label", cut.Label}
 	for _, b := range cut.Rollbacks {

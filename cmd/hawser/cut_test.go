@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // The life of a cut through the commands of the program, with their exit codes.
@@ -18,7 +18,7 @@ func TestProcesses_Cuts(t *testing.T) {
 	f.want(t, 0, "plan 1", "state", "save", "crew/planner")
 	f.want(t, 0, "draft 1", "state", "save", "crew/writer")
 
-	cut := decode[view.Cut](t, f.want(t, 0, "", "cut", "create", "friday", "--prefix", "crew", "--label", "before", "-o", "json").stdout)
+	cut := decode[jsonview.Cut](t, f.want(t, 0, "", "cut", "create", "friday", "--prefix", "crew", "--label", "before", "-o", "json").stdout)
 	if cut.Size != 2 || len(cut.Agents) != 2 || cut.Prefix == nil || *cut.Prefix != "crew" || cut.Label != "before" {
 		t.Errorf("create: %+v", cut)
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
 const (
@@ -58,7 +58,7 @@ Examples:
 
 // runDemo starts the cluster in dir and tells the story.
 func runDemo(ctx context.Context, out io.Writer, dir string, states [][]byte) error {
-	nodes, err := procs.PlanFree(dir, demoNodes)
+	nodes, err := localcluster.PlanFree(dir, demoNodes)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func runDemo(ctx context.Context, out io.Writer, dir string, states [][]byte) er
 
 // demonstration is the story of one agent whose leader is killed.
 type demonstration struct {
-	local  *procs.Cluster
+	local  *localcluster.Cluster
 	out    io.Writer
 	conn   *client.Client
 	agent  *client.Agent

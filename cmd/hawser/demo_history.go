@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/trace"
+	"github.com/hawserdb/hawser/internal/loadgen"
 )
 
 // demoHistory returns the states that the demo saves: those in dir by number, or a
@@ -24,10 +24,10 @@ func demoHistory(dir string, steps int, seed uint64) ([][]byte, error) {
 		if steps == 0 {
 			steps = demoSteps
 		}
-		return slices.Collect(trace.Generate(seed, steps)), nil
+		return slices.Collect(loadgen.GenerateTrace(seed, steps)), nil
 	}
 	var states [][]byte
-	for state, err := range trace.Load(dir) {
+	for state, err := range loadgen.LoadTrace(dir) {
 		if err != nil {
 			return nil, err
 		}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
 func (p *program) dev() *cli.Command {
@@ -32,7 +32,7 @@ Examples:
 		Flags: []cli.Flag{
 			&cli.IntFlag{Name: "nodes", Value: 1, Usage: "run `N` nodes"},
 			&cli.StringFlag{Name: "data-dir", Usage: "keep everything in `DIR`"},
-			&cli.IntFlag{Name: "base-port", Value: procs.DefaultBasePort, Usage: "client `PORT` of the first node"},
+			&cli.IntFlag{Name: "base-port", Value: localcluster.DefaultBasePort, Usage: "client `PORT` of the first node"},
 			originFlag(),
 		},
 		Action: func(c *cli.Context) error {
@@ -50,7 +50,7 @@ Examples:
 }
 
 func (p *program) runDev(c *cli.Context, dir string) error {
-	nodes, err := procs.Plan(dir, c.Int("nodes"), c.Int("base-port"))
+	nodes, err := localcluster.Plan(dir, c.Int("nodes"), c.Int("base-port"))
 	if err != nil {
 		return usageError(err.Error())
 	}
@@ -82,12 +82,12 @@ func (p *program) runDev(c *cli.Context, dir string) error {
 // stillUsed reports whether somebody has started a node again by hand that goes
 // on after dev, and says so.
 func (p *program) stillUsed(c *cli.Context, dir string) bool {
-	nodes, err := procs.Plan(dir, c.Int("nodes"), c.Int("base-port"))
+	nodes, err := localcluster.Plan(dir, c.Int("nodes"), c.Int("base-port"))
 	if err != nil {
 		return false
 	}
 	for _, n := range nodes {
-		if _, err := os.Stat(n.Dir); err == nil && procs.CheckFree([]procs.Node{n}) != nil {
+		if _, err := os.Stat(n.Dir); err == nil && localcluster.CheckFree([]localcluster.Node{n}) != nil {
 			say(p.stderr, "node %s was started again and still runs, so %s is kept: remove it when you have stopped the node\n", n.Name, dir)
 			return true
 		}
@@ -116,7 +116,7 @@ func localDir(given string) (string, func() error, error) {
 }
 
 // introduce prints what runs and what to type next.
-func (p *program) introduce(local *procs.Cluster, kept bool) {
+func (p *program) introduce(local *localcluster.Cluster, kept bool) {
 	t := newTable("NODE", "CLIENTS", "HTTP", "PID", "LOG")
 	var urls []string // for programs in Python and TypeScript
 	for i, n := range local.Nodes() {
@@ -146,19 +146,19 @@ func selfCommand(name string, executable func() (string, error)) string {
 	self, err := executable()
 	switch {
 	case err != nil:
-		return setting.Quote(name)
+		return config.ShellQuote(name)
 	case strings.Contains(self, string(filepath.Separator)+"go-build"):
 		return "go run ./cmd/hawser" // "go run" keeps the program in a directory that goes
 	}
 	if found, err := exec.LookPath("hawser"); err == nil && found == self {
 		return "hawser"
 	}
-	return setting.Quote(self)
+	return config.ShellQuote(self)
 }
 
 // watch waits for ctx and says when a node ends. It returns early when no
 // node runs any more.
-func (p *program) watch(ctx context.Context, local *procs.Cluster) {
+func (p *program) watch(ctx context.Context, local *localcluster.Cluster) {
 	nodes := local.Nodes()
 	ended := make(chan int, len(nodes)) // one send by each waiter below
 	for i := range nodes {
@@ -180,7 +180,7 @@ func (p *program) watch(ctx context.Context, local *procs.Cluster) {
 	say(p.stderr, "all nodes that this command started have ended\n")
 }
 
-func ending(process *procs.Process) string {
+func ending(process *localcluster.Process) string {
 	if err := process.Err(); err != nil {
 		return err.Error()
 	}
@@ -193,7 +193,7 @@ func startAgain(args []string) string {
 	words := []string{selfCommand(os.Args[0], os.Executable)}
 	for _, a := range args {
 		if a != "--"+flagStopWithStdin {
-			words = append(words, setting.Quote(a))
+			words = append(words, config.ShellQuote(a))
 		}
 	}
 	return strings.Join(words, " ")

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // bases counts what freeBase has returned. Another process begins elsewhere.
@@ -30,11 +30,11 @@ func freeBase(t *testing.T, nodes int) int {
 	const first, count = 30000, 25 // above the ports of freeport
 	for range count {
 		base := first + 100*((os.Getpid()+int(bases.Add(1)))%count)
-		plan, err := procs.Plan("", nodes, base)
+		plan, err := localcluster.Plan("", nodes, base)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if procs.CheckFree(plan) == nil {
+		if localcluster.CheckFree(plan) == nil {
 			return base
 		}
 	}
@@ -43,10 +43,10 @@ func freeBase(t *testing.T, nodes int) int {
 }
 
 // devProcess starts "hawser dev" and waits until it says that it is ready.
-func devProcess(t *testing.T, tmp string, args ...string) *procs.Process {
+func devProcess(t *testing.T, tmp string, args ...string) *localcluster.Process {
 	t.Helper()
 	log := filepath.Join(t.TempDir(), "log")
-	p, err := procs.Start(procs.Command{
+	p, err := localcluster.Start(localcluster.Command{
 		Path: builtBinary(t), Args: append([]string{"dev"}, args...), Log: log, Env: append(os.Environ(), "TMPDIR="+tmp),
 	})
 	if err != nil {
@@ -200,7 +200,7 @@ func TestDev_LeavesANodeThatRunsItsFiles(t *testing.T) {
 	_, hint, _ := strings.Cut(dev.Tail(1<<16), "start it again with: ")
 	hint, _, _ = strings.Cut(hint, "\n")
 	log := filepath.Join(t.TempDir(), "log")
-	again, err := procs.Start(procs.Command{Path: "/bin/sh", Args: []string{"-c", "exec " + hint}, Log: log})
+	again, err := localcluster.Start(localcluster.Command{Path: "/bin/sh", Args: []string{"-c", "exec " + hint}, Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +224,7 @@ func TestDev_LeavesANodeThatRunsItsFiles(t *testing.T) {
 
 // Claim: the demonstration loses nothing, and removes its directory.
 func TestDemo_Runs(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	tmp := t.TempDir()
 	got := execute(t, builtBinary(t), "", []string{"TMPDIR=" + tmp}, "demo", "--steps", "10")

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
 // Claim: what dev prints to type next can be pasted, however it was started.
@@ -41,12 +41,12 @@ func TestShellQuote(t *testing.T) {
 		t.Skip("no shell: ", err)
 	}
 	for _, word := range []string{"plain-1.0:7420,x", "", "two words", "it's", "$(reboot) `ls` \\ \"x\" ;&|<>*?~#", "größe"} {
-		out, err := exec.CommandContext(t.Context(), shell, "-c", "printf %s "+setting.Quote(word)).Output()
+		out, err := exec.CommandContext(t.Context(), shell, "-c", "printf %s "+config.ShellQuote(word)).Output()
 		if err != nil || string(out) != word {
 			t.Errorf("%q came back as %q, %v", word, out, err)
 		}
 	}
-	if got := setting.Quote("127.0.0.1:7420"); got != "127.0.0.1:7420" {
+	if got := config.ShellQuote("127.0.0.1:7420"); got != "127.0.0.1:7420" {
 		t.Errorf("quoted without need: %s", got)
 	}
 }
@@ -59,7 +59,7 @@ func TestDev_PortTaken(t *testing.T) {
 	}
 	defer l.Close()
 	port := l.Addr().(*net.TCPAddr).Port
-	if port > 65535-procs.MaxPlanned*10-60 {
+	if port > 65535-localcluster.MaxPlanned*10-60 {
 		t.Skipf("port %d leaves no room above it", port)
 	}
 	got := command(t, nil, "dev", "--base-port", strconv.Itoa(port), "--data-dir", t.TempDir())

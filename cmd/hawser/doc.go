@@ -10,5 +10,5 @@
 //
 // This package turns arguments into calls and results into text. It is the
 // only one that exits or prints. app.go lists the commands, and a command's file is
-// named after it or its group. internal/view describes the JSON that the HTTP API gives too.
+// named after it or its group. internal/rpc/jsonview describes the JSON that the HTTP API gives too.
 package main

@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/cluster/health"
-	"github.com/hawserdb/hawser/fsm/signal"
+	"github.com/hawserdb/hawser/cluster/leader/health"
+	"github.com/hawserdb/hawser/fsm/alert"
 )
 
 const (
@@ -116,7 +116,7 @@ func (s *survey) lookAtRecords(ctx context.Context, conn *client.Client) error {
 			return err
 		}
 		name, isRecord := strings.CutPrefix(a.ID.Name, agent.RecordPrefix)
-		if !isRecord || a.Version == nil || !signal.Labels(a.Version.Labels).IsQuarantine() {
+		if !isRecord || a.Version == nil || !alert.Labels(a.Version.Labels).IsQuarantine() {
 			continue
 		}
 		id := hawser.AgentID{Namespace: a.ID.Namespace, Name: name}
@@ -140,8 +140,8 @@ func (s *survey) lookAtHealth(ctx context.Context, conn *client.Client) error {
 		case h.Token == 0:
 		case h.State == hawser.HealthUnhealthy:
 			s.tell(s.about("agent-unhealthy", h.Agent, whyText(h)))
-		case slices.ContainsFunc(h.Reasons, func(r string) bool { return strings.HasPrefix(r, signal.ServiceWait.String()) }):
-			s.tell(s.about(signal.ServiceWait.String(), h.Agent, fmt.Sprintf("its owner %s cannot finish a step, and waits for: %s", h.Instance, waits)))
+		case slices.ContainsFunc(h.Reasons, func(r string) bool { return strings.HasPrefix(r, alert.ServiceWait.String()) }):
+			s.tell(s.about(alert.ServiceWait.String(), h.Agent, fmt.Sprintf("its owner %s cannot finish a step, and waits for: %s", h.Instance, waits)))
 		case health.IsServiceWait(waits):
 			s.tell(s.about("agent-stalled", h.Agent, fmt.Sprintf("its owner %s waits: %s", h.Instance, waits)))
 		case !h.Report.Waiting && h.Idle > agentSilence:
@@ -174,13 +174,13 @@ func (s *survey) lookAtOwners(ctx context.Context, conn *client.Client) error {
 func (s *survey) lookAtClaims(ctx context.Context, conn *client.Client, ofRuns bool) error {
 	prefix, samples := "", healthSamples
 	if ofRuns {
-		prefix = strings.TrimSuffix(signal.Runs, "/")
+		prefix = strings.TrimSuffix(alert.Runs, "/")
 	}
 	for h, err := range conn.Holdings(ctx, hawser.ResourceClaim, prefix) {
 		if err != nil {
 			return err
 		}
-		if strings.HasPrefix(h.Resource.Name.Name, signal.Runs) != ofRuns {
+		if strings.HasPrefix(h.Resource.Name.Name, alert.Runs) != ofRuns {
 			continue
 		}
 		if len(h.Holders) == 0 {
@@ -234,7 +234,7 @@ func (s *survey) judgeOwner(ctx context.Context, conn *client.Client, owner haws
 	silence := min(s.now.Sub(last.CreatedAt), s.now.Sub(owner.Since))
 	if isOpenRun(&last) && silence >= runSilence {
 		d := s.about("run-stalled", last.Agent, fmt.Sprintf("its worker %s has recorded nothing for %s", owner.Instance, spanText(silence)))
-		if silence >= signal.HangAfter && signal.Labels(last.Labels).MayHang() {
+		if silence >= alert.HangAfter && alert.Labels(last.Labels).MayHang() {
 			d.Severity = isWarning
 		}
 		s.tellWith(d, func() string { return openSteps(ctx, conn, last) })
@@ -249,7 +249,7 @@ func (s *survey) judgeOwner(ctx context.Context, conn *client.Client, owner haws
 
 // isOpenRun reports whether a version is that of a durable run which has not ended and waits for no person.
 func isOpenRun(v *hawser.Version) bool {
-	return v != nil && strings.HasPrefix(v.Agent.Name, signal.Runs) && signal.Labels(v.Labels).IsOpen()
+	return v != nil && strings.HasPrefix(v.Agent.Name, alert.Runs) && alert.Labels(v.Labels).IsOpen()
 }
 
 // openSteps returns words about the steps of a run that have no outcome, "" if it cannot tell.
@@ -278,13 +278,13 @@ func openSteps(ctx context.Context, conn *client.Client, v hawser.Version) (text
 // lookAtRuns finds runs that are due, and that nobody owns. It names one run of each workflow that no worker knows.
 func (s *survey) lookAtRuns(ctx context.Context, conn *client.Client) error {
 	known, named := map[string]bool{}, map[string]bool{} // by the locks of workflows
-	for h, err := range conn.Holdings(ctx, hawser.ResourceLock, signal.Workers) {
+	for h, err := range conn.Holdings(ctx, hawser.ResourceLock, alert.Workers) {
 		if err != nil && !errors.Is(err, hawser.ErrPermissionDenied) {
 			return err
 		}
 		known[h.Resource.Name.Name] = true
 	}
-	for a, err := range conn.Agents(ctx, signal.Runs) {
+	for a, err := range conn.Agents(ctx, alert.Runs) {
 		if errors.Is(err, hawser.ErrPermissionDenied) {
 			return nil // rights-missing says so
 		}
@@ -294,7 +294,7 @@ func (s *survey) lookAtRuns(ctx context.Context, conn *client.Client) error {
 		if a.Owner != "" || a.Version == nil {
 			continue
 		}
-		labels := signal.Labels(a.Version.Labels)
+		labels := alert.Labels(a.Version.Labels)
 		due, isDue := labels.Due()
 		waited := min(s.now.Sub(a.Version.CreatedAt), s.now.Sub(due))
 		switch lock := labels.WorkersLock(); {
@@ -321,7 +321,7 @@ func (s *survey) lookAtWaiting(ctx context.Context, conn *client.Client) error {
 		case hawser.WaitingQuarantine: // lookAtRecords reports it
 		case hawser.WaitingEffect:
 			problem := fmt.Sprintf("effect %q began %s ago, and its outcome is unknown: %s", w.ID, spanText(max(s.now.Sub(w.Since), 0)), w.Text)
-			s.tell(s.about(signal.UnknownEffect.String(), w.Agent, strings.TrimSuffix(problem, ": ")))
+			s.tell(s.about(alert.UnknownEffect.String(), w.Agent, strings.TrimSuffix(problem, ": ")))
 		default:
 			problem := fmt.Sprintf("its %s has waited for a person for %s: %s", w.Kind, spanText(max(s.now.Sub(w.Since), 0)), cmp.Or(w.Text, w.ID))
 			s.tell(s.about("agent-waits", w.Agent, strings.TrimSuffix(problem, ": ")))

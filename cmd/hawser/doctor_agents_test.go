@@ -20,9 +20,9 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // awaitDoctor runs the doctor until it finds exactly some things. It ignores findings about a busy machine.
@@ -52,7 +52,7 @@ func noError(t *testing.T, err error) {
 // Claim: a quarantine and a token that ends are named with their commands, also to a caller with few
 // rights, and no longer once they are settled.
 func TestDoctor_QuarantineAndTokens(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
 	ctx, conn, dir := t.Context(), c.Client(), t.TempDir()
@@ -95,7 +95,7 @@ func TestDoctor_QuarantineAndTokens(t *testing.T) {
 
 // Claim: an unknown effect is a problem, also if its agent has no version and is alone in its namespace.
 func TestDoctor_UnknownEffectWithoutVersion(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
 	claim, err := c.Client().Agent("buyer").Claim(t.Context(), client.TTL(time.Minute))
@@ -217,7 +217,7 @@ func TestSurvey_SaysWhatItHadNoTimeFor(t *testing.T) {
 
 // Claim: an agent that saves all the time is named while it does. Method: many writers, so that a slow disk is fast enough.
 func TestDoctor_AgentSavesOften(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	c := hawsertest.StartCluster(t, 1)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -225,7 +225,7 @@ func TestDoctor_AgentSavesOften(t *testing.T) {
 	done := make(chan struct{}, writers)
 	for w := range writers {
 		go func() {
-			for i := 0; sleep.For(ctx, 100*time.Millisecond); i++ {
+			for i := 0; async.Sleep(ctx, 100*time.Millisecond); i++ {
 				_, _ = c.Client().Agent("loop").Save(ctx, fmt.Append(nil, w, " ", i), client.Overwrite()) // the doctor tells if they fail
 			}
 			done <- struct{}{}
@@ -241,11 +241,11 @@ func TestDoctor_AgentSavesOften(t *testing.T) {
 
 // Claim: the archives of a schedule count, whether the doctor is told their place or not.
 func TestDoctor_ScheduledArchives(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
-		cfg.Backup = cluster.Backup{To: archives.Directory(dir), Every: time.Minute}
+		cfg.Backup = cluster.Backup{To: backupstore.Directory(dir), Every: time.Minute}
 	}))
 	for _, args := range [][]string{{"--backups", dir}, nil} {
 		e := awaitDoctor(t, c, nil, args...)
@@ -257,7 +257,7 @@ func TestDoctor_ScheduledArchives(t *testing.T) {
 
 // Claim: a node with another secret is named with the cause, the others are not, and all is well once it has the secret.
 func TestDoctor_SecretDiffers(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	id, right, wrong := c.Node(2).ID(), c.Config(2).SecretFile, filepath.Join(t.TempDir(), "secret")

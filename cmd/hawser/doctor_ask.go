@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 const (
@@ -69,7 +69,7 @@ func (e *examination) reportIncomplete() {
 
 // examine asks all nodes, then those that serve about tokens and agents. every is the time from one
 // archive to the next, unless the nodes have a schedule and the flag is not set.
-func examine(c *cli.Context, secrets seal.Secrets, every time.Duration) *examination {
+func examine(c *cli.Context, secrets encryption.Secrets, every time.Duration) *examination {
 	e := &examination{replies: askNodes(c), maxBackupAge: every + backupTime, patience: c.Duration(flagPatience)}
 	e.NotExamined = []string{}
 	e.lookAtNodes()

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/s3"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/backupstore/s3"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 // backupTime is how long an archive may take.
@@ -29,7 +29,7 @@ func (e *examination) schedule() (every time.Duration) {
 }
 
 // lookAtBackups looks for the newest archive of the whole cluster in a directory.
-func (e *examination) lookAtBackups(ctx context.Context, dir string, secrets seal.Secrets, now time.Time) {
+func (e *examination) lookAtBackups(ctx context.Context, dir string, secrets encryption.Secrets, now time.Time) {
 	if dir == "" {
 		if e.schedule() == 0 { // else the nodes judge their archives, by the condition backup-old
 			e.NotExamined = append(e.NotExamined, "archives: no node tells of a schedule (--backup-to); --"+flagBackups+" DIR names those that you make yourself")
@@ -49,7 +49,7 @@ func (e *examination) lookAtBackups(ctx context.Context, dir string, secrets sea
 	var locked error // of the last by name, which is usually the newest
 	for _, f := range files {
 		made, err := e.archived(ctx, filepath.Join(dir, f.Name()), secrets)
-		if errors.Is(err, seal.ErrLocked) {
+		if errors.Is(err, encryption.ErrLocked) {
 			locked = err
 		}
 		if made.After(newest) && !isAhead(made, now) {
@@ -68,9 +68,9 @@ func (e *examination) lookIntoBucket(ctx context.Context, address string, now ti
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	place, err := s3.New(address, os.Getenv)
-	var complete []archives.File
+	var complete []backupstore.File
 	if err == nil {
-		complete, _, err = archives.List(ctx, place, e.ClusterID[:min(8, len(e.ClusterID))])
+		complete, _, err = backupstore.List(ctx, place, e.ClusterID[:min(8, len(e.ClusterID))])
 	}
 	if err != nil {
 		e.skip(isWarning, "backups: "+err.Error())
@@ -103,7 +103,7 @@ func (e *examination) judgeBackup(dir string, newest, now time.Time) {
 }
 
 // archived returns when a file was made, zero unless it is an archive of the whole cluster.
-func (e *examination) archived(ctx context.Context, path string, secrets seal.Secrets) (time.Time, error) {
+func (e *examination) archived(ctx context.Context, path string, secrets encryption.Secrets) (time.Time, error) {
 	a, closeFile, err := openArchive(ctx, path, secrets)
 	if err != nil {
 		return time.Time{}, err

@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/condition"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const (
@@ -136,7 +136,7 @@ func (s *survey) lookAtTokens(ctx context.Context, conn *client.Client) error {
 			state, err = conn.Access().Show(ctx, own.Identity)
 		}
 	}
-	tokens := view.All(state.Tokens, func(t client.AccessToken) condition.Token {
+	tokens := jsonview.All(state.Tokens, func(t client.AccessToken) condition.Token {
 		return condition.Token{ID: t.ID, Identity: t.Identity, Lifetime: condition.Lifetime{Begins: t.CreatedAt, Ends: t.ExpiresAt}}
 	})
 	for _, t := range condition.Unreplaced(tokens) {

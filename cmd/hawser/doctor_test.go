@@ -15,7 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // names returns what was found about something, "name" or "name about".
@@ -30,7 +30,7 @@ func (e examinationView) names() []string {
 // Claim: a node that is dead and one that hangs are named, by an endpoint that knows them, and
 // hold up nothing: the third tells of itself. Without any there is another exit code.
 func TestDoctor_DeadAndHungNodes(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	ids := []string{c.Node(0).ID(), c.Node(1).ID(), c.Node(2).ID()}
@@ -74,7 +74,7 @@ func TestDoctor_DeadAndHungNodes(t *testing.T) {
 // Claim: after all nodes were killed and two have restarted, the doctor names the third voter, although no
 // node knows its client address. The status of a node names it too.
 func TestDoctor_VoterDownAfterRestart(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 3)
 	down := c.Node(2).ID()

@@ -18,7 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -254,7 +254,7 @@ func (d *drill) strike(ctx context.Context, v victim, fault string) error {
 	if err := d.await(ctx, v, fault, began); err != nil {
 		return err
 	}
-	sleep.For(ctx, time.Until(began.Add(d.frozen))) // others may have gone on before
+	async.Sleep(ctx, time.Until(began.Add(d.frozen))) // others may have gone on before
 	return ctx.Err()
 }
 
@@ -289,7 +289,7 @@ func (d *drill) await(ctx context.Context, v victim, fault string, began time.Ti
 				"%s and %s show what it waits for",
 				hawser.Suggest("hawser agent claims", left[:1]).InText(), hawser.Suggest("hawser agent health", left[:1]).InText()), err)
 		}
-		if !sleep.For(ctx, drillLook) {
+		if !async.Sleep(ctx, drillLook) {
 			return ctx.Err()
 		}
 	}

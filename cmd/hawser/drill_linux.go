@@ -12,7 +12,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/hawserdb/hawser/internal/proctable"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 // findVictims returns the processes of this machine that own agents: commands of "hawser
@@ -25,8 +25,8 @@ func findVictims(namespace string, owners map[string]string, named []int) (victi
 		if slices.Contains(spared, pid) {
 			continue
 		}
-		v := victim{pid: pid, command: strings.Join(proctable.Arguments(pid), " ")}
-		env := proctable.Environ(pid)
+		v := victim{pid: pid, command: strings.Join(procfs.Arguments(pid), " ")}
+		env := procfs.Environ(pid)
 		instance := env[envInstance]
 		switch {
 		case slices.Contains(named, pid):
@@ -35,7 +35,7 @@ func findVictims(namespace string, owners map[string]string, named []int) (victi
 					v.agents = append(v.agents, name)
 				}
 			}
-		case isAgentRun(proctable.Arguments(parent)) && !slices.Contains(spared, parent):
+		case isAgentRun(procfs.Arguments(parent)) && !slices.Contains(spared, parent):
 			name, ok := strings.CutPrefix(env[envAgent], namespace+"/")
 			if owner := owners[name]; ok && owner != "" && owner == instance {
 				v.agents, v.holder = []string{name}, parent
@@ -62,7 +62,7 @@ func isAgentRun(arguments []string) bool {
 // parents returns the parent of each process that runs.
 func parents() map[int]int {
 	parents := map[int]int{}
-	for p := range proctable.All() {
+	for p := range procfs.Processes() {
 		if p.Runs() {
 			parents[p.ID] = p.Parent
 		}
@@ -86,7 +86,7 @@ func signalVictim(pid int, command string, s syscall.Signal) error {
 		return err
 	}
 	defer func() { _ = process.Release() }()
-	if strings.Join(proctable.Arguments(pid), " ") != command {
+	if strings.Join(procfs.Arguments(pid), " ") != command {
 		return os.ErrProcessDone
 	}
 	return process.Signal(s)

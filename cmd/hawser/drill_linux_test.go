@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/internal/proctable"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // writer is a command of "hawser agent run" that saves over and over.
@@ -23,7 +23,7 @@ const writer = `while :; do date +%N | "$0" state save "${HAWSER_AGENT#*/}" --ov
 // runWriter runs a writer for an agent until the test ends, and waits until it has saved.
 func (f *fleet) runWriter(t *testing.T, name string) {
 	t.Helper()
-	p, err := procs.Start(procs.Command{
+	p, err := localcluster.Start(localcluster.Command{
 		Path: f.bin, Args: []string{"agent", "run", name, "--ttl", "1s", "--restart", "always", "--", "sh", "-c", writer, f.bin},
 		Env: append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ",")), Log: filepath.Join(t.TempDir(), "log"),
 	})
@@ -49,7 +49,7 @@ func (f *fleet) runWriter(t *testing.T, name string) {
 // Claim: a drill kills and freezes commands of "hawser agent run" that own agents below the
 // prefix, and tells that they went on; it touches nothing else, and nothing without a yes.
 func TestDrill_StrikesTheCrewAlone(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	f := startFleet(t, 1)
 	f.runWriter(t, "crew/a")
@@ -80,18 +80,18 @@ func TestDrill_StrikesTheCrewAlone(t *testing.T) {
 	if f.commands(t, "crew") == before || f.commands(t, "other") != others {
 		t.Errorf("the wrong commands run: %s, %s", f.commands(t, "crew"), f.commands(t, "other"))
 	}
-	if p, _ := proctable.Find(bystander.Process.Pid); p.State != "S" {
+	if p, _ := procfs.FindProcess(bystander.Process.Pid); p.State != "S" {
 		t.Errorf("the bystander is in state %q", p.State)
 	}
 }
 
 // Claim: what a drill has frozen goes on when it is interrupted.
 func TestDrill_Interrupted(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	f := startFleet(t, 1)
 	f.runWriter(t, "crew/a")
-	p, err := procs.Start(procs.Command{
+	p, err := localcluster.Start(localcluster.Command{
 		Path: f.bin, Args: []string{"drill", "crew", "--freeze", "--for", "10m", "--yes"}, Log: filepath.Join(t.TempDir(), "log"),
 		Env: append(os.Environ(), "HAWSER_ENDPOINTS="+strings.Join(f.Endpoints(), ",")),
 	})
@@ -106,9 +106,9 @@ func TestDrill_Interrupted(t *testing.T) {
 	if code := waitExit(t, p); code == codeOK {
 		t.Errorf("exit code %d: %s", code, p.Tail(2000))
 	}
-	for found := range proctable.All() { // other tests freeze theirs
-		if proctable.Environ(found.ID)["HAWSER_ENDPOINTS"] == strings.Join(f.Endpoints(), ",") && found.State == "T" {
-			t.Errorf("process %d is still frozen: %s", found.ID, strings.Join(proctable.Arguments(found.ID), " "))
+	for found := range procfs.Processes() { // other tests freeze theirs
+		if procfs.Environ(found.ID)["HAWSER_ENDPOINTS"] == strings.Join(f.Endpoints(), ",") && found.State == "T" {
+			t.Errorf("process %d is still frozen: %s", found.ID, strings.Join(procfs.Arguments(found.ID), " "))
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: a command that has ended well is not run again, and its output is printed instead; one
@@ -110,7 +110,7 @@ func TestProcesses_EffectRun(t *testing.T) {
 // Claim: while a command runs, another call says so and runs nothing, whatever its policy. Soon after the first
 // call is killed nobody knows the outcome, and a call that waits to retry runs the command.
 func TestProcesses_EffectRunSaysRunning(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	f := startFleet(t, 1)
 	f.want(t, 0, "state", "state", "save", "buyer")

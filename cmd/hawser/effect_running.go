@@ -14,7 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // The journal does not know whether the process that began an effect is alive. So "effect run" holds a lock
@@ -67,7 +67,7 @@ func (p *program) enterEffect(c *cli.Context, conn *client.Client, call caller, 
 		case running == nil && !errors.Is(err, hawser.ErrBusy):
 			return func() {}, err
 		}
-		if !sleep.For(c.Context, lookAtEffect) {
+		if !async.Sleep(c.Context, lookAtEffect) {
 			return nil, c.Err()
 		}
 	}
@@ -97,7 +97,7 @@ func keepLock(c *cli.Context, conn *client.Client, name string, lock *client.Loc
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		for sleep.For(ctx, lookAtEffect) {
+		for async.Sleep(ctx, lookAtEffect) {
 			if lock.Err() == nil {
 				continue
 			}

@@ -6,8 +6,8 @@ package main
 import (
 	"github.com/urfave/cli/v2"
 
-	"github.com/hawserdb/hawser/internal/seal"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 )
 
 const (
@@ -37,8 +37,8 @@ func keyArguments(c *cli.Context) []string {
 }
 
 // readSecrets returns the keys that a command line names, nil for none.
-func readSecrets(c *cli.Context) (seal.Secrets, error) {
-	source := seal.Source{File: setting.InHome(c.String(flagEncryptionKeyFile)), Command: c.String(flagEncryptionKeyCommand)}
+func readSecrets(c *cli.Context) (encryption.Secrets, error) {
+	source := encryption.Source{File: config.InHome(c.String(flagEncryptionKeyFile)), Command: c.String(flagEncryptionKeyCommand)}
 	if source.File != "" && source.Command != "" {
 		return nil, usageErrorf("--%s and --%s exclude each other", flagEncryptionKeyFile, flagEncryptionKeyCommand)
 	}

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
 // Claim: people encrypt a node and its archives with the key that a command line makes. Nothing that
@@ -27,7 +27,7 @@ func TestEncryption_NodeAndArchives(t *testing.T) {
 	if got := command(t, nil, "secret", "generate", "-f", key); got.code != codeOK {
 		t.Fatal(got.stderr)
 	}
-	plan, err := procs.PlanFree(dir, 1)
+	plan, err := localcluster.PlanFree(dir, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestEncryption_NodeAndArchives(t *testing.T) {
 	}
 	data := f.Nodes()[0].Dir
 	f.want(t, codeOK, "", "recover", "archive", rescued, "--data-dir", data, "--encryption-key-command", "cat '"+key+"'")
-	again := "hawser cluster recover " + data + " --encryption-key-file " + setting.Quote(key) + " --into NEW-DIR\n"
+	again := "hawser cluster recover " + data + " --encryption-key-file " + config.ShellQuote(key) + " --into NEW-DIR\n"
 	if got := f.want(t, codeOK, "", "cluster", "recover", data, "--encryption-key-file", key); !strings.Contains(got.stdout, again) {
 		t.Errorf("the next command would fail: %s", got.stdout)
 	}

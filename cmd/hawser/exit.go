@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
+	"github.com/hawserdb/hawser/internal/config"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/setting"
 )
 
 // Exit codes. Scripts depend on them.
@@ -81,7 +81,7 @@ func (p *program) report(err error) int {
 		return code
 	}
 	err = withTLSCause(err)
-	say(p.stderr, "hawser: %s\n", escapeLines(setting.Redact(err.Error())))
+	say(p.stderr, "hawser: %s\n", escapeLines(config.Redact(err.Error())))
 	if advice := adviceFor(err); advice != "" {
 		say(p.stderr, "%s\n", escapeLines(advice))
 	}

@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/jepsen/lan"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/jepsen/faultnet"
 )
 
 var failoverTrials = flag.Int("failover.trials", 1, "kills of the leader in TestFailover_Trials, and as many freezes")
@@ -31,7 +31,7 @@ var failoverTrials = flag.Int("failover.trials", 1, "kills of the leader in Test
 // own timeout alone is above the limit; `make failover` prints and judges the
 // distribution of many.
 func TestFailover_Trials(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("a process cannot be frozen here")
 	}
@@ -71,9 +71,9 @@ func TestFailover_Trials(t *testing.T) {
 // Claim: a leader whose cable is pulled is replaced soon, though nothing tells
 // anybody that it is gone. Method: as above, each node in a network namespace.
 func TestFailover_Cut(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	const nodes = 3
-	network, err := lan.New(nodes, 1)
+	network, err := faultnet.New(nodes, 1)
 	if err != nil {
 		t.Skip("SKIPPED: no network namespaces here: ", err)
 	}
@@ -94,11 +94,11 @@ func TestFailover_Cut(t *testing.T) {
 				links = append(links, [2]int{i, other}, [2]int{other, i})
 			}
 		}
-		mend = network.Spoil(links, lan.Quality{Cut: true})
+		mend = network.Spoil(links, faultnet.Quality{Cut: true})
 		return nil
 	}
 	dir := t.TempDir()
-	f := startFleetOf(t, dir, procs.PlanHosts(dir, hosts), network.Within, "--insecure")
+	f := startFleetOf(t, dir, localcluster.PlanHosts(dir, hosts), network.Within, "--insecure")
 	f.judgeFailover(t, 4500*time.Millisecond, 1300*time.Millisecond, 2500*time.Millisecond, cut, func(int) error { mend(); return nil })
 }
 
@@ -149,7 +149,7 @@ func (f *fleet) failover(t *testing.T, strike, recovery func(int) error) time.Du
 // paused or moved, go on: their disks did not hang. Method: they are stopped while they
 // write, when some wait for their disk.
 func TestServer_MachineStoodStill(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	load := exec.CommandContext(t.Context(), f.bin, "bench", "save", "--clients", "32", "--duration", "15s")

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // alone returns the arguments of a node that is a cluster by itself, on free
@@ -28,9 +28,9 @@ func alone(dir string, more ...string) []string {
 }
 
 // startNode starts a process that the test's end kills.
-func startNode(t *testing.T, args ...string) *procs.Process {
+func startNode(t *testing.T, args ...string) *localcluster.Process {
 	t.Helper()
-	p, err := procs.Start(procs.Command{Path: builtBinary(t), Args: args, Log: filepath.Join(t.TempDir(), "log")})
+	p, err := localcluster.Start(localcluster.Command{Path: builtBinary(t), Args: args, Log: filepath.Join(t.TempDir(), "log")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func startNode(t *testing.T, args ...string) *procs.Process {
 }
 
 // waitExit waits until a process ends and returns its code.
-func waitExit(t *testing.T, p *procs.Process) int {
+func waitExit(t *testing.T, p *localcluster.Process) int {
 	t.Helper()
 	select {
 	case <-p.Done():
@@ -50,7 +50,7 @@ func waitExit(t *testing.T, p *procs.Process) int {
 }
 
 // waitLog waits until the log of a process holds a text.
-func waitLog(t *testing.T, p *procs.Process, text string) {
+func waitLog(t *testing.T, p *localcluster.Process, text string) {
 	t.Helper()
 	deadline := time.After(commandLimit)
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -126,7 +126,7 @@ func TestServer_WrongSecret(t *testing.T) {
 		"--peer-addr", "127.0.0.1:0", "--gossip-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
 		"--cluster-secret-file", wrong, "--join", f.Nodes()[0].Peer)
 	waitLog(t, stranger, "secret")
-	members := decode[[]view.Member](t, f.want(t, codeOK, "", "cluster", "members", "-o", "json").stdout)
+	members := decode[[]jsonview.Member](t, f.want(t, codeOK, "", "cluster", "members", "-o", "json").stdout)
 	if len(members) != 1 {
 		t.Errorf("members: %+v", members)
 	}
@@ -168,7 +168,7 @@ func TestServer_EnvironmentAndSignal(t *testing.T) {
 	if got := command(t, nil, "secret", "generate", "-f", secret); got.code != codeOK {
 		t.Fatal(got.stderr)
 	}
-	p, err := procs.Start(procs.Command{
+	p, err := localcluster.Start(localcluster.Command{
 		Path: builtBinary(t), Args: []string{"server", "--name", "n7"}, Log: filepath.Join(t.TempDir(), "log"),
 		Env: append(os.Environ(), "HAWSER_DATA_DIR="+dir, "HAWSER_NAME=ignored", "HAWSER_CLIENT_ADDR=127.0.0.1:0", "HAWSER_PEER_ADDR=127.0.0.1:0",
 			"HAWSER_GOSSIP_ADDR=127.0.0.1:0", "HAWSER_HTTP_ADDR=127.0.0.1:0", "HAWSER_BOOTSTRAP_EXPECT=1", "HAWSER_LOG_FORMAT=json",

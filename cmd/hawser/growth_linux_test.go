@@ -24,9 +24,9 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/histogram"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/proctable"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
+	"github.com/hawserdb/hawser/internal/telemetry/histogram"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var (
@@ -66,7 +66,7 @@ type stepper struct {
 // agents by chance; in the end all nodes are killed, and start again. `make growth` does that with
 // a thousand and a million agents, and prints what it measures.
 func TestGrowth(t *testing.T) {
-	long.Trial(t)
+	testutil.Trial(t)
 	if *growthProgram != "" {
 		build = func() (string, error) { return *growthProgram, nil }
 	}
@@ -267,7 +267,7 @@ type nodeCost struct {
 func (g *growing) cost(t *testing.T, node int) nodeCost {
 	t.Helper()
 	pid := g.Process(node).PID()
-	return nodeCost{proctable.Computed(pid), procNumber(t, pid, "io", "read_bytes"), procNumber(t, pid, "io", "write_bytes")}
+	return nodeCost{procfs.Computed(pid), procNumber(t, pid, "io", "read_bytes"), procNumber(t, pid, "io", "write_bytes")}
 }
 
 // size returns the memory of the largest node and the disk space of all, in MiB.

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/freeport"
+	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
 // Claim: docs/access.md takes a cluster of three nodes from open to least rights, and answers who may read

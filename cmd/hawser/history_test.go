@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // The life of an agent's history through the commands of the program: diff,
@@ -33,7 +33,7 @@ func TestProcesses_History(t *testing.T) {
 	if d.Kind != "json" || len(d.Changes) != 2 || d.Changes[0].Path != "/step" && d.Changes[1].Path != "/step" {
 		t.Errorf("diff: %+v", d)
 	}
-	for state, want := range map[string]view.Difference{
+	for state, want := range map[string]jsonview.Difference{
 		"\ufeff{\"step\":1,\"plan\":[\"a\"]}": {Kind: "json"},
 		"{\n\"cost\": NaN}":                   {Kind: "bytes", NotJSON: "version 2: line 2: invalid character 'N' looking for beginning of value"},
 	} {

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -249,7 +249,7 @@ func (p *program) acquire(
 			return h, name, err
 		}
 		say(p.stderr, "hawser: %s; it is tried again\n", escapeLines(err.Error()))
-		if !sleep.For(c.Context, restartPause) {
+		if !async.Sleep(c.Context, restartPause) {
 			return nil, "", err
 		}
 	}

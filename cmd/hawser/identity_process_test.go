@@ -15,14 +15,14 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: a program whose list has an address of another cluster stays with its own while
 // that is down, and goes over to the other one when its own is restored there to be
 // continued, not when it is a copy.
 func TestIdentity_TwoClustersInOneList(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	own, other, drill := startFleet(t, 3), startFleet(t, 1), startFleet(t, 1)
 	var log bytes.Buffer

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: an input comes from stdin or a file, and one above the limit is refused
@@ -115,7 +115,7 @@ func TestStateSave_NoticesWhoSavedWhileItRead(t *testing.T) {
 // Claim: commands that save a growing state store what is new in it, though each is a process
 // of its own.
 func TestStateSave_StoresWhatIsNew(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	cluster := hawsertest.StartCluster(t, 1)
 	random := rand.New(rand.NewPCG(1, 1))

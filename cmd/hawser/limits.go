@@ -14,7 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const flagIdentity = "identity"
@@ -174,5 +174,5 @@ func (p *program) printLimits(c *cli.Context, limited []client.Limited) error {
 		t.add(l.Namespace, l.Identity, of(l.Used.Bytes, l.Limits.Bytes), of(l.Used.Agents, l.Limits.Agents), of(l.Used.Versions, l.Limits.Versions),
 			optional(l.Limits.Requests), optional(l.Limits.Traffic), optional(l.Limits.Streams), optional(l.Limits.Saves))
 	}
-	return p.resultTable(c, view.All(limited, viewLimited), t)
+	return p.resultTable(c, jsonview.All(limited, viewLimited), t)
 }

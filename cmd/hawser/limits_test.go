@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // Claim: a namespace gets no more versions than it may have, also from a new leader, and others
@@ -36,7 +36,7 @@ func TestProcesses_Limits(t *testing.T) {
 	save(codeOK)
 	f.want(t, codeOK, "", append([]string{"limits", "set", "--versions", "0", "--bytes", "1KiB"}, research...)...)
 	shown := decode[[]limitedView](t, f.want(t, codeOK, "", "limits", "show", "-o", "json").stdout)
-	if len(shown) != 1 || shown[0].Namespace != "research" || shown[0].Limits != (view.LimitValues{Bytes: 1024, Requests: 1_000_000}) || shown[0].Used.Versions != 2 {
+	if len(shown) != 1 || shown[0].Namespace != "research" || shown[0].Limits != (jsonview.LimitValues{Bytes: 1024, Requests: 1_000_000}) || shown[0].Used.Versions != 2 {
 		t.Errorf("limits: %+v", shown)
 	}
 	save(codeOK, research...)

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
 // startTimeout is how long a local cluster may take until every node is ready.
@@ -31,11 +31,11 @@ func localSecret(dir string) (string, error) {
 
 // newLocal returns the local cluster in dir, of which nothing runs yet. Its
 // nodes are this program, with these arguments beside those that they need.
-func newLocal(dir string, nodes []procs.Node, args ...string) (*procs.Cluster, error) {
+func newLocal(dir string, nodes []localcluster.Node, args ...string) (*localcluster.Cluster, error) {
 	if err := checkLocal(dir, len(nodes)); err != nil {
 		return nil, err
 	}
-	if err := procs.CheckFree(nodes); err != nil {
+	if err := localcluster.CheckFree(nodes); err != nil {
 		return nil, hint(err, "another program listens there, perhaps another local cluster; stop it, or choose another --base-port")
 	}
 	self, err := os.Executable()
@@ -46,7 +46,7 @@ func newLocal(dir string, nodes []procs.Node, args ...string) (*procs.Cluster, e
 	if err != nil {
 		return nil, err
 	}
-	return procs.NewCluster(procs.Config{Path: self, Nodes: nodes, SecretFile: secret, Args: args, Env: nodeEnvironment(os.Environ())}), nil
+	return localcluster.NewCluster(localcluster.Config{Path: self, Nodes: nodes, SecretFile: secret, Args: args, Env: nodeEnvironment(os.Environ())}), nil
 }
 
 // checkLocal refuses a directory that holds a cluster of another size.
@@ -63,14 +63,14 @@ func checkLocal(dir string, nodes int) error {
 }
 
 // stopLocal ends the nodes of a local cluster gracefully, whatever became of ctx.
-func stopLocal(ctx context.Context, local *procs.Cluster) error {
+func stopLocal(ctx context.Context, local *localcluster.Cluster) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout+5*time.Second)
 	defer cancel()
 	return local.StopAll(ctx)
 }
 
 // startLocal starts all nodes and waits until they are ready.
-func startLocal(ctx context.Context, local *procs.Cluster) error {
+func startLocal(ctx context.Context, local *localcluster.Cluster) error {
 	if err := local.StartAll(); err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/hawserdb/hawser/internal/textfile"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // logLevel is the level of a node's log. It can change while the node runs, if --log-level
@@ -32,7 +32,7 @@ func (l *logLevel) read() error {
 	if err != nil {
 		return fmt.Errorf("--%s %q: debug, info, warn or error, or a file that holds one of them (%w)", flagLogLevel, l.given, err)
 	}
-	if level, err = parseLevel(string(textfile.Plain(text))); err != nil {
+	if level, err = parseLevel(string(config.PlainText(text))); err != nil {
 		return fmt.Errorf("--%s: the file %s must hold debug, info, warn or error", flagLogLevel, l.given)
 	}
 	l.Set(level)

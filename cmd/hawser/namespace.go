@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 func (p *program) namespaceList() *cli.Command {
@@ -59,12 +59,12 @@ var namespaceColumns = columns[client.NamespaceSize]{
 // namespaceView is a namespace as JSON. A size that is unknown is left out.
 type namespaceView struct {
 	Namespace string `json:"namespace"`
-	*view.NamespaceSize
+	*jsonview.NamespaceSize
 }
 
 func viewNamespace(s client.NamespaceSize) namespaceView {
 	if s.CountedAt.IsZero() {
 		return namespaceView{Namespace: s.Namespace}
 	}
-	return namespaceView{s.Namespace, (*view.NamespaceSize)(&s)}
+	return namespaceView{s.Namespace, (*jsonview.NamespaceSize)(&s)}
 }

@@ -18,9 +18,9 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/load"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/loadgen"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var (
@@ -40,7 +40,7 @@ type neighbourhood struct {
 	// large is a file with a large, random state.
 	large string
 	// joining starts a fourth node, which joins the others.
-	joining *procs.Cluster
+	joining *localcluster.Cluster
 	// saved counts the large states, old the times that makeOld ran.
 	saved, old int
 }
@@ -78,10 +78,10 @@ var works = []work{
 // and beside each kind of work by turns. `make neighbours` does it for longer, and prints
 // by how much the slowest hundredth becomes slower.
 func TestNeighbours(t *testing.T) {
-	long.Trial(t)
+	testutil.Trial(t)
 	n := startNeighbourhood(t)
-	usual := &load.Tally{}
-	beside := make([]load.Tally, len(works))
+	usual := &loadgen.Tally{}
+	beside := make([]loadgen.Tally, len(works))
 	for range *neighboursRounds {
 		for i, w := range works {
 			if i == 0 || !strings.Contains(w.name, *neighboursOnly) {
@@ -114,12 +114,12 @@ func startNeighbourhood(t *testing.T) *neighbourhood {
 		build = func() (string, error) { return *neighboursProgram, nil }
 	}
 	dir := t.TempDir()
-	plan, err := procs.PlanFree(dir, 4)
+	plan, err := localcluster.PlanFree(dir, 4)
 	if err != nil {
 		t.Fatal(err)
 	}
 	n := &neighbourhood{fleet: startFleetOf(t, dir, plan[:3], nil)}
-	n.joining = procs.NewCluster(procs.Config{Path: n.bin, Nodes: plan, Founders: 3, SecretFile: n.secret})
+	n.joining = localcluster.NewCluster(localcluster.Config{Path: n.bin, Nodes: plan, Founders: 3, SecretFile: n.secret})
 	t.Cleanup(func() {
 		if err := n.joining.KillAll(); err != nil {
 			t.Error(err)
@@ -148,7 +148,7 @@ func (n *neighbourhood) hawser(t *testing.T, args ...string) {
 }
 
 // measure adds to latencies how long small saves take while w is done.
-func (n *neighbourhood) measure(t *testing.T, w work, latencies *load.Tally) {
+func (n *neighbourhood) measure(t *testing.T, w work, latencies *loadgen.Tally) {
 	t.Helper()
 	plan := benchPlan{clients: *neighboursClients, agents: *neighboursClients, size: 1024}
 	before := latencies.Count()

@@ -12,16 +12,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // startArchiving starts nodes that write archives to a place.
 func startArchiving(t *testing.T, nodes int, place string, args ...string) *fleet {
 	t.Helper()
 	dir := t.TempDir()
-	plan, err := procs.PlanFree(dir, nodes)
+	plan, err := localcluster.PlanFree(dir, nodes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,9 +29,9 @@ func startArchiving(t *testing.T, nodes int, place string, args ...string) *flee
 }
 
 // archivesIn returns the complete archives of a directory, the newest first.
-func archivesIn(t *testing.T, dir string) []archives.File {
+func archivesIn(t *testing.T, dir string) []backupstore.File {
 	t.Helper()
-	complete, _, err := archives.List(t.Context(), archives.Directory(dir), "")
+	complete, _, err := backupstore.List(t.Context(), backupstore.Directory(dir), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func (f *fleet) awaitLevel(t *testing.T) {
 // Claim: an idle cluster writes no archive, keeps the last three beyond --backup-keep, and reports
 // nothing, also after all nodes were restarted. The next change is archived.
 func TestOperator_Unchanged(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	place := t.TempDir()
 	f := startArchiving(t, 3, place, "--backup-every", "2s", "--backup-keep", "4s")
 	f.awaitLevel(t)
@@ -105,7 +105,7 @@ func TestOperator_Unchanged(t *testing.T) {
 // Claim: after a recovery, a drill takes the new cluster's archive from among those of both clusters. An
 // archive with a date in the future does not pass for the newest, and an unrelated cluster is no successor.
 func TestOperator_DrillAfterRecovery(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	place := t.TempDir()
 	f := startArchiving(t, 1, place, "--backup-every", "1s")
 	f.archiveChanges(t, place, 1)
@@ -132,8 +132,8 @@ func TestOperator_DrillAfterRecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	newest := archivesIn(t, place)[0]
-	link := func(from archives.File, cluster string, at time.Time) {
-		if err := os.Link(filepath.Join(place, from.Name), filepath.Join(place, archives.Name(cluster, at))); err != nil {
+	link := func(from backupstore.File, cluster string, at time.Time) {
+		if err := os.Link(filepath.Join(place, from.Name), filepath.Join(place, backupstore.Name(cluster, at))); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -151,7 +151,7 @@ func TestOperator_DrillAfterRecovery(t *testing.T) {
 // Claim: new machines get tokens, rules and their enforcement from an archive, which holds no secret. Only
 // an administrator gets them into an archive, and a repeat of the restore brings no revoked token back.
 func TestOperator_AccessInArchives(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
 	as := func(f *fleet, who string, code int, args ...string) result {

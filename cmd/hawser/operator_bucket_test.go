@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // strictBucket has the rules of several vendors at once. It demands a checksum of each part, refuses a
@@ -76,7 +76,7 @@ func (b *strictBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Claim: a cluster writes archives to a bucket with the rules of all vendors, and goes on when a dead node
 // has left an upload that nobody may measure or abort. The commands list and read what is there.
 func TestOperator_Bucket(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	bucket := &strictBucket{objects: map[string][]byte{}, uploads: map[string][]byte{}, begun: map[string]time.Time{}}
 	server := httptest.NewServer(bucket)
 	t.Cleanup(server.Close)
@@ -102,7 +102,7 @@ func TestOperator_Bucket(t *testing.T) {
 	}
 	archived("the first save")
 	died := time.Now().Add(-time.Hour)
-	leftover := archives.Name(listed[0].Cluster, died)
+	leftover := backupstore.Name(listed[0].Cluster, died)
 	bucket.mu.Lock()
 	bucket.uploads["hawser/"+leftover], bucket.begun["hawser/"+leftover] = nil, died
 	bucket.mu.Unlock()

@@ -20,10 +20,10 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/peer"
 	"github.com/hawserdb/hawser/fsm"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/internal/released"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
 // featureLevel asks a node for the feature level of its cluster.
@@ -48,7 +48,7 @@ func (f *fleet) wantState(t *testing.T, agent, state string) {
 // Claim: an agent that was deleted while it ran comes back whole, although its program has made it anew,
 // and the commands that undelete prints continue from the deleted state.
 func TestOperator_UndeleteARunningAgent(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	f := startFleet(t, 1)
 	eventually(t, func() bool { return f.featureLevel(t) == fsm.MaxLevel })
 	conn := f.dial(t, "crew")
@@ -83,11 +83,11 @@ func TestOperator_UndeleteARunningAgent(t *testing.T) {
 
 // Claim: each disk is judged by the --min-free-disk of its own node, whoever leads.
 func TestOperator_OwnMarksOfDisks(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	for _, strict := range []int{1, 2} { // so many nodes want more free than any disk has
 		t.Run(fmt.Sprint(strict, " of 3 are full"), func(t *testing.T) {
 			dir := t.TempDir()
-			plan, err := procs.PlanFree(dir, 3)
+			plan, err := localcluster.PlanFree(dir, 3)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -113,7 +113,7 @@ func TestOperator_OwnMarksOfDisks(t *testing.T) {
 
 // Claim: a node that has missed both steps of a rotation takes the new secret without a restart.
 func TestOperator_MissedRotation(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	f := startFleet(t, 3)
 	old, err := os.ReadFile(f.secret)
 	if err = errors.Join(err, f.Process(2).Signal(syscall.SIGSTOP)); err != nil {
@@ -140,7 +140,7 @@ func TestOperator_MissedRotation(t *testing.T) {
 // Claim: agents that were owned are restored. If a restore is refused, its dry run is refused alike, and
 // no agent has changed.
 func TestOperator_RestoreOwnedAgents(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	f := startFleet(t, 1)
 	eventually(t, func() bool { return f.featureLevel(t) == fsm.MaxLevel })
 	conn, names := f.dial(t, "worker"), []string{"crew/a", "crew/b", "crew/c"}
@@ -196,17 +196,17 @@ func TestOperator_RestoreOwnedAgents(t *testing.T) {
 // one. After the command they cannot. Method: `make operator` names the released program. Without
 // it, one node starts on the recorded data of that release, and the way back is not tried.
 func TestOperator_HeldUpgrade(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	dir, previous, nodes := t.TempDir(), *operatorPrevious, 3
 	if previous == "" {
 		nodes = 1
 	}
-	plan, err := procs.PlanFree(dir, nodes)
+	plan, err := localcluster.PlanFree(dir, nodes)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if previous == "" {
-		plan[0].Dir = released.Data(t, "8fa9f673")
+		plan[0].Dir = compat.Data(t, "8fa9f673")
 	}
 	if err := os.Mkdir(filepath.Join(dir, "backups"), 0o700); err != nil {
 		t.Fatal(err)
@@ -283,7 +283,7 @@ func (s *shift) upgradeAndGoBack(t *testing.T, previous string) {
 	}
 	eventually(t, func() bool {
 		time.Sleep(200 * time.Millisecond)
-		return len(s.status(t).Members) == 4 || !slices.ContainsFunc(s.status(t).Members, func(m view.Member) bool { return m.ID == old })
+		return len(s.status(t).Members) == 4 || !slices.ContainsFunc(s.status(t).Members, func(m jsonview.Member) bool { return m.ID == old })
 	})
 	s.hawser(t, "", "cluster", "remove", old, "--force") // or the leader does, later
 	s.awaitVoters(t, old)

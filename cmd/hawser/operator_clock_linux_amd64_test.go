@@ -10,19 +10,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/long"
-	wallclock "github.com/hawserdb/hawser/jepsen/clock"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/jepsen/faultclock"
 )
 
 // Claim: a node whose clock is 32 days ahead, then behind, neither removes archives nor misdates them,
 // as a follower or as the leader, and warns.
 func TestOperator_ClockAhead(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	const wrongBy = 32 * 24 * time.Hour
 	place := t.TempDir()
 	f := startArchiving(t, 3, place, "--backup-every", "2s", "--backup-keep", "30d")
-	wall, err := wallclock.Take(f.Process(0).PID()) // n1 is the first in turn unless it leads
+	wall, err := faultclock.Take(f.Process(0).PID()) // n1 is the first in turn unless it leads
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,13 +61,13 @@ func TestOperator_ClockAhead(t *testing.T) {
 // stays ahead, a condition tells so, the last archive from before stays, and a new cluster gets all
 // states with the right time.
 func TestOperator_AllClocksAhead(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	place := t.TempDir()
 	f := startArchiving(t, 3, place, "--backup-every", "2s", "--backup-keep", "30d")
 	f.archiveChanges(t, place, 1)
-	var walls []*wallclock.Clock
+	var walls []*faultclock.Clock
 	for i := range f.Nodes() {
-		wall, err := wallclock.Take(f.Process(i).PID())
+		wall, err := faultclock.Take(f.Process(i).PID())
 		noError(t, err)
 		noError(t, wall.Set(32*24*time.Hour))
 		walls = append(walls, wall)
@@ -89,7 +89,7 @@ func TestOperator_AllClocksAhead(t *testing.T) {
 		noError(t, wall.Set(0))
 	}
 	all := archivesIn(t, place)
-	_, before := archives.SplitAt(all, time.Now().Add(time.Hour))
+	_, before := backupstore.SplitAt(all, time.Now().Add(time.Hour))
 	if len(before) == 0 {
 		t.Fatalf("no archive from before the jump is left: %v", all)
 	}

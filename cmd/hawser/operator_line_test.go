@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // slowLine returns an address whose connections reach a node at so many bytes a second, in each direction.
@@ -54,7 +54,7 @@ func slowLine(t *testing.T, node string, rate int) string {
 // Claim: a state is saved, restored and archived over a line that needs longer than the default timeout
 // for it, and a --timeout that somebody has set holds. Method: 8 MB at 500 KB/s, to one node.
 func TestOperator_SlowLine(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	f := startFleet(t, 1)
 	state := randomState(1, 8_000_000)
 	f.want(t, codeOK, state, "state", "save", "there", "--timeout", "2m")

@@ -19,8 +19,8 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var (
@@ -53,9 +53,9 @@ var chores = []struct {
 // repeats calls for a minute. `make operator` begins with nodes of the released version and goes
 // on for an hour.
 func TestOperator(t *testing.T) {
-	long.Trial(t)
+	testutil.Trial(t)
 	dir := t.TempDir()
-	plan, err := procs.PlanFree(dir, 3)
+	plan, err := localcluster.PlanFree(dir, 3)
 	if err != nil {
 		t.Fatal(err)
 	}

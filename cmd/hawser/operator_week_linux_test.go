@@ -18,17 +18,16 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/testseed"
-	wallclock "github.com/hawserdb/hawser/jepsen/clock"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/jepsen/faultclock"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
-	"github.com/hawserdb/hawser/jepsen/lan"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/jepsen/faultnet"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // badWeek is a cluster with TLS, access control and a schedule of archives, on disks and links that fail.
 type badWeek struct {
-	*rig.Rig
+	*testcluster.Rig
 	*savers
 	bin, dir string
 	// cluster is its id: the second cluster of the rig writes archives to the same folder.
@@ -60,7 +59,7 @@ var mishaps = []struct {
 // Claim: no fault of a bad week costs an acknowledged save, an archive, a version that retention
 // keeps, a deleted agent that can come back, or a token. Calls fail only where the manual says so.
 func TestOperator_BadWeek(t *testing.T) {
-	long.Trial(t)
+	testutil.Trial(t)
 	w := beginBadWeek(t)
 	for _, state := range []string{"first", "second"} {
 		w.must(t, state, "state", "save", "kept/a")
@@ -100,8 +99,8 @@ func beginBadWeek(t *testing.T) *badWeek {
 	t.Setenv("HAWSER_BACKUP_EVERY", "5s")
 	t.Setenv("HAWSER_BACKUP_KEEP", "30d")
 	var err error
-	w.Rig, err = rig.Start(t.Context(), rig.Config{
-		Program: w.bin, Dir: w.dir, Nodes: 3, Seed: testseed.Of(t), Secure: true, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+	w.Rig, err = testcluster.Start(t.Context(), testcluster.Config{
+		Program: w.bin, Dir: w.dir, Nodes: 3, Seed: testutil.Seed(t), Secure: true, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -217,7 +216,7 @@ func slowLinks(t *testing.T, w *badWeek) {
 			links = append(links, [2]int{from, to}, [2]int{to, from})
 		}
 	}
-	defer w.Network.Spoil(links, lan.Quality{Delay: 50 * time.Millisecond, Jitter: 50 * time.Millisecond, Rate: 2_000_000})()
+	defer w.Network.Spoil(links, faultnet.Quality{Delay: 50 * time.Millisecond, Jitter: 50 * time.Millisecond, Rate: 2_000_000})()
 	w.awaitSaves(t)
 	w.awaitArchive(t)
 	if w.Network.Delayed() == 0 {
@@ -237,7 +236,7 @@ func (wrong wrongClock) happen(t *testing.T, w *badWeek) {
 	if wrong.follower {
 		i = (i + 1) % w.Size()
 	}
-	c, err := wallclock.Take(w.Process(i).PID())
+	c, err := faultclock.Take(w.Process(i).PID())
 	if err == nil {
 		err = c.Set(wrong.offset)
 	}
@@ -300,7 +299,7 @@ func cutPower(t *testing.T, w *badWeek) {
 		t.Fatal(err)
 	}
 	for i := range w.Size() {
-		if _, err := w.Disks[i].PowerFail(rand.New(rand.NewPCG(testseed.Of(t), uint64(i)))); err != nil {
+		if _, err := w.Disks[i].PowerFail(rand.New(rand.NewPCG(testutil.Seed(t), uint64(i)))); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/call"
 	"github.com/hawserdb/hawser/client/recovery"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 // What a process of the crew finds in its environment. Lists have commas.
@@ -107,7 +107,7 @@ func orderFrom(c *http.Client, shop, name, scribe string) agent.Step[crewState] 
 		}
 		s.Ordered, s.Waits = s.Ordered+1, true
 		t.Send(scribe, []byte(n))
-		sleep.For(ctx, crewPause)
+		async.Sleep(ctx, crewPause)
 		return nil
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/freeport"
+	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
 // shop is a service that the crew calls. It knows a call that is repeated by its key, as

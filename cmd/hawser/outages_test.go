@@ -25,10 +25,9 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
 	"github.com/hawserdb/hawser/client/recovery"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var (
@@ -119,13 +118,13 @@ func (o *ordeal) startShared(name string) error {
 	for i := o.alone; i < len(o.callers); i++ {
 		lines = append(lines, o.lineOf(i))
 	}
-	var current *procs.Process
+	var current *localcluster.Process
 	starts := 0
 	p := &crewProcess{name: name, pid: func() int { return current.PID() }}
 	p.start = func() (err error) {
 		starts++
 		env := append(os.Environ(), envCrew+"="+strings.Join(lines, ","), fmt.Sprintf("%s=%s-%d", recovery.EnvInstance, name, starts))
-		current, err = procs.Start(procs.Command{Path: os.Args[0], Log: filepath.Join(o.logs, name), Output: o, Env: append(env, o.env...)})
+		current, err = localcluster.Start(localcluster.Command{Path: os.Args[0], Log: filepath.Join(o.logs, name), Output: o, Env: append(env, o.env...)})
 		return err
 	}
 	p.await = func() error {
@@ -203,7 +202,7 @@ func between(lots *rand.Rand, least, most time.Duration) time.Duration {
 
 // again calls f until ctx ends, each time after a pause.
 func again(ctx context.Context, lots *rand.Rand, least, most time.Duration, f func()) {
-	for sleep.For(ctx, between(lots, least, most)) {
+	for async.Sleep(ctx, between(lots, least, most)) {
 		f()
 	}
 }
@@ -220,7 +219,7 @@ func (o *ordeal) troubleShop(ctx context.Context, i int, lots *rand.Rand, longes
 	again(ctx, lots, longest/8+time.Second, longest/3+2*time.Second, func() {
 		kind := shopTroubles[next()]
 		o.during(kind.name, agents, false, func() {
-			o.shops[i].suffer(kind.trouble, func() { sleep.For(ctx, between(lots, time.Second, longest)) })
+			o.shops[i].suffer(kind.trouble, func() { async.Sleep(ctx, between(lots, time.Second, longest)) })
 		})
 	})
 }
@@ -235,7 +234,7 @@ func (o *ordeal) troubleCrew(ctx context.Context, lots *rand.Rand, longest time.
 			o.during("process killed", agents, true, func() { o.must(p.signal(syscall.SIGKILL)) })
 			if !isAlone {
 				_ = p.await() // it was killed
-				sleep.For(ctx, time.Second)
+				async.Sleep(ctx, time.Second)
 				o.must(p.start())
 			}
 			return
@@ -246,7 +245,7 @@ func (o *ordeal) troubleCrew(ctx context.Context, lots *rand.Rand, longest time.
 		}
 		o.during(kind, agents, !isAlone, func() {
 			o.must(p.signal(syscall.SIGSTOP))
-			sleep.For(ctx, between(lots, time.Second, min(longest, 20*time.Second)))
+			async.Sleep(ctx, between(lots, time.Second, min(longest, 20*time.Second)))
 			o.must(p.signal(syscall.SIGCONT))
 		})
 	})
@@ -257,7 +256,7 @@ func (o *ordeal) troubleStore(ctx context.Context, lots *rand.Rand, longest time
 	next, who := shuffled(lots, 2), shuffled(lots, len(o.store.Nodes()))
 	all := slices.Concat(o.callers, o.scribes)
 	again(ctx, lots, longest/4+3*time.Second, longest/2+5*time.Second, func() {
-		i, wait := who(), func() { sleep.For(ctx, between(lots, time.Second, min(longest, 20*time.Second))) }
+		i, wait := who(), func() { async.Sleep(ctx, between(lots, time.Second, min(longest, 20*time.Second))) }
 		if next() == 0 {
 			o.during("node killed", all, true, func() { o.must(o.store.Process(i).Kill()); wait() })
 			o.must(o.store.Start(i))
@@ -310,7 +309,7 @@ func (o *ordeal) awaitAll(ctx context.Context, what string, then time.Time) {
 	limit := time.Now().Add(crewPatience)
 	for i, name := range o.callers {
 		for !o.shopOf(i).answeredSince(name, then) {
-			if time.Now().After(limit) || !sleep.For(ctx, 20*time.Millisecond) {
+			if time.Now().After(limit) || !async.Sleep(ctx, 20*time.Millisecond) {
 				o.object("%s stands still %s", name, what)
 				break
 			}
@@ -323,10 +322,10 @@ func (o *ordeal) awaitAll(ctx context.Context, what string, then time.Time) {
 // is lost or comes twice, and each goes on soon after its service. Method: agents as in the
 // manual, with no setting of their own but a name; services that know repeated calls by their key.
 func TestOutages(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	seed := *outagesSeed
 	if seed == 0 {
-		seed = testseed.Of(t)
+		seed = testutil.Seed(t)
 	}
 	t.Logf("seed %d", seed)
 	started := time.Now()
@@ -401,7 +400,7 @@ func (o *ordeal) trouble(ctx context.Context) {
 
 // weigh notes how busy the machine is, where Linux tells, until ctx ends.
 func (o *ordeal) weigh(ctx context.Context) {
-	for sleep.For(ctx, time.Second) {
+	for async.Sleep(ctx, time.Second) {
 		text, err := os.ReadFile("/proc/loadavg")
 		if err != nil {
 			return

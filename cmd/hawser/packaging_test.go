@@ -17,7 +17,7 @@ import (
 
 func packaged(t *testing.T, file string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("../../packaging", file))
+	text, err := os.ReadFile(filepath.Join("../../deploy/packaging", file))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestPackages_FilesExist(t *testing.T) {
 // Claim: who installs a package has the alerts and the board, without a checkout.
 func TestPackages_HaveAlerts(t *testing.T) {
 	for _, file := range []string{"hawser.rules.yaml", "hawser.dashboard.json"} {
-		if !strings.Contains(packaged(t, "nfpm.yaml"), "  - src: packaging/prometheus/"+file+"\n    dst: /usr/share/hawser/"+file+"\n") {
+		if !strings.Contains(packaged(t, "nfpm.yaml"), "  - src: deploy/packaging/prometheus/"+file+"\n    dst: /usr/share/hawser/"+file+"\n") {
 			t.Errorf("the package has no %s", file)
 		}
 	}

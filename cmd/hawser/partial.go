@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/storage/atomicfile"
 )
 
 // partial is a file that gets its name only when it is complete and durable.
@@ -72,7 +72,7 @@ func (f *partial) commit() error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("write %s: %w", f.path, err), os.Remove(f.Name()))
 	}
-	return durable.SyncDir(filepath.Dir(f.path))
+	return atomicfile.SyncDir(filepath.Dir(f.path))
 }
 
 // discard removes what was written.

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client/recovery"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // commandLimit bounds one command line of the tests with real processes.
@@ -62,7 +62,7 @@ func TestMain(m *testing.M) {
 // builtBinary returns the built program. It marks the test as medium.
 func builtBinary(t *testing.T) string {
 	t.Helper()
-	long.Medium(t)
+	testutil.Medium(t)
 	path, err := build()
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +72,7 @@ func builtBinary(t *testing.T) string {
 
 // fleet is a cluster of real processes.
 type fleet struct {
-	*procs.Cluster
+	*localcluster.Cluster
 	bin, dir, secret string
 	// inProcess runs command lines in the test's own process, at a fifth of the cost. It is not for
 	// commands that start programs or take signals.
@@ -84,7 +84,7 @@ type fleet struct {
 func startFleet(t *testing.T, nodes int) *fleet {
 	t.Helper()
 	dir := t.TempDir()
-	plan, err := procs.PlanFree(dir, nodes)
+	plan, err := localcluster.PlanFree(dir, nodes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,15 +92,15 @@ func startFleet(t *testing.T, nodes int) *fleet {
 }
 
 // startFleetOf starts the nodes of a plan, each with these arguments and within
-// what procs.Config says.
-func startFleetOf(t *testing.T, dir string, plan []procs.Node, within func(int) []string, args ...string) *fleet {
+// what localcluster.Config says.
+func startFleetOf(t *testing.T, dir string, plan []localcluster.Node, within func(int) []string, args ...string) *fleet {
 	t.Helper()
 	f := &fleet{bin: builtBinary(t), dir: dir}
 	f.secret = filepath.Join(f.dir, "secret")
 	if got := command(t, nil, "secret", "generate", "-f", f.secret); got.code != codeOK {
 		t.Fatal(got.stderr)
 	}
-	f.Cluster = procs.NewCluster(procs.Config{Path: f.bin, Nodes: plan, SecretFile: f.secret, Within: within, Args: args})
+	f.Cluster = localcluster.NewCluster(localcluster.Config{Path: f.bin, Nodes: plan, SecretFile: f.secret, Within: within, Args: args})
 	t.Cleanup(func() {
 		for i := range plan {
 			if p := f.Process(i); p != nil && t.Failed() {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/hawserdb/hawser/internal/contexts"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/contexts"
 )
 
 // Keys of what a command line notes in the app: what is wrong with its context, the token in
@@ -39,17 +39,17 @@ func proofOf(c *cli.Context) (proof, error) {
 	file := c.String(flagTokenFile)
 	if file != "-" {
 		if token, _ := c.App.Metadata[tokenOfEnvironment].(string); token != "" {
-			return proof{token: setting.Clean(token)}, nil
+			return proof{token: config.Clean(token)}, nil
 		}
-		return proof{file: setting.InHome(file)}, nil
+		return proof{file: config.InHome(file)}, nil
 	}
 	token, _ := c.App.Metadata[tokenOfStdin].(string)
 	if token == "" {
 		line, err := readLine(c.App.Reader)
-		for n := 0; n < maxCommentLines && err == nil && setting.Clean(line) == "" && strings.ContainsAny(line, "#;"); n++ {
+		for n := 0; n < maxCommentLines && err == nil && config.Clean(line) == "" && strings.ContainsAny(line, "#;"); n++ {
 			line, err = readLine(c.App.Reader)
 		}
-		if token = setting.Clean(line); token == "" {
+		if token = config.Clean(line); token == "" {
 			return proof{}, usageErrorf("--%s -: stdin has no token in its first line (%v)", flagTokenFile, err)
 		}
 		if c.App.Metadata == nil {

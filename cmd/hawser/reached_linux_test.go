@@ -6,7 +6,7 @@ package main
 import (
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/released"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
 // reachedNode runs as namedNodes does. Nodes listen at an address that is not loopback: of a new
@@ -78,6 +78,6 @@ stop`
 // names, and serves nobody else; probes and metrics are open by a flag. A cluster that began on loopback
 // refuses until access control is on. One of the released version goes on, and warns.
 func TestServer_ReachedByOthers(t *testing.T) {
-	t.Setenv("RELEASED", released.Data(t, "4d792ae"))
+	t.Setenv("RELEASED", compat.Data(t, "4d792ae"))
 	inNetwork(t, reachedNode)
 }

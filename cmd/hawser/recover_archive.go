@@ -13,8 +13,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/cluster/salvage"
-	"github.com/hawserdb/hawser/internal/disk"
+	"github.com/hawserdb/hawser/cluster/recovery"
+	"github.com/hawserdb/hawser/internal/storage/disk"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -52,7 +52,7 @@ Examples:
 			if err != nil {
 				return err
 			}
-			node, err := salvage.Open(c.Context, disk.OS, c.String(flagDataDir), filepath.Dir(file), secrets, nil)
+			node, err := recovery.Open(c.Context, disk.OS, c.String(flagDataDir), filepath.Dir(file), secrets, nil)
 			if err != nil {
 				return err
 			}
@@ -71,7 +71,7 @@ Examples:
 }
 
 // stopped makes archives from a stopped node.
-type stopped struct{ node *salvage.Node }
+type stopped struct{ node *recovery.Node }
 
 var _ exporter = stopped{}
 

@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: what a cluster lost to an old copy of a data directory comes back by the way
 // that the node that still has it names. Method: n2 is started from a copy that knows
 // nothing of the last saves, while n3 was away and n1, which has them, is dead.
 func TestRecover_WhatAnOldCopyLost(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	nodes, kept := f.Nodes(), filepath.Join(f.dir, "copy")

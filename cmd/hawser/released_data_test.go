@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/fsm"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/released"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
 // releasedAnswer is what the released program printed about its data.
@@ -29,11 +29,11 @@ type releasedAnswer struct {
 // directory, and a cluster restored from the archive, print what the released program printed.
 func TestReleased_Data(t *testing.T) {
 	t.Parallel()
-	if released.Writing() {
+	if compat.Writing() {
 		recordData(t)
 	}
-	for _, file := range released.Files(t, "answers.json") {
-		answers := decode[[]releasedAnswer](t, string(released.Read(t, file)))
+	for _, file := range compat.Files(t, "answers.json") {
+		answers := decode[[]releasedAnswer](t, string(compat.Read(t, file)))
 		compare := func(t *testing.T, c *hawsertest.Cluster, isRestored bool) {
 			t.Helper()
 			for _, a := range answers {
@@ -47,11 +47,11 @@ func TestReleased_Data(t *testing.T) {
 			printed(t, c, "state verify crew/a")
 			printed(t, c, "state rollback crew/a 1")
 		}
-		t.Run(released.Commit(file)+"/directory", func(t *testing.T) {
-			dir := released.Data(t, released.Commit(file))
+		t.Run(compat.Commit(file)+"/directory", func(t *testing.T) {
+			dir := compat.Data(t, compat.Commit(file))
 			compare(t, hawsertest.StartCluster(t, 1, func(cfg *cluster.Config) { cfg.DataDir = dir }), false)
 		})
-		t.Run(released.Commit(file)+"/archive", func(t *testing.T) {
+		t.Run(compat.Commit(file)+"/archive", func(t *testing.T) {
 			c := startAtMaxLevel(t)
 			printed(t, c, "snapshot restore "+filepath.Join(filepath.Dir(file), "archive.hawser"))
 			compare(t, c, true)
@@ -152,7 +152,7 @@ func recordData(t *testing.T) {
 		}
 		printed(t, c, strings.ReplaceAll(line, "FILE", file))
 	}
-	released.Write(t, "archive.hawser", released.Read(t, file))
+	compat.Write(t, "archive.hawser", compat.Read(t, file))
 
 	var answers []releasedAnswer
 	for _, line := range []string{
@@ -170,7 +170,7 @@ func recordData(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	released.Write(t, "answers.json", append(text, '\n'))
+	compat.Write(t, "answers.json", append(text, '\n'))
 	c.Kill(0)
-	released.WriteData(t, c.Config(0).DataDir)
+	compat.WriteData(t, c.Config(0).DataDir)
 }

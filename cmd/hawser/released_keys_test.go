@@ -11,14 +11,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/released"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
 // listKeys returns the keys of all that the commands write as JSON, each after the file
 // that writes it. Method: the types that are given to the functions that write JSON.
 func listKeys(t *testing.T) []string {
 	t.Helper()
-	source := released.Load(t, ".")
+	source := compat.Load(t, ".")
 	var lines []string
 	for i, f := range source.Files {
 		ast.Inspect(f, func(n ast.Node) bool {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/released"
+	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
 // Claim: scripts that were written for the released program still work. Method: a line
@@ -20,7 +20,7 @@ import (
 // the JSON that the commands print.
 func TestReleased_CommandLine(t *testing.T) {
 	t.Parallel()
-	released.Keep(t, "cli.txt", append(listCommands((&program{}).app().Commands), listKeys(t)...))
+	compat.Keep(t, "cli.txt", append(listCommands((&program{}).app().Commands), listKeys(t)...))
 }
 
 // Claim: each error, and each reason for which a node stops itself, keeps its exit code.
@@ -32,7 +32,7 @@ func TestReleased_ExitCodes(t *testing.T) {
 	for reason := halt.Directory; !strings.HasPrefix(reason.String(), "reason "); reason++ {
 		lines = append(lines, fmt.Sprintf("stop %q ends with %d", reason, exitCode(&halt.Error{Reason: reason})))
 	}
-	released.Keep(t, "exit-codes.txt", lines)
+	compat.Keep(t, "exit-codes.txt", lines)
 }
 
 func listCommands(commands []*cli.Command) []string {

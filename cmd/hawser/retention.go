@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const (
@@ -98,10 +98,10 @@ func (p *program) runRetentionSet(ctx context.Context, c *cli.Context, conn *cli
 	case err != nil:
 		return err
 	case c.Bool(flagDryRun):
-		return p.result(c, view.OfPruning(change, true), "would remove %s of %s, up to %d bytes as stored\n",
+		return p.result(c, jsonview.OfPruning(change, true), "would remove %s of %s, up to %d bytes as stored\n",
 			plural(change.Versions, "version"), plural(change.Agents, "agent"), change.Bytes)
 	}
-	return p.result(c, view.OfPruning(change, false), "%s; what is no longer kept goes in the background\n", done)
+	return p.result(c, jsonview.OfPruning(change, false), "%s; what is no longer kept goes in the background\n", done)
 }
 
 // retentionRules reads the rules, of which there must be one, or a word that

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/cluster/peer"
-	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
 // Claim: certificates of nodes and clients, the authority of both, and the cluster secret with the
@@ -63,7 +63,7 @@ func TestRotation_LosesNoCall(t *testing.T) {
 	put("ca", read("old/ca.pem"))
 	put("node", read("old/node.pem", "old/node-key.pem"))
 	put("client", read("old/ci.pem", "old/ci-key.pem"))
-	plan, err := procs.PlanFree(dir, 3)
+	plan, err := localcluster.PlanFree(dir, 3)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/internal/setting/settingtest"
+	"github.com/hawserdb/hawser/internal/config/settingtest"
 )
 
 // Claim: a secret in the wrong place appears in no error, list of contexts or log of the configuration.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/gateway"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // drainAPI is how long requests to the HTTP API may go on when the node stops. Then they get
@@ -64,7 +64,7 @@ func originFlag() cli.Flag {
 
 // originsOf returns the origins of --http-origin.
 func originsOf(c *cli.Context) ([]string, error) {
-	origins, err := gateway.ParseOrigins(setting.Split(c.StringSlice(flagHTTPOrigin)...))
+	origins, err := gateway.ParseOrigins(config.Split(c.StringSlice(flagHTTPOrigin)...))
 	if err != nil {
 		return nil, usageError("--" + flagHTTPOrigin + ": " + err.Error())
 	}
@@ -73,7 +73,7 @@ func originsOf(c *cli.Context) ([]string, error) {
 
 // httpHostsOf returns the names of --http-host. It drops a port, because the node compares only the name.
 func httpHostsOf(c *cli.Context) ([]string, error) {
-	hosts := setting.Addresses(c.StringSlice(flagHTTPHost)...)
+	hosts := config.Addresses(c.StringSlice(flagHTTPHost)...)
 	for i, host := range hosts {
 		if name, _, err := net.SplitHostPort(host); err == nil {
 			host = name

@@ -20,8 +20,8 @@ import (
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
-	"github.com/hawserdb/hawser/internal/pemfile"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
 )
 
 const (
@@ -84,7 +84,7 @@ func (c collectorConfig) redact(text string) string {
 	const minSecret = 4 // shorter values, such as the number of a tenant, would also match status codes
 	for _, secret := range c.secrets {
 		if len(secret) >= minSecret {
-			text = strings.ReplaceAll(text, secret, setting.Hidden)
+			text = strings.ReplaceAll(text, secret, config.Hidden)
 		}
 	}
 	return text
@@ -111,7 +111,7 @@ type otelVariables struct {
 	errs   []error
 }
 
-func (v *otelVariables) get(name string) string { return setting.Text(v.getenv(name)) }
+func (v *otelVariables) get(name string) string { return config.Text(v.getenv(name)) }
 
 // exporter returns the name of the exporter's variable for traces if it is set, and else the general name.
 func (v *otelVariables) exporter(suffix string) string {
@@ -156,12 +156,12 @@ func (v *otelVariables) tls() *tls.Config {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if name := v.exporter("CERTIFICATE"); v.get(name) != "" {
 		var err error
-		if config.RootCAs, err = pemfile.Pool(v.get(name)); err != nil {
+		if config.RootCAs, err = tlsutil.Pool(v.get(name)); err != nil {
 			v.errs = append(v.errs, fmt.Errorf("%s must name a readable file of certificates in PEM format", name))
 		}
 	}
 	if cert, key := v.exporter("CLIENT_CERTIFICATE"), v.exporter("CLIENT_KEY"); v.get(cert) != "" && v.get(key) != "" {
-		if pair, err := pemfile.KeyPair(v.get(cert), v.get(key)); err != nil {
+		if pair, err := tlsutil.KeyPair(v.get(cert), v.get(key)); err != nil {
 			v.errs = append(v.errs, fmt.Errorf("%s and %s must name readable files with a certificate and its key in PEM format", cert, key))
 		} else {
 			config.Certificates = []tls.Certificate{*pair}

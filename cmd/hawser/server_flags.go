@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser/cluster"
 	"github.com/hawserdb/hawser/cluster/membership"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // Names of the flags of a server. Each fills the field of cluster.Config of
@@ -97,32 +97,32 @@ func serverFlags() []cli.Flag {
 
 func serverConfig(c *cli.Context) cluster.Config {
 	return cluster.Config{
-		DataDir:         setting.InHome(c.String(flagDataDir)),
+		DataDir:         config.InHome(c.String(flagDataDir)),
 		Name:            nodeName(c.String(flagName)),
 		ClientAddr:      c.String(flagClientAddr),
 		PeerAddr:        c.String(flagPeerAddr),
 		GossipAddr:      c.String(flagGossipAddr),
 		HTTPAddr:        c.String(flagHTTPAddr),
 		AdvertiseHost:   c.String(flagAdvertiseHost),
-		SecretFile:      setting.InHome(c.String(flagSecretFile)),
+		SecretFile:      config.InHome(c.String(flagSecretFile)),
 		BootstrapExpect: c.Int(flagBootstrapExpect),
 		AwaitArchive:    c.Bool(flagAwaitArchive),
-		Join:            setting.Addresses(c.StringSlice(flagJoin)...),
+		Join:            config.Addresses(c.StringSlice(flagJoin)...),
 		LogStore:        c.String(flagLogStore),
 		Voters:          c.Int(flagVoters),
 		MinFreeDisk:     c.Int64(flagMinFreeDisk),
-		TLSCert:         setting.InHome(c.String(flagTLSCert)),
-		TLSKey:          setting.InHome(c.String(flagTLSKey)),
-		TLSClientCA:     setting.InHome(c.String(flagTLSClientCA)),
+		TLSCert:         config.InHome(c.String(flagTLSCert)),
+		TLSKey:          config.InHome(c.String(flagTLSKey)),
+		TLSClientCA:     config.InHome(c.String(flagTLSClientCA)),
 
 		TLSClientRequired: c.Bool(flagTLSClientNeeded),
 
-		EncryptionKeyFile: setting.InHome(c.String(flagEncryptionKeyFile)), EncryptionKeyCommand: c.String(flagEncryptionKeyCommand),
+		EncryptionKeyFile: config.InHome(c.String(flagEncryptionKeyFile)), EncryptionKeyCommand: c.String(flagEncryptionKeyCommand),
 
 		Insecure:       c.Bool(flagInsecure),
-		AdminTokenFile: setting.InHome(c.String(flagAdminTokenFile)),
+		AdminTokenFile: config.InHome(c.String(flagAdminTokenFile)),
 		OpenProbes:     c.Bool(flagOpenProbes),
-		WebhookFile:    setting.InHome(c.String(flagWebhookFile)),
+		WebhookFile:    config.InHome(c.String(flagWebhookFile)),
 		Version:        thisBuild().short(),
 	}
 }
@@ -154,8 +154,8 @@ func logConfig(logger *slog.Logger, cfg cluster.Config) {
 
 // loggedPath returns path, unless it is a secret that was given in place of a file name.
 func loggedPath(path string) string {
-	if setting.CheckPath(path) != nil {
-		return setting.Hidden
+	if config.CheckPath(path) != nil {
+		return config.Hidden
 	}
 	return path
 }

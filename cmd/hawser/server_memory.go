@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/loop"
+	"github.com/hawserdb/hawser/internal/async"
 )
 
 const (
@@ -52,7 +52,7 @@ func boundGarbage(ctx context.Context, keepPercent bool) (end func()) {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		loop.Every(ctx, 250*time.Millisecond, func() {
+		async.Every(ctx, 250*time.Millisecond, func() {
 			metrics.Read(samples)
 			if next := garbageRuleFor(samples[0].Value.Uint64() + samples[1].Value.Uint64()); next != current {
 				current = next

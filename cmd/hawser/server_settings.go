@@ -11,8 +11,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/hawserdb/hawser/internal/configfile"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/cmd/hawser/internal/configfile"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 // serverSettings returns the flags of the server that the environment can set too: all except the
@@ -45,7 +45,7 @@ func (p *program) readSettings(c *cli.Context) []error {
 }
 
 func (p *program) readConfigFile(c *cli.Context) []error {
-	path := setting.InHome(c.String(flagConfig))
+	path := config.InHome(c.String(flagConfig))
 	if path == "" {
 		return nil
 	}
@@ -88,7 +88,7 @@ func applySetting(c *cli.Context, s configfile.Setting) string {
 	}
 	for _, value := range s.Values {
 		if isBoolean(known[i]) {
-			value = setting.Truth(value)
+			value = config.Truth(value)
 		}
 		if c.Set(s.Name, value) != nil {
 			return s.Name + " must be " + kindOf(known[i])

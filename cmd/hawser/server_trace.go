@@ -21,7 +21,7 @@ import (
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/internal/setting"
+	"github.com/hawserdb/hawser/internal/config"
 )
 
 const (
@@ -45,7 +45,7 @@ func checkTraceTo(address string) error {
 // collectorURLs returns where traces go, by --trace-to or else by the variables of OpenTelemetry; none
 // for nowhere. The second URL is for a collector that does not know the first.
 func collectorURLs(traceTo string, getenv func(string) string) ([]string, error) {
-	said := func(name string) string { return setting.Clean(getenv("OTEL_" + name)) }
+	said := func(name string) string { return config.Clean(getenv("OTEL_" + name)) }
 	base := traceTo
 	if traceTo == "" {
 		exact, exporters := said("EXPORTER_OTLP_TRACES_ENDPOINT"), strings.ToLower(cmp.Or(said("TRACES_EXPORTER"), "otlp"))

@@ -26,7 +26,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/tracing"
 	"github.com/hawserdb/hawser/cluster"
-	"github.com/hawserdb/hawser/internal/procs"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
 )
 
 // spans are those that a collector was sent: the id of each with its parent and name.
@@ -89,7 +89,7 @@ func TestTraces_LeadToTheEngine(t *testing.T) {
 	server := httptest.NewServer(seen)
 	t.Cleanup(server.Close)
 	dir := t.TempDir()
-	plan, err := procs.PlanFree(dir, 2)
+	plan, err := localcluster.PlanFree(dir, 2)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,9 +14,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/s3"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/backupstore/s3"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -43,13 +43,13 @@ func (p *program) snapshot() *cli.Command {
 
 // openArchive opens an archive, encrypted or not, which the returned function closes. It is a
 // file, or lies in a bucket.
-func openArchive(ctx context.Context, path string, secrets seal.Secrets) (*snapshot.Archive, func(), error) {
+func openArchive(ctx context.Context, path string, secrets encryption.Secrets) (*snapshot.Archive, func(), error) {
 	if strings.HasPrefix(path, s3.Scheme) {
 		bucket, name, err := inBucket(path)
 		if err != nil {
 			return nil, nil, err
 		}
-		a, closeArchive, err := archives.Open(ctx, bucket, name, secrets)
+		a, closeArchive, err := backupstore.Open(ctx, bucket, name, secrets)
 		return a, func() { _ = closeArchive() }, err
 	}
 	f, err := os.Open(path)
@@ -63,7 +63,7 @@ func openArchive(ctx context.Context, path string, secrets seal.Secrets) (*snaps
 	if err != nil {
 		return nil, nil, errors.Join(err, f.Close())
 	}
-	a, err := archives.Read(f, info.Size(), secrets)
+	a, err := backupstore.Read(f, info.Size(), secrets)
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}

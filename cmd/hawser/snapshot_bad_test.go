@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -41,7 +41,7 @@ func spoiled(t *testing.T, state hawser.VersionState, numbers ...uint64) [][]byt
 // Claim: when the version that is asked for is bad, restore and extract change
 // nothing and name the newest one that is good, with the flags that select it.
 func TestSnapshot_BadHead(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	const nobody = "127.0.0.1:1"
 	out := filepath.Join(t.TempDir(), "out")
@@ -75,7 +75,7 @@ func TestSnapshot_BadHead(t *testing.T) {
 // verify and a restore of everything name it and the way out; that way works.
 // One that is marked does neither.
 func TestSnapshot_BadUnmarked(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	path := archiveOf(t, spoiled(t, hawser.VersionLive, 2))
 	for _, verb := range []string{"verify", "restore"} {

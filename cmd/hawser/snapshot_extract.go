@@ -13,7 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/durable"
+	"github.com/hawserdb/hawser/internal/storage/atomicfile"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -161,7 +161,7 @@ func extractDir(c *cli.Context, id hawser.AgentID, h *snapshot.History, wanted f
 	if bad > 0 {
 		return files, fmt.Errorf("%s cannot be rebuilt, such as the last: %w", plural(uint64(bad), "version"), failed)
 	}
-	return files, durable.SyncDir(dir)
+	return files, atomicfile.SyncDir(dir)
 }
 
 // writeInto writes a file of the folder that is complete or not there.

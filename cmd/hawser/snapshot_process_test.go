@@ -16,14 +16,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: what a cluster holds comes back out of an archive: agent by agent into
 // the running cluster, and as a whole into a new one, whose archive then holds
 // the same. Any node writes the archive.
 func TestSnapshot_BetweenClusters(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	dir := t.TempDir()
@@ -97,7 +97,7 @@ func TestSnapshot_BetweenClusters(t *testing.T) {
 // file under the name that is not a whole archive; one that is interrupted
 // leaves nothing at all. Method: ends at the moment when some of it is written.
 func TestSnapshotSave_EndedInBetween(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	f := startFleet(t, 1)
 	dir := t.TempDir()

@@ -14,9 +14,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/s3"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/backupstore/s3"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -70,7 +70,7 @@ Examples:
 }
 
 // purgeArchive takes agents out of an archive, and returns the name that it has then.
-func (p *program) purgeArchive(ctx context.Context, path string, secrets seal.Secrets, ids []hawser.AgentID) (string, error) {
+func (p *program) purgeArchive(ctx context.Context, path string, secrets encryption.Secrets, ids []hawser.AgentID) (string, error) {
 	a, closeFile, err := openArchive(ctx, path, secrets)
 	if err != nil {
 		return "", err
@@ -83,7 +83,7 @@ func (p *program) purgeArchive(ctx context.Context, path string, secrets seal.Se
 	}
 	gone := func(id hawser.AgentID) bool { return slices.Contains(ids, id) }
 	if strings.HasPrefix(path, s3.Scheme) {
-		return purgeInBucket(ctx, path, archives.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return gone(id), nil }})
+		return purgeInBucket(ctx, path, backupstore.Purge{Secrets: secrets, Gone: func(_ snapshot.Header, id hawser.AgentID) (bool, error) { return gone(id), nil }})
 	}
 	f, err := createPartial(path, true)
 	if err != nil {
@@ -101,12 +101,12 @@ func (p *program) purgeArchive(ctx context.Context, path string, secrets seal.Se
 }
 
 // purgeInBucket returns the address of the new archive.
-func purgeInBucket(ctx context.Context, address string, purge archives.Purge) (string, error) {
+func purgeInBucket(ctx context.Context, address string, purge backupstore.Purge) (string, error) {
 	bucket, name, err := inBucket(address)
 	if err != nil {
 		return "", err
 	}
-	f, ok := archives.NewFile(name, 0)
+	f, ok := backupstore.NewFile(name, 0)
 	if !ok {
 		return "", usageErrorf("%s does not have a name as \"hawser backup list\" shows them: copy it, purge the copy, and replace it", name)
 	}
@@ -115,8 +115,8 @@ func purgeInBucket(ctx context.Context, address string, purge archives.Purge) (s
 }
 
 // writeWithout writes an archive without some agents to a file, and verifies it.
-func (p *program) writeWithout(ctx context.Context, a *snapshot.Archive, to *os.File, secrets seal.Secrets, gone func(hawser.AgentID) bool) error {
-	if err := archives.Encrypt(to, secrets, func(out io.Writer) error {
+func (p *program) writeWithout(ctx context.Context, a *snapshot.Archive, to *os.File, secrets encryption.Secrets, gone func(hawser.AgentID) bool) error {
+	if err := backupstore.Encrypt(to, secrets, func(out io.Writer) error {
 		_, err := a.Without(ctx, out, gone)
 		return err
 	}); err != nil {
@@ -126,7 +126,7 @@ func (p *program) writeWithout(ctx context.Context, a *snapshot.Archive, to *os.
 	if err != nil {
 		return err
 	}
-	made, err := archives.Read(to, info.Size(), secrets)
+	made, err := backupstore.Read(to, info.Size(), secrets)
 	if err != nil {
 		return err
 	}

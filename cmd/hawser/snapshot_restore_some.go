@@ -18,7 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/wire"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
 	"github.com/hawserdb/hawser/snapshot"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/archives"
-	"github.com/hawserdb/hawser/internal/seal"
+	"github.com/hawserdb/hawser/internal/backupstore"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -136,7 +136,7 @@ type saveJob struct {
 	path, namespace, prefix string
 	force                   bool
 	stall                   time.Duration
-	secrets                 seal.Secrets // the first one encrypts the archive
+	secrets                 encryption.Secrets // the first one encrypts the archive
 	reads                   []client.ReadOption
 	bar                     *progress
 }
@@ -147,7 +147,7 @@ func (j saveJob) run(ctx context.Context, from exporter) (saved savedView, err e
 	if err != nil {
 		return saved, err
 	}
-	err = archives.Encrypt(f, j.secrets, func(out io.Writer) (err error) {
+	err = backupstore.Encrypt(f, j.secrets, func(out io.Writer) (err error) {
 		saved, err = j.write(ctx, from, out)
 		return err
 	})

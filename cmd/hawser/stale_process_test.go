@@ -18,7 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/internal/halt"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // journal saves numbers for as long as it can, and knows the last one that was acknowledged.
@@ -71,7 +71,7 @@ func (j *journal) stop() {
 // new cluster. Method: one node is lost, and then the leader in the midst of saves, whose
 // last ones the third node has in its log alone.
 func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	c, err := client.Dial(client.Config{Endpoints: f.Endpoints()})
@@ -128,7 +128,7 @@ func TestStale_TwoOfThreeNodesAreLost(t *testing.T) {
 // Claim: when all machines are put back from backups of different moments, the nodes that are
 // older say so and name the way out, and an archive from the newest brings back what it has.
 func TestStale_AllMachinesArePutBack(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	f := startFleet(t, 3)
 	nodes := f.Nodes()

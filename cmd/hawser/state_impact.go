@@ -12,7 +12,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 func (p *program) stateImpact() *cli.Command {
@@ -82,7 +82,7 @@ type affectedView struct {
 }
 
 func viewImpact(impact client.Impact) impactView {
-	return impactView{view.All(impact.Affected, func(a client.Affected) affectedView {
+	return impactView{jsonview.All(impact.Affected, func(a client.Affected) affectedView {
 		return affectedView{a.Agent.Namespace, a.Agent.Name, a.Versions, a.Via.String()}
 	}), impact.Truncated}
 }

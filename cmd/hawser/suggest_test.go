@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: whatever an agent is named, a suggested command gets exactly that name as its argument, also from
@@ -73,7 +73,7 @@ func randomWord(random *rand.Rand) string {
 // Claim: every output path prints a suggested command unchanged, and a shell passes exactly the
 // original words to the command. Method: random text through sh, and through bash if it is installed.
 func TestSuggest_RandomTextSurvivesTheShell(t *testing.T) {
-	random := rand.New(rand.NewPCG(testseed.Of(t), 0))
+	random := rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	const before = "\u00ad\\ " // text on the same line that needs escaping
 	paths := map[string]func(io.Writer, string){
 		"escape":   func(w io.Writer, s string) { say(w, "%s\n", escape(s)) },

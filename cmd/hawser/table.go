@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // rowsAtOnce is how many rows of a long table are laid out together.
@@ -29,7 +29,7 @@ func newTable(header ...string) *table {
 }
 
 func (t *table) add(cells ...string) {
-	row := view.All(cells, escapeCell)
+	row := jsonview.All(cells, escapeCell)
 	for i, cell := range row {
 		if i == len(t.widths) {
 			t.widths = append(t.widths, 0)

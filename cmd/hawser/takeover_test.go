@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/client/agent"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var takeoverTrials = flag.Int("takeover.trials", 1, "kills of an owner in TestTakeover_Trials")
@@ -96,7 +96,7 @@ func owner(t *testing.T, c *client.Client, agent, not string) string {
 // waits has saved under its own fence? The time to live is 1 s: p50 1.1 s and
 // p99 1.3 s at most over 50 trials (make takeover).
 func TestTakeover_Trials(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	f := startFleet(t, 3)
 	passive := f.dial(t, "passive")
 	var took []time.Duration
@@ -283,7 +283,7 @@ func waitForFile(t *testing.T, file string, is func(text string) bool) {
 // longer than its claim lasts, whether or not calls end meanwhile; one that is started
 // in an outage waits for the end of it.
 func TestHolding_Outage(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	t.Parallel()
 	f := startFleet(t, 1)
 	dir := t.TempDir()

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // onTerminal runs a command whose stdout is a terminal, and returns what the terminal got.
@@ -64,7 +64,7 @@ func TestTerminal_StoredBytesAreEscaped(t *testing.T) {
 
 // Claim: the last words of a command are recorded also when a person starts it at a terminal, which the command still sees.
 func TestTerminal_LastWordsAreHeard(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	t.Parallel()
 	c := hawsertest.StartCluster(t, 1)
 	at := []string{"--endpoints", c.Endpoint(0), "--timeout", "1m"}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 const flagExpires = "expires"
@@ -93,7 +93,7 @@ func (p *program) printTokens(c *cli.Context, tokens []client.AccessToken) error
 	for _, token := range tokens {
 		t.add(token.ID, token.Identity, clock(token.CreatedAt), expiryText(token))
 	}
-	return p.resultTable(c, view.All(tokens, viewToken), t)
+	return p.resultTable(c, jsonview.All(tokens, viewToken), t)
 }
 
 func (p *program) tokenShow() *cli.Command {

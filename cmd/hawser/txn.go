@@ -13,7 +13,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 func (p *program) txn() *cli.Command {
@@ -28,7 +28,7 @@ func (p *program) txnList() *cli.Command {
 		Flags: []cli.Flag{limitFlag()},
 		Action: listed(p, func(ctx context.Context, _ *cli.Context, conn *client.Client, limit int) iter.Seq2[hawser.TxnInfo, error] {
 			return conn.Txns(ctx, beyond(limit))
-		}, view.OfTransaction, txnColumns),
+		}, jsonview.OfTransaction, txnColumns),
 	}
 }
 
@@ -85,7 +85,7 @@ func (p *program) txnShow() *cli.Command {
 
 func (p *program) printTxn(c *cli.Context, t hawser.TxnInfo) error {
 	if wantsJSON(c) {
-		return p.writeJSON(view.OfTransaction(t))
+		return p.writeJSON(jsonview.OfTransaction(t))
 	}
 	pairs := []string{"txn", t.ID.ID, "state", stateOf(t), "begun", clock(t.BegunAt), "deadline", clock(t.DeadlineAt)}
 	if t.State.Decided() {

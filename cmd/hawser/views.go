@@ -11,21 +11,21 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
-// Package view describes the answers that the command line shares with the HTTP API. This file lists
+// Package jsonview describes the answers that the command line shares with the HTTP API. This file lists
 // every key that the command line has released in another form. Each type embeds the shared view, and
-// its own fields replace the keys of the same name. A new key belongs in package view, not here.
+// its own fields replace the keys of the same name. A new key belongs in package jsonview, not here.
 //
 // The command line also names the code of a refusal in the audit trail differently: see printAudit.
 
 // These aliases are for embedding: a field named Version would hide the field Version of a view.
 type (
-	sharedVersion = view.Version
-	sharedAgent   = view.Agent
-	sharedEffect  = view.Effect
-	sharedMessage = view.Message
+	sharedVersion = jsonview.Version
+	sharedAgent   = jsonview.Agent
+	sharedEffect  = jsonview.Effect
+	sharedMessage = jsonview.Message
 )
 
 // versionView names other versions as text, and has "" for what is missing.
@@ -38,7 +38,7 @@ type versionView struct {
 }
 
 func viewVersion(v hawser.Version) versionView {
-	return versionView{view.OfVersion(v), timestamp(v.CreatedAt), originText(v), refTexts(v.DerivedFrom), v.Txn}
+	return versionView{jsonview.OfVersion(v), timestamp(v.CreatedAt), originText(v), refTexts(v.DerivedFrom), v.Txn}
 }
 
 // agentView has null as the version of a deleted agent.
@@ -49,39 +49,39 @@ type agentView struct {
 }
 
 func viewAgent(a hawser.Agent) agentView {
-	return agentView{view.OfAgent(a), timestamp(a.CreatedAt), view.Optional(a.Version, viewVersion)}
+	return agentView{jsonview.OfAgent(a), timestamp(a.CreatedAt), jsonview.Optional(a.Version, viewVersion)}
 }
 
 type stateDiffView struct {
-	view.Difference
+	jsonview.Difference
 	From versionView `json:"from"`
 	To   versionView `json:"to"`
 }
 
 func viewStateDiff(d client.Diff) stateDiffView {
-	return stateDiffView{view.OfDifference(d), viewVersion(d.From), viewVersion(d.To)}
+	return stateDiffView{jsonview.OfDifference(d), viewVersion(d.From), viewVersion(d.To)}
 }
 
 // statusView has the generation as a number, and "" for a missing time.
 type statusView struct {
-	view.Status
+	jsonview.Status
 	Generation  uint64 `json:"generation"`
 	MachineTime string `json:"machine_time"`
 	StartedAt   string `json:"started_at"`
 }
 
 func viewStatus(s client.Status) statusView {
-	return statusView{view.OfStatus(s), uint64(s.Generation), timestamp(s.MachineTime), timestamp(s.StartedAt)}
+	return statusView{jsonview.OfStatus(s), uint64(s.Generation), timestamp(s.MachineTime), timestamp(s.StartedAt)}
 }
 
 type holdingView struct {
-	view.Holding
+	jsonview.Holding
 	Holders []holderView `json:"holders"`
 }
 
 // holderView has the fence as a number. FenceString is for readers whose numbers are floating-point.
 type holderView struct {
-	view.Holder
+	jsonview.Holder
 	Fence       uint64 `json:"fence"`
 	FenceString string `json:"fence_string"`
 	TTLText     string `json:"ttl"`
@@ -89,21 +89,21 @@ type holderView struct {
 }
 
 func viewHolding(h hawser.Holding) holdingView {
-	return holdingView{view.OfHolding(h), view.All(h.Holders, func(h hawser.Holder) holderView {
-		return holderView{view.OfHolder(h), h.Token, number(h.Token), h.TTL.String(), h.Reason}
+	return holdingView{jsonview.OfHolding(h), jsonview.All(h.Holders, func(h hawser.Holder) holderView {
+		return holderView{jsonview.OfHolder(h), h.Token, number(h.Token), h.TTL.String(), h.Reason}
 	})}
 }
 
 // eventView has the fence as holderView has it, and the cursor that HTTP sends as the event's id.
 type eventView struct {
-	view.Event
+	jsonview.Event
 	Fence       uint64 `json:"fence,omitempty"`
 	FenceString string `json:"fence_string,omitempty"`
 	Cursor      string `json:"cursor,omitempty"`
 }
 
 func viewEvent(e hawser.Event, cursor string) eventView {
-	return eventView{view.OfEvent(e), e.Token, optional(e.Token), cursor}
+	return eventView{jsonview.OfEvent(e), e.Token, optional(e.Token), cursor}
 }
 
 // effectView has the id under the key "effect", and leaves out what an open effect lacks.
@@ -115,7 +115,7 @@ type effectView struct {
 }
 
 func viewEffect(e hawser.Effect) effectView {
-	return effectView{view.OfEffect(e), e.ID, e.Version, e.Reason}
+	return effectView{jsonview.OfEffect(e), e.ID, e.Version, e.Reason}
 }
 
 // messageView has keys of its own for the number, the id and the sender. Its payload is always base64.
@@ -131,7 +131,7 @@ type messageView struct {
 }
 
 func viewMessage(m hawser.Message) messageView {
-	v := messageView{view.OfMessage(m), m.Number, m.ID.String(), m.From.Agent.Name, m.From.Number, "", append([]byte{}, m.Payload...)}
+	v := messageView{jsonview.OfMessage(m), m.Number, m.ID.String(), m.From.Agent.Name, m.From.Number, "", append([]byte{}, m.Payload...)}
 	if utf8.Valid(m.Payload) {
 		v.Text = string(m.Payload)
 	}
@@ -140,37 +140,37 @@ func viewMessage(m hawser.Message) messageView {
 }
 
 // viewHealth names the agent with its namespace, and says "waits" for "waiting".
-func viewHealth(h hawser.InstanceHealth) view.Health {
-	v := view.OfHealth(h)
+func viewHealth(h hawser.InstanceHealth) jsonview.Health {
+	v := jsonview.OfHealth(h)
 	v.Agent, v.Role = h.Agent.String(), roleOf(h)
 	return v
 }
 
 // anomalyView may also be what an instance reports, which has no time.
 type anomalyView struct {
-	view.Anomaly
+	jsonview.Anomaly
 	Instance string    `json:"instance,omitempty"`
 	Since    time.Time `json:"since,omitzero"`
 }
 
 // rollbackView has "" for a missing time.
 type rollbackView struct {
-	view.RollbackReport
+	jsonview.RollbackReport
 	Time string `json:"time"`
 }
 
 func viewRollback(r hawser.RollbackReport) rollbackView {
-	return rollbackView{view.OfRollbackReport(r), timestamp(r.Time)}
+	return rollbackView{jsonview.OfRollbackReport(r), timestamp(r.Time)}
 }
 
 // limitedView leaves out the usage where nothing counts it.
 type limitedView struct {
-	view.Limited
-	Used *view.LimitValues `json:"used,omitempty"`
+	jsonview.Limited
+	Used *jsonview.LimitValues `json:"used,omitempty"`
 }
 
 func viewLimited(l client.Limited) limitedView {
-	v := limitedView{Limited: view.OfLimited(l)}
+	v := limitedView{Limited: jsonview.OfLimited(l)}
 	if l.Limits.StoresLess() {
 		v.Used = &v.Limited.Used
 	}
@@ -179,35 +179,35 @@ func viewLimited(l client.Limited) limitedView {
 
 // retentionView has null as the source of the default rules.
 type retentionView struct {
-	view.Retention
-	Source *view.Policy `json:"source"`
+	jsonview.Retention
+	Source *jsonview.Policy `json:"source"`
 }
 
 func viewRetention(r client.EffectiveRetention) retentionView {
-	v := view.OfRetention(r)
+	v := jsonview.OfRetention(r)
 	return retentionView{v, v.Source}
 }
 
 // explanationView has null for no rule.
 type explanationView struct {
-	view.Explanation
-	Rule *view.AccessRule `json:"rule"`
+	jsonview.Explanation
+	Rule *jsonview.AccessRule `json:"rule"`
 }
 
 func viewExplanation(x client.AccessExplanation) explanationView {
-	v := view.OfExplanation(x)
+	v := jsonview.OfExplanation(x)
 	return explanationView{v, v.Rule}
 }
 
 // tokenView has null for no expiry. Token is the secret, which only "token create" shows.
 type tokenView struct {
-	view.AccessToken
+	jsonview.AccessToken
 	ExpiresAt *time.Time `json:"expires_at"`
 	Token     string     `json:"token,omitempty"`
 }
 
 func viewToken(t client.AccessToken) tokenView {
-	v := tokenView{AccessToken: view.OfAccessToken(t)}
+	v := tokenView{AccessToken: jsonview.OfAccessToken(t)}
 	if !t.ExpiresAt.IsZero() {
 		v.ExpiresAt = new(t.ExpiresAt.UTC())
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/view"
+	"github.com/hawserdb/hawser/internal/rpc/jsonview"
 )
 
 // Claim: the keys and forms of JSON results are those of testdata, which
@@ -59,6 +59,6 @@ func orderedPrints(p *program, v hawser.Version, a hawser.Agent, s client.Status
 			yield("status, json", func() error { return p.writeJSON(viewStatus(s)) }) &&
 			yield("status", func() error { return p.printStatus(s, false) }) &&
 			yield("status before there is a cluster", func() error { return p.printStatus(client.Status{Reason: "no leader"}, false) }) &&
-			yield("members, json", func() error { return p.writeJSON(view.All(s.Members, view.OfMember)) })
+			yield("members, json", func() error { return p.writeJSON(jsonview.All(s.Members, jsonview.OfMember)) })
 	}
 }

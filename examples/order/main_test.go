@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/examples/internal/fleet"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // maxKills has the shop come to an end on a slow machine, too.
@@ -29,7 +29,7 @@ const maxKills = 15
 // the end each order that was taken is charged once, and no other one is. Method: a bank
 // that counts, and cuts of the three agents.
 func TestOrder_AllOrNone(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	f := fleet.Start(t, 3)
 	c := f.Client()
 	b := newBank()

@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/freeport"
+	"github.com/hawserdb/hawser/internal/proc/freeport"
 )
 
 // node is a process of the cluster.

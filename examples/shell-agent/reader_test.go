@@ -18,7 +18,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/examples/internal/fleet"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 const (
@@ -47,7 +47,7 @@ func writeText(t *testing.T) (path string, report []string) {
 // was given to another one: what that copy saves is refused. Method: the script under
 // "hawser agent run" twice.
 func TestReader_SurvivesKills(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	f := fleet.Start(t, 3)
 	c := f.Client()
 	path, report := writeText(t)

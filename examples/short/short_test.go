@@ -19,13 +19,13 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/examples/internal/fleet"
-	"github.com/hawserdb/hawser/internal/freeport"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/proc/freeport"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Claim: after a kill and a state of another shape, the agent goes on from its last good state.
 func TestState(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	inEachLanguage(t, "state", func(w *world) {
 		w.goesOn("at first", w.start()).Kill()
 		notes := w.client.Agent("short/state")
@@ -44,7 +44,7 @@ func TestState(t *testing.T) {
 
 // Claim: the agent outlasts a minute of 503.
 func TestCalls(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	inEachLanguage(t, "calls", func(w *world) {
 		p := w.goesOn("at first", w.start())
 		w.busy.Store(true)
@@ -83,7 +83,7 @@ func (w *world) probe(h healthy, path string) int {
 // Claim: a hang shows in the probes and the list, and another process takes over. So it does
 // after a failing check.
 func TestHealth(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	inEachLanguage(t, "health", func(w *world) {
 		first := w.startHealthy()
 		release := func() {}
@@ -106,7 +106,7 @@ func TestHealth(t *testing.T) {
 
 // Claim: the agent goes on when its owner freezes, and after half a minute without a majority.
 func TestHealth_Outages(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	inEachLanguage(t, "health", func(w *world) {
 		both := []*fleet.Process{w.startHealthy().Process, w.startHealthy().Process}
 		owner := slices.Index(both, w.goesOn("at first", both...))
@@ -120,7 +120,7 @@ func TestHealth_Outages(t *testing.T) {
 
 // Claim: an outlier right after a restart is found.
 func TestAnomalies(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	inEachLanguage(t, "anomalies", func(w *world) {
 		p := w.start()
 		for len(numbers(p)) < 150 {
@@ -140,7 +140,7 @@ func TestAnomalies(t *testing.T) {
 
 // Claim: no call fails when one instance is killed and another one freezes.
 func TestRegistry(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	inEachLanguage(t, "registry", func(w *world) {
 		servers := []*fleet.Process{w.start("serve"), w.start("serve"), w.start("serve")}
 		w.until("all have registered", func() bool { return strings.Count(w.hawser("agent", "list", "search"), "search/") == len(servers) })
@@ -161,7 +161,7 @@ func TestRegistry(t *testing.T) {
 
 // Claim: no money is lost when the coordinator, a wallet and the initiator are killed.
 func TestTransactions(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	inEachLanguage(t, "transactions", func(w *world) {
 		alice, _, mover := w.start("alice"), w.start("bob"), w.start("move")
 		w.goesOn("at first", mover)
@@ -183,7 +183,7 @@ func (w *world) have200() bool {
 
 // Claim: programs in Go and in Python share one registry, and vote in the same transactions.
 func TestLanguagesTogether(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	programs := map[string][]string{}
 	for _, l := range languages {
 		programs[l.name+" registry"], programs[l.name+" transactions"] = programOf(t, "registry", l.name), programOf(t, "transactions", l.name)
@@ -210,7 +210,7 @@ func TestLanguagesTogether(t *testing.T) {
 
 // Claim: the supervisor tells a kill from a hang and from lack of memory, and the work goes on.
 func TestRecovery(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	inEachLanguage(t, "recovery", func(w *world) {
 		supervisor := w.run(nil, slices.Concat(
 			[]string{w.Hawser, "agent", "run", "short/recovery", "--restart", "on-failure", "--", "sh", "-c", `ulimit -d 400000; exec "$@"`, "sh"}, w.program))

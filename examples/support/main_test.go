@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/examples/internal/build"
 	"github.com/hawserdb/hawser/examples/internal/fleet"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 const (
@@ -46,7 +46,7 @@ type arrival struct {
 // killed twice and hands over once as planned; each question is answered once, in
 // order, and from the conversation before it.
 func TestSupport_GoesOnAfterKills(t *testing.T) {
-	long.Test(t)
+	testutil.Long(t)
 	f := fleet.Start(t, 3)
 	d := &desks{
 		Fleet: f, t: t, c: f.Client(), program: build.Program(t, "."), serving: map[string]*fleet.Process{},

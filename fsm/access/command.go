@@ -8,9 +8,9 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
-	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/auth"
 )
 
 // Rules of [table.Level2]: all is one record, so that both are bounded well.
@@ -22,7 +22,7 @@ const (
 // AddToken adds a token. A repeat changes nothing.
 type AddToken struct {
 	ID       TokenID
-	Hash     access.Hash
+	Hash     auth.Hash
 	Identity string
 	// Expires is machine time, in unix nanoseconds; 0 for never.
 	Expires int64
@@ -38,9 +38,9 @@ type EndTokens struct {
 }
 
 // SetRule gives an identity a role for some agents, in the place of the one that it had
-// for exactly these. Role [access.None] takes it away. Result.Released says that there
+// for exactly these. Role [auth.None] takes it away. Result.Released says that there
 // was one.
-type SetRule struct{ access.Rule }
+type SetRule struct{ auth.Rule }
 
 // Enforce has every caller need a rule for what it does, or no longer.
 type Enforce struct{ On bool }
@@ -57,9 +57,9 @@ func (a *AddToken) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (a *AddToken) Traits() table.Traits { return table.Traits{DuringImport: true, SetsAccess: true} }
 
-// Note implements [trail.Noted].
-func (a *AddToken) Note() *trail.Note {
-	n := &trail.Note{Action: "create token", Detail: fmt.Sprintf("%x for %s", a.ID, a.Identity)}
+// Note implements [audit.Noted].
+func (a *AddToken) Note() *audit.Note {
+	n := &audit.Note{Action: "create token", Detail: fmt.Sprintf("%x for %s", a.ID, a.Identity)}
 	if a.Admin {
 		n.Detail += ", which may do everything"
 	}
@@ -77,12 +77,12 @@ func (e *EndTokens) Traits() table.Traits {
 	return table.Traits{DuringImport: true, SetsAccess: true}
 }
 
-// Note implements [trail.Noted].
-func (e *EndTokens) Note() *trail.Note {
+// Note implements [audit.Noted].
+func (e *EndTokens) Note() *audit.Note {
 	if e.Identity != "" {
-		return &trail.Note{Action: "revoke tokens", Detail: "of " + e.Identity}
+		return &audit.Note{Action: "revoke tokens", Detail: "of " + e.Identity}
 	}
-	return &trail.Note{Action: "revoke token", Detail: fmt.Sprintf("%x", e.ID)}
+	return &audit.Note{Action: "revoke token", Detail: fmt.Sprintf("%x", e.ID)}
 }
 
 // Fields implements [table.Record].
@@ -91,15 +91,15 @@ func (s *SetRule) Fields(f *table.Fields) { ruleFields(f, &s.Rule) }
 // Traits implements fsm.Treated.
 func (s *SetRule) Traits() table.Traits {
 	t := table.Traits{DuringImport: true, SetsAccess: true}
-	if s.Role != access.None {
+	if s.Role != auth.None {
 		t.New = table.NewName{Op: "grant", ID: hawser.AgentID{Namespace: s.Namespace, Name: s.Prefix}, IsPrefix: true}
 	}
 	return t
 }
 
-// Note implements [trail.Noted].
-func (s *SetRule) Note() *trail.Note {
-	return &trail.Note{Action: "set access rule", Subject: hawser.AgentID{Namespace: s.Namespace, Name: s.Prefix}, Detail: s.String()}
+// Note implements [audit.Noted].
+func (s *SetRule) Note() *audit.Note {
+	return &audit.Note{Action: "set access rule", Subject: hawser.AgentID{Namespace: s.Namespace, Name: s.Prefix}, Detail: s.String()}
 }
 
 // Fields implements [table.Record].
@@ -108,17 +108,17 @@ func (e *Enforce) Fields(f *table.Fields) { f.Bool(&e.On) }
 // Traits implements fsm.Treated.
 func (e *Enforce) Traits() table.Traits { return table.Traits{DuringImport: true, SetsAccess: true} }
 
-// Note implements [trail.Noted].
-func (e *Enforce) Note() *trail.Note {
+// Note implements [audit.Noted].
+func (e *Enforce) Note() *audit.Note {
 	if e.On {
-		return &trail.Note{Action: "switch on access control"}
+		return &audit.Note{Action: "switch on access control"}
 	}
-	return &trail.Note{Action: "switch off access control"}
+	return &audit.Note{Action: "switch off access control"}
 }
 
 // Apply adds a token, and removes those of the same identity that have expired.
 func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {
-	if a.ID == (TokenID{}) || a.Hash == (access.Hash{}) || !table.ValidPart(a.Identity) {
+	if a.ID == (TokenID{}) || a.Hash == (auth.Hash{}) || !table.ValidPart(a.Identity) {
 		return tx.Refuse(table.Invalid("create token", "its id, its hash or its identity is not valid"))
 	}
 	r, err := Read(tx)
@@ -141,7 +141,7 @@ func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {
 	if len(r.Tokens) >= maxAccessTokens {
 		return tx.Refuse(tooMany("create token", a.Identity, len(r.Tokens), "tokens"))
 	}
-	if a.Admin && !r.grant(access.Rule{Identity: a.Identity, Role: access.Admin}) {
+	if a.Admin && !r.grant(auth.Rule{Identity: a.Identity, Role: auth.Admin}) {
 		return tx.Refuse(tooMany("create token", a.Identity, len(r.Rules), "rules"))
 	}
 	i, _ := r.token(a.ID)
@@ -151,7 +151,7 @@ func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {
 }
 
 // grant sets a rule and reports whether there was room.
-func (r *Record) grant(rule access.Rule) bool {
+func (r *Record) grant(rule auth.Rule) bool {
 	i, there := r.rule(rule)
 	switch {
 	case there:
@@ -186,7 +186,7 @@ func (e *EndTokens) Apply(tx *table.Tx) (table.Result, error) {
 // Apply sets or removes a rule. The last administrator stays while rules are enforced.
 func (s *SetRule) Apply(tx *table.Tx) (table.Result, error) {
 	if !table.ValidPart(s.Identity) || s.Namespace != "" && !table.ValidPart(s.Namespace) || s.Prefix != "" && !table.ValidPart(s.Prefix) ||
-		s.Role > access.Admin || s.Role == access.Admin && s.Namespace != "" || s.Prefix != "" && s.Namespace == "" {
+		s.Role > auth.Admin || s.Role == auth.Admin && s.Namespace != "" || s.Prefix != "" && s.Namespace == "" {
 		return tx.Refuse(table.Invalid("access rule", "its identity, its role or its agents are not valid"))
 	}
 	r, err := Read(tx)
@@ -197,9 +197,9 @@ func (s *SetRule) Apply(tx *table.Tx) (table.Result, error) {
 	res := tx.Result()
 	res.Released = there
 	switch {
-	case s.Role == access.None && !there, there && r.Rules[i] == s.Rule:
+	case s.Role == auth.None && !there, there && r.Rules[i] == s.Rule:
 		return res, nil
-	case s.Role == access.None:
+	case s.Role == auth.None:
 		r.Rules = slices.Delete(r.Rules, i, i+1)
 	case !r.grant(s.Rule):
 		return tx.Refuse(tooMany("access rule", s.Identity, len(r.Rules), "rules"))

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/access"
+	"github.com/hawserdb/hawser/internal/auth"
 )
 
 // TokenID names a token; it is no secret.
@@ -18,7 +18,7 @@ type TokenID [8]byte
 // Token is a token as it is stored: without its secret.
 type Token struct {
 	ID       TokenID
-	Hash     access.Hash
+	Hash     auth.Hash
 	Identity string
 	// Created and Expires are machine time, in unix nanoseconds; Expires is 0 for never.
 	Created, Expires int64
@@ -33,14 +33,14 @@ type Record struct {
 	Enforced bool
 	// Tokens are in the order of their ids, Rules in that of identity, namespace and prefix.
 	Tokens []Token
-	Rules  []access.Rule
+	Rules  []auth.Rule
 }
 
 // Fields implements [table.Record].
 func (r *Record) Fields(f *table.Fields) {
 	f.Format()
 	f.Bool(&r.Enforced)
-	for i := range table.Items(f, len(TokenID{})+len(access.Hash{})+3, &r.Tokens) {
+	for i := range table.Items(f, len(TokenID{})+len(auth.Hash{})+3, &r.Tokens) {
 		t := &r.Tokens[i]
 		f.Raw(t.ID[:])
 		f.Raw(t.Hash[:])
@@ -52,7 +52,7 @@ func (r *Record) Fields(f *table.Fields) {
 	}
 }
 
-func ruleFields(f *table.Fields, r *access.Rule) {
+func ruleFields(f *table.Fields, r *auth.Rule) {
 	f.String(&r.Identity)
 	f.Byte((*byte)(&r.Role))
 	f.String(&r.Namespace, &r.Prefix)
@@ -79,13 +79,13 @@ func (r *Record) token(id TokenID) (place int, there bool) {
 }
 
 // rule returns the place of the rule for the same identity and agents.
-func (r *Record) rule(of access.Rule) (place int, there bool) {
-	return slices.BinarySearchFunc(r.Rules, of, func(a, b access.Rule) int {
+func (r *Record) rule(of auth.Rule) (place int, there bool) {
+	return slices.BinarySearchFunc(r.Rules, of, func(a, b auth.Rule) int {
 		return cmp.Or(cmp.Compare(a.Identity, b.Identity), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Prefix, b.Prefix))
 	})
 }
 
 // hasAdmin reports whether somebody may change access control.
 func (r *Record) hasAdmin() bool {
-	return slices.ContainsFunc(r.Rules, func(rule access.Rule) bool { return rule.Role == access.Admin })
+	return slices.ContainsFunc(r.Rules, func(rule auth.Rule) bool { return rule.Role == auth.Admin })
 }

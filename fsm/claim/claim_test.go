@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/engine"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 type command interface {

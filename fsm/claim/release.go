@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Release gives back what a lease holds, takes it out of the queue, or
@@ -73,15 +73,15 @@ func (q *EndClaim) Fields(f *table.Fields) {
 	f.Uint(&q.Generation)
 }
 
-// Note implements [trail.Noted].
-func (q *EndClaim) Note() *trail.Note {
+// Note implements [audit.Noted].
+func (q *EndClaim) Note() *audit.Note {
 	switch {
 	case q.Unclaim:
-		return &trail.Note{Action: "unclaim agent", Subject: q.Agent, Detail: q.Reason}
+		return &audit.Note{Action: "unclaim agent", Subject: q.Agent, Detail: q.Reason}
 	case q.To != "":
-		return &trail.Note{Action: "hand over agent", Subject: q.Agent, Detail: trail.Because("to "+q.To, q.Reason)}
+		return &audit.Note{Action: "hand over agent", Subject: q.Agent, Detail: audit.Because("to "+q.To, q.Reason)}
 	}
-	return &trail.Note{Action: "end claim", Subject: q.Agent, Detail: q.Reason}
+	return &audit.Note{Action: "end claim", Subject: q.Agent, Detail: q.Reason}
 }
 
 // Fields implements [table.Record].

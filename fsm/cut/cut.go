@@ -9,10 +9,10 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/fsm/commit"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // Rules of cuts that are frozen at [table.Level1].
@@ -105,9 +105,9 @@ func (q *RollbackCut) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (q *RollbackCut) Traits() table.Traits { return table.Traits{Cut: &q.Cut} }
 
-// Note implements [trail.Noted].
-func (q *RollbackCut) Note() *trail.Note {
-	return &trail.Note{Action: "roll back cut", Subject: q.Cut, Detail: q.Reason}
+// Note implements [audit.Noted].
+func (q *RollbackCut) Note() *audit.Note {
+	return &audit.Note{Action: "roll back cut", Subject: q.Cut, Detail: q.Reason}
 }
 
 // Fields implements [table.Record].
@@ -119,11 +119,11 @@ func (d *DeleteCut) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (d *DeleteCut) Traits() table.Traits { return table.Traits{Cut: &d.Cut} }
 
-// Note implements [trail.Noted].
-func (d *DeleteCut) Note() *trail.Note { return &trail.Note{Action: "delete cut", Subject: d.Cut} }
+// Note implements [audit.Noted].
+func (d *DeleteCut) Note() *audit.Note { return &audit.Note{Action: "delete cut", Subject: d.Cut} }
 
 // Cuts are the cuts, as a batch has left them so far or as a view shows them.
-type Cuts struct{ commit.Txns }
+type Cuts struct{ twophase.Txns }
 
 // cutRecord is the stored form of a cut.
 type cutRecord struct {

@@ -11,14 +11,14 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
 // Apply makes a cut. It checks, in this order: form, generation, repeat, limits, that the agents
 // have versions.
 func (m *MakeCut) Apply(tx *table.Tx) (table.Result, error) {
-	c := Cuts{commit.Of(tx)}
+	c := Cuts{twophase.Of(tx)}
 	if err := m.check(); err != nil {
 		return c.Refuse(err)
 	}
@@ -202,7 +202,7 @@ func (c Cuts) cutResult(k *cutRecord) table.Result {
 
 // Apply deletes a cut. It checks, in this order: form, generation, that it is there.
 func (d *DeleteCut) Apply(tx *table.Tx) (table.Result, error) {
-	c := Cuts{commit.Of(tx)}
+	c := Cuts{twophase.Of(tx)}
 	if !table.ValidAgent(d.Cut) {
 		return c.Refuse(table.Invalid("delete cut", "its name is not valid"))
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/claim"
-	"github.com/hawserdb/hawser/fsm/commit"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/txn"
 )
 
@@ -151,7 +151,7 @@ func (p *cutPlan) checkSize(name hawser.AgentID) error {
 // Apply rolls agents back. It checks, in this order: form, generation, that there is the cut,
 // repeat, expiry, that each agent can be rolled back, limits.
 func (q *RollbackCut) Apply(tx *table.Tx) (table.Result, error) {
-	c := Cuts{commit.Of(tx)}
+	c := Cuts{twophase.Of(tx)}
 	if !table.ValidAgent(q.Cut) || len(q.Instance) > table.MaxKeyPart || len(q.Reason) > claim.MaxReason {
 		return c.Refuse(table.Invalid("rollback", "the cut's name, the instance or the reason is not valid"))
 	}

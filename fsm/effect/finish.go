@@ -37,7 +37,7 @@ func (q *FinishEffect) FieldLevel() uint32 {
 }
 
 // EffectEnd says how an effect ended.
-type EffectEnd struct { //nolint:revive // the name is released: see commands.txt in internal/released/testdata
+type EffectEnd struct { //nolint:revive // the name is released: see commands.txt in internal/testutil/compat/testdata
 	ID string
 	// Failed is set if it did not happen, for Reason.
 	Failed bool

@@ -5,9 +5,9 @@ package effect
 
 import (
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // ResolveEffect records by hand how an effect ended, or lets it run again. From [table.Level3] on it
@@ -35,9 +35,9 @@ func (q *ResolveEffect) Fields(f *table.Fields) {
 	f.Uint(&q.Generation)
 }
 
-// Note implements [trail.Noted].
-func (q *ResolveEffect) Note() *trail.Note {
-	return &trail.Note{Action: "resolve effect", Subject: q.Agent, Detail: trail.Because(q.ID+" is "+q.State.String(), q.Reason)}
+// Note implements [audit.Noted].
+func (q *ResolveEffect) Note() *audit.Note {
+	return &audit.Note{Action: "resolve effect", Subject: q.Agent, Detail: audit.Because(q.ID+" is "+q.State.String(), q.Reason)}
 }
 
 // Apply resolves an effect by hand. It checks, in this order: form, generation, that it was begun,

@@ -5,10 +5,10 @@ package history
 
 import (
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/metric"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Delete removes an agent with all its versions. Request.Seen is its
@@ -48,9 +48,9 @@ func (d *Delete) Fields(f *table.Fields) {
 	}
 }
 
-// Note implements [trail.Noted].
-func (d *Delete) Note() *trail.Note {
-	n := &trail.Note{Action: "delete agent", Subject: d.Agent, Versions: []trail.Range{{First: 1, Last: max(d.Request.Seen, 1)}}}
+// Note implements [audit.Noted].
+func (d *Delete) Note() *audit.Note {
+	n := &audit.Note{Action: "delete agent", Subject: d.Agent, Versions: []audit.Range{{First: 1, Last: max(d.Request.Seen, 1)}}}
 	if !d.Keep {
 		n.Detail = "for good"
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Expire deletes an agent that nobody has changed for as long as its policy says. The
@@ -32,9 +32,9 @@ func (e *Expire) Fields(f *table.Fields) {
 	f.Raw(e.Nonce[:])
 }
 
-// Note implements [trail.Noted].
-func (e *Expire) Note() *trail.Note {
-	return &trail.Note{Action: "delete agent", Subject: e.Agent, Versions: []trail.Range{{First: 1, Last: max(e.Head, 1)}}, Detail: "retention: nobody has changed it"}
+// Note implements [audit.Noted].
+func (e *Expire) Note() *audit.Note {
+	return &audit.Note{Action: "delete agent", Subject: e.Agent, Versions: []audit.Range{{First: 1, Last: max(e.Head, 1)}}, Detail: "retention: nobody has changed it"}
 }
 
 // Apply deletes an agent as [Delete] does.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // A deleted agent that can come back has a grave. As long as that is there, [Reclaim] leaves its
@@ -62,9 +62,9 @@ type Undelete struct{ Agent hawser.AgentID }
 // Fields implements [table.Record].
 func (u *Undelete) Fields(f *table.Fields) { f.Agent(&u.Agent) }
 
-// Note implements [trail.Noted].
-func (u *Undelete) Note() *trail.Note {
-	return &trail.Note{Action: "undelete agent", Subject: u.Agent}
+// Note implements [audit.Noted].
+func (u *Undelete) Note() *audit.Note {
+	return &audit.Note{Action: "undelete agent", Subject: u.Agent}
 }
 
 // Apply lowers the agent's floor to what it was. The numbers that deletes took stay taken.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -74,9 +74,9 @@ func (i *ImportStart) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (i *ImportStart) Traits() table.Traits { return table.Traits{DuringImport: true} }
 
-// Note implements [trail.Noted].
-func (i *ImportStart) Note() *trail.Note {
-	return &trail.Note{Action: "restore archive", Detail: i.Archive.String()}
+// Note implements [audit.Noted].
+func (i *ImportStart) Note() *audit.Note {
+	return &audit.Note{Action: "restore archive", Detail: i.Archive.String()}
 }
 
 // Fields implements [table.Record].
@@ -112,8 +112,8 @@ func (i *ImportAbort) Fields(f *table.Fields) { f.Raw(i.Archive[:]) }
 // Traits implements fsm.Treated.
 func (i *ImportAbort) Traits() table.Traits { return table.Traits{DuringImport: true} }
 
-// Note implements [trail.Noted].
-func (i *ImportAbort) Note() *trail.Note { return &trail.Note{Action: "abort restore of archive"} }
+// Note implements [audit.Noted].
+func (i *ImportAbort) Note() *audit.Note { return &audit.Note{Action: "abort restore of archive"} }
 
 func importError(code hawser.Code, format string, args ...any) error {
 	return &hawser.Error{Code: code, Op: "import", Msg: fmt.Sprintf(format, args...)}

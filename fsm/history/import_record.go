@@ -6,7 +6,7 @@ package history
 import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 func importKey() []byte { return []byte("mimport") }

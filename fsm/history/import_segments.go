@@ -9,7 +9,7 @@ import (
 	"hash/crc32"
 
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/snapshot"
 )
 

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Pin protects a version from [Prune], or ends that. Pinning a pinned version
@@ -26,9 +26,9 @@ func (p *Pin) Fields(f *table.Fields) {
 	f.Bool(&p.Pinned)
 }
 
-// Note implements [trail.Noted].
-func (p *Pin) Note() *trail.Note {
-	n := &trail.Note{Action: "pin version", Subject: p.Agent, Versions: []trail.Range{{First: p.Number, Last: p.Number}}}
+// Note implements [audit.Noted].
+func (p *Pin) Note() *audit.Note {
+	n := &audit.Note{Action: "pin version", Subject: p.Agent, Versions: []audit.Range{{First: p.Number, Last: p.Number}}}
 	if !p.Pinned {
 		n.Action = "unpin version"
 	}

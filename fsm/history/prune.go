@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Rules frozen at [table.Level1].
@@ -41,9 +41,9 @@ func (p *Prune) Fields(f *table.Fields) {
 	}
 }
 
-// Note implements [trail.Noted].
-func (p *Prune) Note() *trail.Note {
-	return &trail.Note{Action: "remove versions", Subject: p.Agent, Detail: "retention"}
+// Note implements [audit.Noted].
+func (p *Prune) Note() *audit.Note {
+	return &audit.Note{Action: "remove versions", Subject: p.Agent, Detail: "retention"}
 }
 
 // Apply removes versions that retention does not keep.

@@ -8,8 +8,8 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // maxRemove is the most numbers of one [Remove]. It is frozen at [table.Level2].
@@ -31,9 +31,9 @@ func (r *Remove) Fields(f *table.Fields) {
 	}
 }
 
-// Note implements [trail.Noted].
-func (r *Remove) Note() *trail.Note {
-	return &trail.Note{Action: "remove versions", Subject: r.Agent, Versions: ranges(r.Numbers)}
+// Note implements [audit.Noted].
+func (r *Remove) Note() *audit.Note {
+	return &audit.Note{Action: "remove versions", Subject: r.Agent, Versions: ranges(r.Numbers)}
 }
 
 // Apply removes versions as [Prune] does.
@@ -134,13 +134,13 @@ func (c Histories) remove(id hawser.AgentID, versions []*table.VersionRecord) (t
 }
 
 // ranges returns ascending numbers as ranges.
-func ranges(numbers []uint64) (list []trail.Range) {
+func ranges(numbers []uint64) (list []audit.Range) {
 	for _, n := range numbers {
 		if last := len(list) - 1; last >= 0 && list[last].Last+1 == n {
 			list[last].Last = n
 			continue
 		}
-		list = append(list, trail.Range{First: n, Last: n})
+		list = append(list, audit.Range{First: n, Last: n})
 	}
 	return list
 }

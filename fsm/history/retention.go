@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // maxPolicies is frozen at [table.Level1].
@@ -42,9 +42,9 @@ func (s *SetRetention) Traits() table.Traits {
 	return table.Traits{New: table.NewName{Op: "retention", ID: hawser.AgentID{Namespace: s.Namespace, Name: s.Prefix}, IsPrefix: true}}
 }
 
-// Note implements [trail.Noted].
-func (s *SetRetention) Note() *trail.Note {
-	return &trail.Note{Action: "set retention", Subject: hawser.AgentID{Namespace: s.Namespace, Name: s.Prefix}, Detail: rulesText(s.Rules)}
+// Note implements [audit.Noted].
+func (s *SetRetention) Note() *audit.Note {
+	return &audit.Note{Action: "set retention", Subject: hawser.AgentID{Namespace: s.Namespace, Name: s.Prefix}, Detail: rulesText(s.Rules)}
 }
 
 func rulesFields(f *table.Fields, rules *hawser.Retention) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // keptOf shows the versions, oldest first, to a keeper and returns the numbers it keeps.
@@ -108,7 +108,7 @@ func TestKeeper_PeriodsAreOfTheCalendar(t *testing.T) {
 // stay; the union of rules keeps the union of what each keeps; and a second
 // look at what was kept removes nothing more, so that a pass comes to an end.
 func TestKeeper_Properties(t *testing.T) {
-	seed := testseed.Of(t)
+	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for range 2_000 {
 		versions := randomCandidates(rng)

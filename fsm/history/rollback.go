@@ -7,10 +7,10 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // Rollback appends a version equal to an older one of the same agent. It costs
@@ -48,9 +48,9 @@ func (r *Rollback) Traits() table.Traits {
 	return t
 }
 
-// Note implements [trail.Noted].
-func (r *Rollback) Note() *trail.Note {
-	n := &trail.Note{Action: "roll back", Subject: r.Agent, Detail: fmt.Sprintf("to version %d", r.Number)}
+// Note implements [audit.Noted].
+func (r *Rollback) Note() *audit.Note {
+	n := &audit.Note{Action: "roll back", Subject: r.Agent, Detail: fmt.Sprintf("to version %d", r.Number)}
 	if r.Force {
 		n.Detail += ", by force"
 	}

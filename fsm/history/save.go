@@ -10,13 +10,13 @@ import (
 	"math"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/effect"
 	"github.com/hawserdb/hawser/fsm/inbox"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // Rules of what a save may carry. They are frozen at [table.Level1].
@@ -106,12 +106,12 @@ func (s *Save) Traits() table.Traits {
 	return t
 }
 
-// Note implements [trail.Noted].
-func (s *Save) Note() *trail.Note {
+// Note implements [audit.Noted].
+func (s *Save) Note() *audit.Note {
 	if !s.Force {
 		return nil
 	}
-	return &trail.Note{Action: "save by force", Subject: s.Agent}
+	return &audit.Note{Action: "save by force", Subject: s.Agent}
 }
 
 // Apply appends a version. It checks, in this order: form, generation, repeat, expiry, fence, lock,

@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/quota"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // maxSaves is the most saves of one [SaveAll]. It is frozen at [table.Level1].
@@ -46,8 +46,8 @@ func (s *SaveAll) Traits() table.Traits {
 	return t
 }
 
-// Note implements [trail.Noted].
-func (s *SaveAll) Note() *trail.Note {
+// Note implements [audit.Noted].
+func (s *SaveAll) Note() *audit.Note {
 	for _, save := range s.Saves {
 		if n := save.Note(); n != nil {
 			return n

@@ -9,7 +9,7 @@ import (
 	"math"
 
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // segmentRecord is the stored form of a segment: contents at consecutive positions, each the

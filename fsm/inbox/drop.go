@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // DropMessage removes a message from an inbox without a save. It is of [table.Level3]. A message that
@@ -31,9 +31,9 @@ func (d *DropMessage) Fields(f *table.Fields) {
 	f.Bool(&d.Force)
 }
 
-// Note implements [trail.Noted].
-func (d *DropMessage) Note() *trail.Note {
-	n := &trail.Note{Action: "drop message", Subject: d.Agent, Detail: fmt.Sprintf("message %d", d.Number)}
+// Note implements [audit.Noted].
+func (d *DropMessage) Note() *audit.Note {
+	n := &audit.Note{Action: "drop message", Subject: d.Agent, Detail: fmt.Sprintf("message %d", d.Number)}
 	if d.Reason != "" {
 		n.Detail += ": " + d.Reason
 	}

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package quota keeps the limits of identities and namespaces, and enforces the storage limits of
-// namespaces. The nodes enforce the other limits; see package cluster/quota.
+// namespaces. The nodes enforce the other limits; see package cluster/ratelimit.
 //
 // The machine counts a namespace's usage only if the namespace has a limit. The first limit starts
 // a count, and [Count] continues it, a few agents at a time in name order. Whenever the record of

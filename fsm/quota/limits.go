@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
-	"github.com/hawserdb/hawser/fsm/trail"
 )
 
 // maxLimited is the most identities and namespaces with limits. It is frozen at [table.Level2].
@@ -87,9 +87,9 @@ func (s *SetLimits) FieldLevel() uint32 {
 	return table.Level3
 }
 
-// Note implements [trail.Noted].
-func (s *SetLimits) Note() *trail.Note {
-	n := &trail.Note{Action: "set limits", Subject: hawser.AgentID{Namespace: s.Namespace}, Detail: s.text()}
+// Note implements [audit.Noted].
+func (s *SetLimits) Note() *audit.Note {
+	n := &audit.Note{Action: "set limits", Subject: hawser.AgentID{Namespace: s.Namespace}, Detail: s.text()}
 	if s.Identity != "" {
 		n.Detail = "of " + s.Identity + ": " + n.Detail
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/record"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
 // StoredFormat is the first byte of every stored value but contents and parts.

@@ -7,7 +7,7 @@ import (
 	"maps"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/engine"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 // Source is where stored values are read: the engine, or a snapshot of it.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
@@ -33,7 +33,7 @@ func forbidden(code hawser.Code, op history.Op) history.Op {
 // has lost it, and old reads at a node without a leader. All else that is done without the right does not, nor
 // does a refusal of who has it.
 func TestIdentities(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	right := func(kind history.Kind, revision uint64) history.Op {
 		return history.Op{Kind: kind, As: "i", Revision: revision}
 	}

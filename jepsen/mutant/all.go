@@ -14,12 +14,12 @@ func All() []Mutant {
 		{
 			Name: "read-without-waiting", Defect: "a node learns how far it must be for a read, and does not wait until it is",
 			By:   []string{"revisions follow real time", "linearizable"},
-			File: "cluster/read/indexer.go", Change: []string{"err = x.cfg.Machine.Wait(ctx, index)", "_ = index"},
+			File: "cluster/readindex/indexer.go", Change: []string{"err = x.cfg.Machine.Wait(ctx, index)", "_ = index"},
 		},
 		{
 			Name: "leader-unconfirmed", Defect: "a leader that may be deposed reads without asking a majority",
 			By:     []string{"revisions follow real time", "linearizable"},
-			File:   "cluster/read/round.go",
+			File:   "cluster/readindex/round.go",
 			Change: []string{"if err := x.poll(ctx, ready, patience, confirmed); err != nil {", "if err := error(nil); confirmed == nil && err != nil {"},
 			// A leader that is cut off gives up before there is another one.
 			Faults: []string{"pause-leader"},
@@ -33,7 +33,7 @@ func All() []Mutant {
 		{
 			Name: "term-not-begun", Defect: "a new leader reads before it has an entry of its own term",
 			By:   []string{"watches", "does not come to the end", "revisions follow real time", "linearizable"},
-			File: "cluster/read/round.go", Change: []string{"ready := x.cfg.ReadyTerm()", "ready := x.cfg.Term()"},
+			File: "cluster/readindex/round.go", Change: []string{"ready := x.cfg.ReadyTerm()", "ready := x.cfg.Term()"},
 		},
 		{
 			Name: "repeat-forgotten", Defect: "a request that comes again is executed again",
@@ -68,19 +68,19 @@ func All() []Mutant {
 		{
 			Name: "renewal-ignored", Defect: "a lease expires a TTL after it was opened, though it is renewed",
 			By:   []string{"leases"},
-			File: "cluster/lease/table.go", Change: []string{"l.timer.due = now + l.ttl", "_ = now"},
+			File: "cluster/leader/lease/table.go", Change: []string{"l.timer.due = now + l.ttl", "_ = now"},
 		},
 		{
 			Name: "expires-early", Defect: "a lease expires a third of its TTL too early",
 			By:     []string{"leases"},
-			File:   "cluster/lease/table.go",
+			File:   "cluster/leader/lease/table.go",
 			Change: []string{"l.timer.due = now + l.ttl", "l.timer.due = now + l.ttl*2/3", "timer: timer{due: now + ttl}", "timer: timer{due: now + ttl*2/3}"},
 			Faults: []string{"pause-client", "kill-client"},
 		},
 		{
 			Name: "time-not-given-again", Defect: "a new leader takes the time of all leases for over",
 			By:   []string{"leases"},
-			File: "cluster/lease/table.go", Change: []string{"t.open(info.ID, info.TTL, now)", "t.open(info.ID, info.TTL, now-info.TTL)"},
+			File: "cluster/leader/lease/table.go", Change: []string{"t.open(info.ID, info.TTL, now)", "t.open(info.ID, info.TTL, now-info.TTL)"},
 			Faults: []string{"kill-leader", "transfers", "pause-leader"},
 		},
 		{
@@ -114,14 +114,14 @@ func All() []Mutant {
 		{
 			Name: "half-committed", Defect: "one transaction in five changes its first participant only",
 			By:   []string{Ended, "bank"},
-			File: "fsm/commit/txn.go", Change: []string{
+			File: "fsm/twophase/txn.go", Change: []string{
 				"case txn.Publish:\n", "case txn.Publish:\n\t\tif t.Participant(action.Agent) == 1 && c.State.Revision%5 == 0 {\n\t\t\treturn c.discard(t, action.Agent)\n\t\t}\n",
 			},
 		},
 		{
 			Name: "transfer-done-again", Defect: "a transaction that is committed is begun again when somebody asks for it again",
 			By:   []string{"bank"},
-			File: "fsm/commit/begin.go", Change: []string{"\tt, err := c.Txn(b.ID)\n", "\tt, err := c.Txn(b.ID)\n\tif t != nil && t.State == hawser.TxnCommitted {\n\t\tt = nil\n\t}\n"},
+			File: "fsm/twophase/begin.go", Change: []string{"\tt, err := c.Txn(b.ID)\n", "\tt, err := c.Txn(b.ID)\n\tif t != nil && t.State == hawser.TxnCommitted {\n\t\tt = nil\n\t}\n"},
 			Faults: []string{"pause-leader"}, Workloads: []string{"bank"},
 		},
 		{
@@ -282,7 +282,7 @@ func All() []Mutant {
 		{
 			Name: "revocation-ignored", Defect: "a token stays good after it was revoked",
 			By:   []string{"identities"},
-			File: "cluster/access/guard.go", Change: []string{
+			File: "cluster/authz/guard.go", Change: []string{
 				"\tg.current.Store(newPolicy(record))\n\tg.learned", "\tnext := newPolicy(record)\n\tfor hash, token := range g.current.Load().tokens {\n\t\tnext.tokens[hash] = token\n\t}\n\tg.current.Store(next)\n\tg.learned",
 			},
 			Workloads: []string{"identities"},
@@ -290,7 +290,7 @@ func All() []Mutant {
 		{
 			Name: "rules-may-be-old", Defect: "a node that stood still, or has just begun, lets read by the rules that it had",
 			By:   []string{"identities"},
-			File: "cluster/access/contact.go", Change: []string{"return c.lookLocked() || time.Since(c.alone) < maxBehind", "return c.lookLocked() && c.alone.After(c.looked)"},
+			File: "cluster/authz/contact.go", Change: []string{"return c.lookLocked() || time.Since(c.alone) < maxBehind", "return c.lookLocked() && c.alone.After(c.looked)"},
 			Faults: []string{"pause-one", "kill-one"}, Workloads: []string{"identities"},
 		},
 		{
@@ -313,7 +313,7 @@ func All() []Mutant {
 		{
 			Name: "expires-while-open", Defect: "a lease can still be renewed while its end is being proposed",
 			Test: "TestManager_RenewalsAroundTheDeadline",
-			File: "cluster/lease/table.go", Change: []string{"\t\t\tm.lease.state = closing\n", "\t\t\tm.lease.state = open\n"},
+			File: "cluster/leader/lease/table.go", Change: []string{"\t\t\tm.lease.state = closing\n", "\t\t\tm.lease.state = open\n"},
 		},
 		{
 			Name: "log-end-unchecked", Defect: "a node whose log has lost its end goes on with what is left",

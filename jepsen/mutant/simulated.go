@@ -21,13 +21,13 @@ func Simulated() []Mutant {
 		{
 			Name: "table-unsynced", Defect: "the tables of the engine are not synced",
 			By:   []string{Ended},
-			File: "internal/engine/table.go", Change: []string{"return f.File.Sync()", "return nil", "return f.File.SyncData()", "return nil"},
+			File: "internal/storage/engine/table.go", Change: []string{"return f.File.Sync()", "return nil", "return f.File.SyncData()", "return nil"},
 			Faults: []string{"power-all", "power-one"},
 		},
 		{
 			Name: "later-term-confirms", Defect: "a deposed leader reads, because it counts the answer of a voter in a later term",
 			By:   []string{"revisions follow real time", "linearizable"},
-			File: "cluster/read/round.go", Change: []string{"if r.Term > ready {", "if false {", "return r.Term == ready, nil", "return r.Term >= ready, nil"},
+			File: "cluster/readindex/round.go", Change: []string{"if r.Term > ready {", "if false {", "return r.Term == ready, nil", "return r.Term >= ready, nil"},
 			Faults: []string{"pause-leader"},
 		},
 		{

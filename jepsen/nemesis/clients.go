@@ -10,13 +10,13 @@ import (
 	"math/rand/v2"
 	"syscall"
 
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/jepsen/crew"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/jepsen/clientproc"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // anyCrew returns a process of clients that another fault has not killed.
-func anyCrew(r *rig.Rig, rng *rand.Rand) (*crew.Crew, error) {
+func anyCrew(r *testcluster.Rig, rng *rand.Rand) (*clientproc.Crew, error) {
 	for _, i := range rng.Perm(len(r.Crews)) {
 		if r.Crews[i].Running() {
 			return r.Crews[i], nil
@@ -27,7 +27,7 @@ func anyCrew(r *rig.Rig, rng *rand.Rand) (*crew.Crew, error) {
 
 // killClient ends a process of clients as kill -9 does, and starts another one.
 func killClient() Fault {
-	return Fault{Name: "kill-client", Clients: true, Inject: func(_ context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "kill-client", Clients: true, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		c, err := anyCrew(r, rng)
 		if err != nil {
 			return nothing("%w", err)
@@ -43,7 +43,7 @@ func killClient() Fault {
 
 // pauseClient stops a process of clients with SIGSTOP.
 func pauseClient() Fault {
-	return Fault{Name: "pause-client", Clients: true, Inject: func(_ context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "pause-client", Clients: true, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		c, err := anyCrew(r, rng)
 		if err != nil {
 			return nothing("%w", err)
@@ -55,7 +55,7 @@ func pauseClient() Fault {
 // pauseResource stops the process of the guarded resource with SIGSTOP. Writes wait in its sockets
 // meanwhile. The resource checks them after the writer has given up, and may have lost the lock.
 func pauseResource() Fault {
-	return Fault{Name: "pause-judge", Inject: func(_ context.Context, r *rig.Rig, _ *rand.Rand) (Injury, error) {
+	return Fault{Name: "pause-judge", Inject: func(_ context.Context, r *testcluster.Rig, _ *rand.Rand) (Injury, error) {
 		if r.Resource == nil {
 			return nothing("no resource is guarded")
 		}
@@ -64,6 +64,6 @@ func pauseResource() Fault {
 }
 
 // freeze stops a process with SIGSTOP. The injury needs no proof, because Freeze sees the process stop.
-func freeze(p *procs.Process, name string) (Injury, error) {
-	return Injury{What: "SIGSTOP of " + name, Heal: func(context.Context) error { return p.Signal(syscall.SIGCONT) }}, rig.Freeze(p)
+func freeze(p *localcluster.Process, name string) (Injury, error) {
+	return Injury{What: "SIGSTOP of " + name, Heal: func(context.Context) error { return p.Signal(syscall.SIGCONT) }}, testcluster.Freeze(p)
 }

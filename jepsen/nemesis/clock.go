@@ -12,8 +12,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/hawserdb/hawser/jepsen/clock"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/jepsen/faultclock"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // jumps are how far a wall clock jumps.
@@ -23,7 +23,7 @@ var jumps = []time.Duration{
 
 // clockJump sets the wall clock of a node wrong, all at once, and right again.
 func clockJump(who chooser) Fault {
-	return Fault{Name: "clock-" + who.name, Clocks: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "clock-" + who.name, Clocks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		offset := jumps[rng.IntN(len(jumps))]
 		i, err := who.node(ctx, r, rng)
 		if err != nil {
@@ -33,7 +33,7 @@ func clockJump(who chooser) Fault {
 			return nothing("%s is not up", names([]int{i}))
 		}
 		p := r.Process(i)
-		c, err := clock.Take(p.PID())
+		c, err := faultclock.Take(p.PID())
 		if err == nil {
 			err = c.Set(offset)
 		}
@@ -58,7 +58,7 @@ func clockJump(who chooser) Fault {
 
 // tells waits until a node says, by the date of an answer, that its clock is
 // wrong by so much.
-func tells(r *rig.Rig, i int, offset time.Duration) (err error) {
+func tells(r *testcluster.Rig, i int, offset time.Duration) (err error) {
 	asking := http.Client{Timeout: 300 * time.Millisecond}
 	for range 5 {
 		var resp *http.Response

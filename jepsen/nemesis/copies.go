@@ -12,8 +12,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // noticedWithin is how long the others may take to learn how far a node has come.
@@ -22,7 +22,7 @@ const noticedWithin = 3 * time.Second
 // putBack gives a node an older copy of its files. It forgot what it had acknowledged, so
 // it must refuse to run; a new one takes its place.
 func putBack() Fault {
-	return Fault{Name: "put-back-one", Disks: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "put-back-one", Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i := exposed.choose(ctx, r, rng)[0]
 		if !r.Risk(i) {
 			return nothing("another node has lost data, or may")
@@ -48,7 +48,7 @@ func putBack() Fault {
 
 // copied is a node whose files were copied.
 type copied struct {
-	rig      *rig.Rig
+	rig      *testcluster.Rig
 	node     int
 	files    string
 	renewals int
@@ -68,10 +68,10 @@ func (c *copied) finish(ctx context.Context) error {
 		return r.Whole(ctx)
 	}
 	if err := r.Ready(ctx, c.node); err != nil {
-		return &rig.ShownError{What: names([]int{c.node}) + " does not serve again after a copy was made", Err: err}
+		return &testcluster.ShownError{What: names([]int{c.node}) + " does not serve again after a copy was made", Err: err}
 	}
 	first := lastIndex(ctx, r, c.node)
-	sleep.For(ctx, noticedWithin)
+	async.Sleep(ctx, noticedWithin)
 	grown := lastIndex(ctx, r, c.node) > first
 	defer r.Damaged(c.node)()
 	if err := r.PutBack(c.node, c.files); err != nil {
@@ -89,9 +89,9 @@ func (c *copied) finish(ctx context.Context) error {
 			return err
 		}
 	case err != nil:
-		return &rig.ShownError{What: names([]int{c.node}) + " neither serves nor refuses an old copy of its files", Err: err}
+		return &testcluster.ShownError{What: names([]int{c.node}) + " neither serves nor refuses an old copy of its files", Err: err}
 	case grown:
-		return &rig.ShownError{What: names([]int{c.node}) + " has forgotten what it acknowledged, and votes"}
+		return &testcluster.ShownError{What: names([]int{c.node}) + " has forgotten what it acknowledged, and votes"}
 	default:
 		c.outcome = "nothing was forgotten"
 	}

@@ -10,15 +10,15 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // power cuts the power of nodes, all at once: the processes are killed, and their
 // disks lose what was not synced, or some of it.
 func power(who chooser) Fault {
-	return Fault{Name: "power-" + who.name, Disks: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "power-" + who.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		nodes := who.choose(ctx, r, rng)
 		if !r.Risk(nodes...) {
 			return nothing("another node has lost data, or may")
@@ -51,7 +51,7 @@ const stopsWithin = 5 * time.Second
 // later sync says of the same data is not true any more (Rebello and others, "Can
 // Applications Recover from fsync Failures?", ATC 2020).
 func syncError(name string, times int, who chooser) Fault {
-	return Fault{Name: name + "-" + who.name, Disks: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: name + "-" + who.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i, err := who.node(ctx, r, rng)
 		if err != nil {
 			return nothing("%w", err)
@@ -63,9 +63,9 @@ func syncError(name string, times int, who chooser) Fault {
 			// Another fault may have ended the process, or started the next one.
 			for end := time.Now().Add(stopsWithin); failed && r.Process(i) == p && r.Running(i) && !r.Stuck(i); {
 				if time.Now().After(end) {
-					return &rig.ShownError{What: names([]int{i}) + " goes on although a sync failed"}
+					return &testcluster.ShownError{What: names([]int{i}) + " goes on although a sync failed"}
 				}
-				sleep.For(ctx, 10*time.Millisecond)
+				async.Sleep(ctx, 10*time.Millisecond)
 			}
 			d.Change(func(f *faultfs.Faults) { f.SyncErrors = 0 })
 			return startAgain(r, []int{i})
@@ -89,7 +89,7 @@ func slowSyncs(f *faultfs.Faults, on bool) {
 
 // spoilDisks switches a fault on for the disks of nodes. heal switches the fault off, and starts
 // the nodes that have stopped themselves. used counts the disks for which seen has risen.
-func spoilDisks(r *rig.Rig, nodes []int, set diskSwitch, seen func(faultfs.Counts) uint64) (heal func(context.Context) error, used func() int) {
+func spoilDisks(r *testcluster.Rig, nodes []int, set diskSwitch, seen func(faultfs.Counts) uint64) (heal func(context.Context) error, used func() int) {
 	before := make([]uint64, len(nodes))
 	for k, i := range nodes {
 		before[k] = seen(r.Disks[i].Counts())
@@ -113,7 +113,7 @@ func spoilDisks(r *rig.Rig, nodes []int, set diskSwitch, seen func(faultfs.Count
 
 // disk is a fault of disks that the node may survive.
 func disk(name, what string, set diskSwitch, seen func(faultfs.Counts) uint64, who chooser) Fault {
-	return Fault{Name: name + "-" + who.name, Disks: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: name + "-" + who.name, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		nodes := who.choose(ctx, r, rng)
 		if len(nodes) == 0 {
 			return nothing("%w", errNobody)

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
-	"github.com/hawserdb/hawser/jepsen/lan"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/jepsen/faultnet"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // Lasting is a fault that does not end by itself and leaves a majority of nodes,
@@ -29,11 +29,11 @@ type Lasting struct {
 	// leaderOutside: the leader is not in the core; else it is its first node.
 	leaderOutside bool
 	// begin does something to the nodes outside.
-	begin func(r *rig.Rig, core, outside []int) (Injury, error)
+	begin func(r *testcluster.Rig, core, outside []int) (Injury, error)
 }
 
 // Begin begins it. The injury's Heal ends it.
-func (l Lasting) Begin(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+func (l Lasting) Begin(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 	leader := r.Leader(ctx)
 	if leader < 0 || leader >= r.Size() {
 		return Injury{}, errors.New("no node leads")
@@ -61,8 +61,8 @@ func AllLasting() (all []Lasting) {
 			spoilt("mute", leader, cut, everyWay(true, false, false)), spoilt("deaf", leader, cut, everyWay(false, true, false)),
 			spoilt("bridge", leader, cut, toAllButFirst(true, true)),
 			spoilt("half-bridge-out", leader, cut, toAllButFirst(true, false)), spoilt("half-bridge-in", leader, cut, toAllButFirst(false, true)),
-			spoilt("poor-links", leader, lan.Quality{Loss: 0.4}, everyWay(true, true, true)),
-			spoilt("slow-links", leader, lan.Quality{Delay: time.Second}, everyWay(true, true, true)),
+			spoilt("poor-links", leader, faultnet.Quality{Loss: 0.4}, everyWay(true, true, true)),
+			spoilt("slow-links", leader, faultnet.Quality{Delay: time.Second}, everyWay(true, true, true)),
 			flapping(leader),
 			spoiltDisk("slow-disk", leader, slowSyncs),
 			hung(leader),
@@ -81,23 +81,23 @@ func title(name string, leaderOutside bool) string {
 }
 
 func paused(leaderOutside bool) Lasting {
-	return Lasting{Name: title("paused", leaderOutside), leaderOutside: leaderOutside, begin: func(r *rig.Rig, _, outside []int) (Injury, error) {
+	return Lasting{Name: title("paused", leaderOutside), leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, _, outside []int) (Injury, error) {
 		return pauseAll(r, outside)
 	}}
 }
 
 func dead(leaderOutside bool) Lasting {
-	return Lasting{Name: title("dead", leaderOutside), leaderOutside: leaderOutside, begin: func(r *rig.Rig, _, outside []int) (Injury, error) {
+	return Lasting{Name: title("dead", leaderOutside), leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, _, outside []int) (Injury, error) {
 		return Injury{What: names(outside) + " is dead", Heal: restart(r, outside...)}, killAll(r, outside)
 	}}
 }
 
 // linksOf are the links of the nodes outside that are spoilt.
-type linksOf func(r *rig.Rig, core, outside []int) [][2]int
+type linksOf func(r *testcluster.Rig, core, outside []int) [][2]int
 
-func spoilt(name string, leaderOutside bool, how lan.Quality, which linksOf) Lasting {
+func spoilt(name string, leaderOutside bool, how faultnet.Quality, which linksOf) Lasting {
 	name = title(name, leaderOutside)
-	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *rig.Rig, core, outside []int) (Injury, error) {
+	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, core, outside []int) (Injury, error) {
 		return spoilLinks(r, fmt.Sprintf("%s: %s, the core is %s", name, names(outside), names(core)), which(r, core, outside), how), nil
 	}}
 }
@@ -105,7 +105,7 @@ func spoilt(name string, leaderOutside bool, how lan.Quality, which linksOf) Las
 // everyWay spoils what the nodes outside send to the core, what they get from it,
 // or both, and the links to clients, too.
 func everyWay(out, in, clients bool) linksOf {
-	return func(r *rig.Rig, core, outside []int) [][2]int {
+	return func(r *testcluster.Rig, core, outside []int) [][2]int {
 		if clients {
 			core = append(slices.Clone(core), r.Hosts())
 		}
@@ -116,10 +116,10 @@ func everyWay(out, in, clients bool) linksOf {
 // toAllButFirst leaves the first node of the core, which sees all, and spoils the
 // links to the others of it.
 func toAllButFirst(out, in bool) linksOf {
-	return func(_ *rig.Rig, core, outside []int) [][2]int { return across(outside, core[1:], out, in) }
+	return func(_ *testcluster.Rig, core, outside []int) [][2]int { return across(outside, core[1:], out, in) }
 }
 
-func clientsOnly(r *rig.Rig, _, outside []int) [][2]int {
+func clientsOnly(r *testcluster.Rig, _, outside []int) [][2]int {
 	return across(outside, []int{r.Hosts()}, true, true)
 }
 
@@ -140,14 +140,14 @@ func across(here, there []int, out, in bool) (links [][2]int) {
 // flapping links go and come three times in two seconds.
 func flapping(leaderOutside bool) Lasting {
 	name := title("flapping", leaderOutside)
-	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *rig.Rig, core, outside []int) (Injury, error) {
+	return Lasting{Name: name, Network: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, core, outside []int) (Injury, error) {
 		what := fmt.Sprintf("%s: %s, the core is %s", name, names(outside), names(core))
 		links := across(outside, core, true, true)
 		proof := packetsHurt(r, links)
 		heal := inBackground(context.Background(), func(ctx context.Context) error {
-			for going := true; going; going = sleep.For(ctx, time.Second/3) {
+			for going := true; going; going = async.Sleep(ctx, time.Second/3) {
 				mend := r.Network.Spoil(links, cut)
-				sleep.For(ctx, time.Second/3)
+				async.Sleep(ctx, time.Second/3)
 				mend()
 			}
 			return nil
@@ -166,7 +166,7 @@ func hung(leaderOutside bool) Lasting {
 }
 
 func spoiltDisk(name string, leaderOutside bool, set diskSwitch) Lasting {
-	return Lasting{Name: title(name, leaderOutside), Disks: true, leaderOutside: leaderOutside, begin: func(r *rig.Rig, _, outside []int) (Injury, error) {
+	return Lasting{Name: title(name, leaderOutside), Disks: true, leaderOutside: leaderOutside, begin: func(r *testcluster.Rig, _, outside []int) (Injury, error) {
 		wrongs := func(c faultfs.Counts) uint64 { return c.SlowSyncs + c.HungSyncs + c.Refused }
 		heal, used := spoilDisks(r, outside, set, wrongs)
 		proof := evidence(func() bool { return used() == len(outside) }, "a disk was not used")

@@ -10,9 +10,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // growsWithin bounds the wait for another entry of the log.
@@ -30,7 +30,7 @@ const growsWithin = 10 * time.Second
 // others, tells whether it notices, and in both cases a new one takes its place before
 // it could vote.
 func lostWrites() Fault {
-	return Fault{Name: "lost-writes-one", Network: true, Disks: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "lost-writes-one", Network: true, Disks: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i := exposed.choose(ctx, r, rng)[0]
 		if !r.Risk(i) {
 			return nothing("another node has lost data, or may")
@@ -53,7 +53,7 @@ func lostWrites() Fault {
 
 // liar is a node whose disk lies about some files.
 type liar struct {
-	rig      *rig.Rig
+	rig      *testcluster.Rig
 	node     int
 	files    []string // patterns, below the mount
 	whole    bool     // nothing tells of the loss
@@ -110,7 +110,7 @@ func (l *liar) grows(ctx context.Context) bool {
 			return true
 		}
 		l.first = max(l.first, last)
-		if !sleep.For(ctx, 20*time.Millisecond) {
+		if !async.Sleep(ctx, 20*time.Millisecond) {
 			return false
 		}
 	}
@@ -126,12 +126,12 @@ func (l *liar) wake(ctx context.Context) error {
 	for l.rig.Running(l.node) {
 		if lastIndex(ctx, l.rig, l.node) != 0 {
 			if l.outcome = "unnoticed"; !l.whole {
-				return &rig.ShownError{What: names([]int{l.node}) + " has lost the end of its log, and goes on"}
+				return &testcluster.ShownError{What: names([]int{l.node}) + " has lost the end of its log, and goes on"}
 			}
 			return nil
 		}
-		if !sleep.For(ctx, 20*time.Millisecond) {
-			return &rig.ShownError{What: names([]int{l.node}) + " neither opens its log nor refuses it"}
+		if !async.Sleep(ctx, 20*time.Millisecond) {
+			return &testcluster.ShownError{What: names([]int{l.node}) + " neither opens its log nor refuses it"}
 		}
 	}
 	l.outcome = fmt.Sprintf("refused (%d)", l.rig.Process(l.node).ExitCode())

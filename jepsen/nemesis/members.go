@@ -11,20 +11,20 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // transfers gives the leadership from one node to another, again and again.
 func transfers() Fault {
-	return Fault{Name: "transfers", Inject: func(ctx context.Context, r *rig.Rig, _ *rand.Rand) (Injury, error) {
+	return Fault{Name: "transfers", Inject: func(ctx context.Context, r *testcluster.Rig, _ *rand.Rand) (Injury, error) {
 		conn, err := r.Dial(client.Config{RequestTimeout: 2 * time.Second})
 		if err != nil {
 			return Injury{}, err
 		}
 		made := 0
 		heal := inBackground(ctx, func(ctx context.Context) error {
-			for sleep.For(ctx, 300*time.Millisecond) {
+			for async.Sleep(ctx, 300*time.Millisecond) {
 				calling, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 				if err := conn.Cluster().TransferLeadership(calling, ""); err == nil {
 					made++
@@ -44,7 +44,7 @@ const stepPause = 100 * time.Millisecond
 // addRemove lets a further node join, makes it a voter, and removes it, or the
 // leader: a new node takes its place then.
 func addRemove() Fault {
-	return Fault{Name: "add-remove", Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "add-remove", Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		theLeader, pause := rng.IntN(3) == 0, between(rng, time.Millisecond, time.Second)
 		if err := r.Renew(r.Spare()); err != nil {
 			return Injury{}, err
@@ -60,7 +60,7 @@ func addRemove() Fault {
 		voted, done := false, false
 		var all steps = func(ctx context.Context, cluster *client.Cluster) {
 			id := joined(ctx, r, cluster, r.Spare())
-			if voted = id != "" && repeat(ctx, func() error { return cluster.Promote(ctx, id) }); !voted || !sleep.For(ctx, pause) {
+			if voted = id != "" && repeat(ctx, func() error { return cluster.Promote(ctx, id) }); !voted || !async.Sleep(ctx, pause) {
 				return
 			}
 			goes, gone := r.Spare(), id
@@ -93,7 +93,7 @@ func addRemove() Fault {
 type steps func(ctx context.Context, cluster *client.Cluster)
 
 // take takes them with a connection of their own.
-func (s steps) take(ctx context.Context, r *rig.Rig) error {
+func (s steps) take(ctx context.Context, r *testcluster.Rig) error {
 	conn, err := r.Dial(client.Config{RequestTimeout: 2 * time.Second})
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func (s steps) take(ctx context.Context, r *rig.Rig) error {
 // ended. Others may be in the way meanwhile.
 func repeat(ctx context.Context, step func() error) bool {
 	for step() != nil {
-		if !sleep.For(ctx, stepPause) {
+		if !async.Sleep(ctx, stepPause) {
 			return false
 		}
 	}
@@ -115,7 +115,7 @@ func repeat(ctx context.Context, step func() error) bool {
 
 // joined waits until the new node of a place is a member, and returns its id; ""
 // if ctx ended before.
-func joined(ctx context.Context, r *rig.Rig, cluster *client.Cluster, i int) (id string) {
+func joined(ctx context.Context, r *testcluster.Rig, cluster *client.Cluster, i int) (id string) {
 	repeat(ctx, func() error {
 		s, err := r.Status(ctx, i)
 		if err != nil {

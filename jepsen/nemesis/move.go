@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // move starts nodes again at other addresses, with the data that they had, as containers
 // are. Their start lines name the addresses of all nodes as they are now.
 func move(who chooser) Fault {
-	return Fault{Name: "move-" + who.name, Network: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "move-" + who.name, Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		nodes := who.choose(ctx, r, rng)
 		if err := killAll(r, nodes); err != nil {
 			return Injury{}, err

@@ -10,10 +10,10 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/jepsen/faultfs"
-	"github.com/hawserdb/hawser/jepsen/lan"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/jepsen/faultnet"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 const (
@@ -31,14 +31,14 @@ const (
 
 // narrowDisks writes slowly on all nodes. Each may be late, and none may end.
 func narrowDisks() Fault {
-	return Fault{Name: "narrow-disk-all", Disks: true, Inject: func(_ context.Context, r *rig.Rig, _ *rand.Rand) (Injury, error) {
+	return Fault{Name: "narrow-disk-all", Disks: true, Inject: func(_ context.Context, r *testcluster.Rig, _ *rand.Rand) (Injury, error) {
 		until, before := time.Now().Add(narrowFor), uint64(0)
 		for _, d := range r.Disks {
 			before += d.Counts().SlowWrites
 			d.Change(func(f *faultfs.Faults) { f.Rate = narrowDisk })
 		}
 		heal := func(ctx context.Context) error {
-			sleep.For(ctx, time.Until(until))
+			async.Sleep(ctx, time.Until(until))
 			for _, d := range r.Disks {
 				d.Change(func(f *faultfs.Faults) { f.Rate = 0 })
 			}
@@ -60,7 +60,7 @@ func narrowDisks() Fault {
 
 // narrowLinks has a node that was down catch up over links that carry little.
 func narrowLinks() Fault {
-	return Fault{Name: "narrow-links-one", Network: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "narrow-links-one", Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i := one.choose(ctx, r, rng)[0]
 		if err := r.Kill(i); err != nil {
 			return Injury{}, err
@@ -68,7 +68,7 @@ func narrowLinks() Fault {
 		links := around(i, r.Hosts())
 		var mend func()
 		heal := func(context.Context) error {
-			mend = r.Network.Spoil(links, lan.Quality{Rate: narrowLink})
+			mend = r.Network.Spoil(links, faultnet.Quality{Rate: narrowLink})
 			err := startAgain(r, []int{i})
 			if err != nil {
 				mend()
@@ -86,7 +86,7 @@ func narrowLinks() Fault {
 
 // follows waits until the log of a node has grown by some entries, or has all that the
 // leader's has.
-func follows(ctx context.Context, r *rig.Rig, i int) error {
+func follows(ctx context.Context, r *testcluster.Rig, i int) error {
 	ctx, cancel := context.WithTimeout(ctx, followsWithin)
 	defer cancel()
 	first := uint64(0)
@@ -99,14 +99,14 @@ func follows(ctx context.Context, r *rig.Rig, i int) error {
 		if last != 0 && (last >= first+followed || leader >= 0 && last >= lastIndex(ctx, r, leader)) {
 			return nil
 		}
-		if !sleep.For(ctx, stepPause) {
-			return &rig.ShownError{What: fmt.Sprintf("%s got %d entries over a narrow link in %s", names([]int{i}), last-first, followsWithin)}
+		if !async.Sleep(ctx, stepPause) {
+			return &testcluster.ShownError{What: fmt.Sprintf("%s got %d entries over a narrow link in %s", names([]int{i}), last-first, followsWithin)}
 		}
 	}
 }
 
 // lastIndex returns where the log of a node ends, 0 if it has not opened it.
-func lastIndex(ctx context.Context, r *rig.Rig, i int) uint64 {
+func lastIndex(ctx context.Context, r *testcluster.Rig, i int) uint64 {
 	last, _ := r.Metric(ctx, i, "hawser_last_index") // 0 after an error
 	return uint64(last)
 }

@@ -18,8 +18,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // Fault is one kind of fault.
@@ -30,7 +30,7 @@ type Fault struct {
 	// processes of their own. Previous: it needs a program of an older version.
 	Network, Disks, Clocks, Clients, Previous bool
 	// Inject begins it on nodes that rng chooses. The injury is healed once.
-	Inject func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error)
+	Inject func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error)
 }
 
 // Injury is a fault that is there.
@@ -63,7 +63,7 @@ type Event struct {
 
 // Nemesis injects faults, one after the other or two at a time.
 type Nemesis struct {
-	Rig    *rig.Rig
+	Rig    *testcluster.Rig
 	Faults []Fault
 	Rng    *rand.Rand
 	Now    func() time.Duration
@@ -90,7 +90,7 @@ const (
 // the harness or of a node that does not come back, and ends it early.
 func (n *Nemesis) Run(ctx context.Context) error {
 	for {
-		if !sleep.For(ctx, between(n.Rng, minPause, maxPause)) {
+		if !async.Sleep(ctx, between(n.Rng, minPause, maxPause)) {
 			return nil
 		}
 		count := 1 + n.Rng.IntN(2)
@@ -120,7 +120,7 @@ func (n *Nemesis) strike(ctx context.Context, count int) error {
 		n.Log.Info("fault", "fault", f.Name, "what", injury.What)
 		there = append(there, &injured{Injury: injury, event: n.note(Event{Fault: f.Name, What: injury.What, Begin: begin})})
 	}
-	sleep.For(ctx, between(n.Rng, minFault, maxFault))
+	async.Sleep(ctx, between(n.Rng, minFault, maxFault))
 	healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), healTime)
 	defer cancel()
 	for _, i := range there {

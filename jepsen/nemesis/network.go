@@ -9,14 +9,14 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/hawserdb/hawser/jepsen/lan"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/jepsen/faultnet"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // spoil is a fault of links, which are pairs of a sender and a receiver; the
 // clients are host r.Hosts(). Without links the text says why there are none.
-func spoil(name string, how lan.Quality, which func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (links [][2]int, what string)) Fault {
-	return Fault{Name: name, Network: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+func spoil(name string, how faultnet.Quality, which func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (links [][2]int, what string)) Fault {
+	return Fault{Name: name, Network: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		links, what := which(ctx, r, rng)
 		if len(links) == 0 {
 			return nothing("%s", what)
@@ -26,20 +26,20 @@ func spoil(name string, how lan.Quality, which func(ctx context.Context, r *rig.
 }
 
 // spoilLinks gives links a quality until the injury is healed.
-func spoilLinks(r *rig.Rig, what string, links [][2]int, how lan.Quality) Injury {
+func spoilLinks(r *testcluster.Rig, what string, links [][2]int, how faultnet.Quality) Injury {
 	proof := packetsHurt(r, links)
 	mend := r.Network.Spoil(links, how)
 	return Injury{What: what, Heal: func(context.Context) error { mend(); return nil }, Proof: proof}
 }
 
 // packetsHurt returns a Proof that links have lost or delayed a packet since this call.
-func packetsHurt(r *rig.Rig, links [][2]int) func() error {
+func packetsHurt(r *testcluster.Rig, links [][2]int) func() error {
 	hurt := func() uint64 { return r.Network.Lost(links...) + r.Network.Delayed(links...) }
 	before := hurt()
 	return evidence(func() bool { return hurt() != before }, "no packet was lost or held back")
 }
 
-var cut = lan.Quality{Cut: true}
+var cut = faultnet.Quality{Cut: true}
 
 // around returns the links of a host to and from the first hosts.
 func around(i, hosts int) [][2]int { return across([]int{i}, hostsExcept(i, hosts), true, true) }
@@ -56,7 +56,7 @@ func hostsExcept(i, hosts int) (others []int) {
 
 // isolate cuts a node off from the others, both ways; not from the clients.
 func isolate(who chooser) Fault {
-	return spoil("cut-"+who.name, cut, func(ctx context.Context, r *rig.Rig, rng *rand.Rand) ([][2]int, string) {
+	return spoil("cut-"+who.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
 		i, err := who.node(ctx, r, rng)
 		if err != nil {
 			return nil, err.Error()
@@ -67,7 +67,7 @@ func isolate(who chooser) Fault {
 
 // unplug cuts a node off from everybody, its clients too.
 func unplug(who chooser) Fault {
-	return spoil("unplug-"+who.name, cut, func(ctx context.Context, r *rig.Rig, rng *rand.Rand) ([][2]int, string) {
+	return spoil("unplug-"+who.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
 		i, err := who.node(ctx, r, rng)
 		if err != nil {
 			return nil, err.Error()
@@ -78,7 +78,7 @@ func unplug(who chooser) Fault {
 
 // oneWay makes a node mute, or deaf, to the other nodes.
 func oneWay(who chooser) Fault {
-	return spoil("one-way-"+who.name, cut, func(ctx context.Context, r *rig.Rig, rng *rand.Rand) ([][2]int, string) {
+	return spoil("one-way-"+who.name, cut, func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) ([][2]int, string) {
 		i, err := who.node(ctx, r, rng)
 		if err != nil {
 			return nil, err.Error()
@@ -94,15 +94,15 @@ func oneWay(who chooser) Fault {
 
 // slow holds back what the nodes send, poor loses some of it.
 func slow() Fault {
-	return spoil("slow-links", lan.Quality{Delay: 40 * time.Millisecond, Jitter: 120 * time.Millisecond}, everyLink("every packet takes 40 to 160 ms"))
+	return spoil("slow-links", faultnet.Quality{Delay: 40 * time.Millisecond, Jitter: 120 * time.Millisecond}, everyLink("every packet takes 40 to 160 ms"))
 }
 
 func poor() Fault {
-	return spoil("poor-links", lan.Quality{Loss: 0.15}, everyLink("every seventh packet is lost"))
+	return spoil("poor-links", faultnet.Quality{Loss: 0.15}, everyLink("every seventh packet is lost"))
 }
 
-func everyLink(what string) func(context.Context, *rig.Rig, *rand.Rand) ([][2]int, string) {
-	return func(_ context.Context, r *rig.Rig, _ *rand.Rand) (links [][2]int, _ string) {
+func everyLink(what string) func(context.Context, *testcluster.Rig, *rand.Rand) ([][2]int, string) {
+	return func(_ context.Context, r *testcluster.Rig, _ *rand.Rand) (links [][2]int, _ string) {
 		for i := range r.Hosts() + 1 {
 			links = append(links, across([]int{i}, hostsExcept(i, r.Hosts()+1), true, false)...)
 		}

@@ -13,41 +13,41 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // chooser chooses the nodes of a fault, or none if there is none of the kind.
 type chooser struct {
 	name   string
-	choose func(ctx context.Context, r *rig.Rig, rng *rand.Rand) []int
+	choose func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) []int
 }
 
 var (
-	one = chooser{"one", func(_ context.Context, r *rig.Rig, rng *rand.Rand) []int {
+	one = chooser{"one", func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) []int {
 		return []int{rng.IntN(r.Size())}
 	}}
-	leader = chooser{"leader", func(ctx context.Context, r *rig.Rig, _ *rand.Rand) []int {
+	leader = chooser{"leader", func(ctx context.Context, r *testcluster.Rig, _ *rand.Rand) []int {
 		for end := time.Now().Add(leadsWithin); ; {
 			if i := r.Leader(ctx); i >= 0 {
 				return []int{i}
 			}
-			if !electable(r) || time.Now().After(end) || !sleep.For(ctx, 20*time.Millisecond) {
+			if !electable(r) || time.Now().After(end) || !async.Sleep(ctx, 20*time.Millisecond) {
 				return nil
 			}
 		}
 	}}
 	// exposed is one that others that lose data leave: the one that has, if any has.
-	exposed = chooser{"one", func(_ context.Context, r *rig.Rig, rng *rand.Rand) []int {
+	exposed = chooser{"one", func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) []int {
 		if i := r.AtRisk(); i >= 0 {
 			return []int{i}
 		}
 		return []int{rng.IntN(r.Size())}
 	}}
-	majority = chooser{"majority", func(_ context.Context, r *rig.Rig, rng *rand.Rand) []int {
+	majority = chooser{"majority", func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) []int {
 		return rng.Perm(r.Size())[:r.Size()/2+1]
 	}}
-	all = chooser{"all", func(_ context.Context, r *rig.Rig, rng *rand.Rand) []int {
+	all = chooser{"all", func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) []int {
 		return rng.Perm(r.Size())
 	}}
 )
@@ -57,7 +57,7 @@ var (
 const leadsWithin = 5 * time.Second
 
 // electable reports whether enough nodes run to have a leader.
-func electable(r *rig.Rig) bool {
+func electable(r *testcluster.Rig) bool {
 	up := 0
 	for i := range r.Size() {
 		if r.Running(i) && !r.Stuck(i) {
@@ -71,7 +71,7 @@ func electable(r *rig.Rig) bool {
 var errNobody = errors.New("no node leads")
 
 // node chooses one node.
-func (c chooser) node(ctx context.Context, r *rig.Rig, rng *rand.Rand) (int, error) {
+func (c chooser) node(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (int, error) {
 	nodes := c.choose(ctx, r, rng)
 	if len(nodes) == 0 {
 		return 0, errNobody
@@ -81,7 +81,7 @@ func (c chooser) node(ctx context.Context, r *rig.Rig, rng *rand.Rand) (int, err
 
 // kill ends processes as kill -9 does, and starts them again.
 func kill(who chooser) Fault {
-	return Fault{Name: "kill-" + who.name, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "kill-" + who.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		nodes := slices.DeleteFunc(who.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
 		if len(nodes) == 0 {
 			return nothing("no node runs that can be killed")
@@ -95,7 +95,7 @@ func kill(who chooser) Fault {
 
 // rolling stops and starts every node, one after the other.
 func rolling() Fault {
-	return Fault{Name: "rolling-restart", Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "rolling-restart", Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		order, stopped := rng.Perm(r.Size()), 0
 		heal := func(ctx context.Context) error {
 			for _, i := range order {
@@ -122,7 +122,7 @@ func rolling() Fault {
 
 // pause stops processes with SIGSTOP.
 func pause(who chooser) Fault {
-	return Fault{Name: "pause-" + who.name, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "pause-" + who.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		nodes := slices.DeleteFunc(who.choose(ctx, r, rng), func(i int) bool { return !r.Running(i) })
 		if len(nodes) == 0 {
 			return nothing("no node runs that can be paused")
@@ -132,7 +132,7 @@ func pause(who chooser) Fault {
 }
 
 // pauseAll stops the processes of nodes. After an error, none of them stays stopped.
-func pauseAll(r *rig.Rig, nodes []int) (Injury, error) {
+func pauseAll(r *testcluster.Rig, nodes []int) (Injury, error) {
 	resume := func(paused []int) (err error) {
 		for _, i := range paused {
 			err = errors.Join(err, r.Resume(i))
@@ -150,14 +150,14 @@ func pauseAll(r *rig.Rig, nodes []int) (Injury, error) {
 // starve lets a process run for a fifth of the time.
 func starve(who chooser) Fault {
 	const cycle, share = 50 * time.Millisecond, 10 * time.Millisecond
-	return Fault{Name: "starve-" + who.name, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "starve-" + who.name, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i, err := who.node(ctx, r, rng)
 		if err != nil {
 			return nothing("%w", err)
 		}
 		cycles := 0
 		heal := inBackground(ctx, func(ctx context.Context) error {
-			for sleep.For(ctx, share) {
+			for async.Sleep(ctx, share) {
 				if !r.Running(i) { // another fault has it
 					continue
 				}
@@ -178,7 +178,7 @@ func starve(who chooser) Fault {
 	}}
 }
 
-func killAll(r *rig.Rig, nodes []int) error {
+func killAll(r *testcluster.Rig, nodes []int) error {
 	for _, i := range nodes {
 		if err := r.Kill(i); err != nil {
 			return err
@@ -189,7 +189,7 @@ func killAll(r *rig.Rig, nodes []int) error {
 
 // startAgain starts nodes that do not run, unless nothing explains why. They are ready
 // when they can be.
-func startAgain(r *rig.Rig, nodes []int) error {
+func startAgain(r *testcluster.Rig, nodes []int) error {
 	for _, i := range nodes {
 		if r.Running(i) {
 			continue
@@ -205,12 +205,12 @@ func startAgain(r *rig.Rig, nodes []int) error {
 }
 
 // restart returns a Heal that starts nodes again.
-func restart(r *rig.Rig, nodes ...int) func(context.Context) error {
+func restart(r *testcluster.Rig, nodes ...int) func(context.Context) error {
 	return func(context.Context) error { return startAgain(r, nodes) }
 }
 
 // onlyRestart is [nothing] for a fault that has already killed nodes.
-func onlyRestart(r *rig.Rig, why string, nodes ...int) (Injury, error) {
+func onlyRestart(r *testcluster.Rig, why string, nodes ...int) (Injury, error) {
 	injury, err := nothing("%s", why)
 	injury.Heal = restart(r, nodes...)
 	return injury, err

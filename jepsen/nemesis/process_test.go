@@ -10,18 +10,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // Claim: a fault of the leader hits nobody, and says so, when no node leads: a follower is
 // not taken for the leader.
 func TestLeaderFaults_NeedALeader(t *testing.T) {
-	nodes, err := procs.PlanFree(t.TempDir(), 3)
+	nodes, err := localcluster.PlanFree(t.TempDir(), 3)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig.Rig{Cluster: procs.NewCluster(procs.Config{Nodes: nodes})}
+	r := &testcluster.Rig{Cluster: localcluster.NewCluster(localcluster.Config{Nodes: nodes})}
 	for _, f := range All() {
 		if !strings.HasSuffix(f.Name, "-leader") {
 			continue

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/hawserdb/hawser"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -138,7 +138,7 @@ func overwrite(path string, change func(*os.File) error) error {
 // rot damages a file of one node, which is down or runs on. The node may not
 // notice, repair itself, or refuse to run; then a new one takes its place.
 func rot(name string, spoil func(path string, rng *rand.Rand) (damage, error), of ...kind) Fault {
-	return Fault{Name: name, Inject: func(_ context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: name, Inject: func(_ context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		i, path, err := find(r, of[rng.IntN(len(of))], rng)
 		if err != nil {
 			return Injury{}, err
@@ -173,7 +173,7 @@ func rot(name string, spoil func(path string, rng *rand.Rand) (damage, error), o
 
 // find chooses a node that may lose data and has a file of a kind, and the file; ""
 // if there is none.
-func find(r *rig.Rig, k kind, rng *rand.Rand) (i int, path string, err error) {
+func find(r *testcluster.Rig, k kind, rng *rand.Rand) (i int, path string, err error) {
 	nodes := rng.Perm(r.Size())
 	if weak := r.AtRisk(); weak >= 0 {
 		nodes = []int{weak}
@@ -193,7 +193,7 @@ const servesWithin = 30 * time.Second
 type patient struct {
 	damage
 
-	rig      *rig.Rig
+	rig      *testcluster.Rig
 	node     int
 	running  bool // when it was done
 	sound    func()
@@ -259,7 +259,7 @@ func (p *patient) examine(ctx context.Context) error {
 		p.outcome = p.refusal()
 		return p.rig.Explain(p.node)
 	case err != nil:
-		return &rig.ShownError{What: names([]int{p.node}) + " neither serves nor refuses", Err: err}
+		return &testcluster.ShownError{What: names([]int{p.node}) + " neither serves nor refuses", Err: err}
 	}
 	repaired, err := p.rig.Metric(ctx, p.node, "hawser_repaired_contents_total")
 	switch {

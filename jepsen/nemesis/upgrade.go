@@ -10,8 +10,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/hawserdb/hawser/internal/sleep"
-	"github.com/hawserdb/hawser/jepsen/rig"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/jepsen/testcluster"
 )
 
 // upgrade takes a cluster of the previous version to the one under test: some nodes,
@@ -19,7 +19,7 @@ import (
 // only then do all change over, one by one. From there is no way back: the cluster may
 // raise its feature level as soon as no node is old, and an old program then refuses.
 func upgrade() Fault {
-	return Fault{Name: "upgrade", Previous: true, Inject: func(ctx context.Context, r *rig.Rig, rng *rand.Rand) (Injury, error) {
+	return Fault{Name: "upgrade", Previous: true, Inject: func(ctx context.Context, r *testcluster.Rig, rng *rand.Rand) (Injury, error) {
 		program := r.Other()
 		switch {
 		case program == r.Previous:
@@ -76,7 +76,7 @@ func upgrade() Fault {
 // levelled waits until the cluster has switched on what all nodes know: until then
 // nothing uses it, and the upgrade shows less than it should. It stays where it is while a
 // node is down for good, which another fault then replaces.
-func levelled(ctx context.Context, r *rig.Rig) error {
+func levelled(ctx context.Context, r *testcluster.Rig) error {
 	for {
 		for i := range r.Size() {
 			if r.Refuses(i) {
@@ -93,14 +93,14 @@ func levelled(ctx context.Context, r *rig.Rig) error {
 		if err == nil && known > 0 && s.FeatureLevel >= known {
 			return nil
 		}
-		if !sleep.For(ctx, 200*time.Millisecond) {
-			return &rig.ShownError{What: fmt.Sprintf("all nodes know feature level %d, and the cluster stays at %d", known, s.FeatureLevel), Err: errors.Join(err, ctx.Err())}
+		if !async.Sleep(ctx, 200*time.Millisecond) {
+			return &testcluster.ShownError{What: fmt.Sprintf("all nodes know feature level %d, and the cluster stays at %d", known, s.FeatureLevel), Err: errors.Join(err, ctx.Err())}
 		}
 	}
 }
 
 // goOver starts a node with a program, unless it runs it, and waits until it serves.
-func goOver(ctx context.Context, r *rig.Rig, i int, program string) error {
+func goOver(ctx context.Context, r *testcluster.Rig, i int, program string) error {
 	if r.Runs(i, program) {
 		return nil
 	}
@@ -108,7 +108,7 @@ func goOver(ctx context.Context, r *rig.Rig, i int, program string) error {
 		return err
 	}
 	if err := r.Ready(ctx, i); err != nil && !r.Refuses(i) {
-		return &rig.ShownError{What: fmt.Sprintf("%s does not serve with %s", names([]int{i}), program), Err: err}
+		return &testcluster.ShownError{What: fmt.Sprintf("%s does not serve with %s", names([]int{i}), program), Err: err}
 	}
 	return nil
 }

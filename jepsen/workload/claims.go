@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
-	"github.com/hawserdb/hawser/jepsen/rest"
+	"github.com/hawserdb/hawser/jepsen/httpclient"
 )
 
 // Claims has clients own agents by turns, and save as their owners. Owners and others
@@ -90,9 +90,9 @@ func (c *Claims) handOver(ctx context.Context, id int, a *client.Agent, rng *ran
 	if err != nil {
 		return
 	}
-	waiters := make([]rest.Waiter, len(found.Waiters))
+	waiters := make([]httpclient.Waiter, len(found.Waiters))
 	for i, w := range found.Waiters {
-		waiters[i] = rest.Waiter{Lease: w.Lease.String(), Instance: w.Instance}
+		waiters[i] = httpclient.Waiter{Lease: w.Lease.String(), Instance: w.Instance}
 	}
 	c.handOverBy(id, a.ID().Name, waiters, rng, func(to, reason string) (hawser.Revision, error) {
 		return revisionOf(ctx, func(ctx context.Context) error { return a.Handover(ctx, to, reason) })
@@ -100,12 +100,12 @@ func (c *Claims) handOver(ctx context.Context, id int, a *client.Agent, rng *ran
 }
 
 // handOverBy has hand give an agent to one of those who wait, and records it.
-func (c *Claims) handOverBy(id int, agent string, waiters []rest.Waiter, rng *rand.Rand, hand func(to, reason string) (hawser.Revision, error)) {
+func (c *Claims) handOverBy(id int, agent string, waiters []httpclient.Waiter, rng *rand.Rand, hand func(to, reason string) (hawser.Revision, error)) {
 	if len(waiters) == 0 {
 		return
 	}
 	to := waiters[rng.IntN(len(waiters))].Instance
-	first := slices.IndexFunc(waiters, func(w rest.Waiter) bool { return w.Instance == to }) // it may wait twice
+	first := slices.IndexFunc(waiters, func(w httpclient.Waiter) bool { return w.Instance == to }) // it may wait twice
 	op := c.recorder.Begin(history.Op{
 		Client: id, Kind: history.HandOver, Agent: agent, To: to, Lease: waiters[first].Lease, Value: fmt.Sprintf("c%d-%d", id, c.recorder.Next()),
 	})

@@ -16,7 +16,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
@@ -39,7 +39,7 @@ func Dial(
 			return conn, nil
 		}
 		_ = conn.Close()
-		if !sleep.For(ctx, 100*time.Millisecond) {
+		if !async.Sleep(ctx, 100*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}

@@ -13,19 +13,19 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
-	"github.com/hawserdb/hawser/jepsen/rest"
+	"github.com/hawserdb/hawser/jepsen/httpclient"
 )
 
 // OverHTTP is a workload with clients that use the HTTP API, on the same agents as the others.
 type OverHTTP interface {
 	Workload
 
-	RunHTTP(ctx context.Context, id int, api *rest.Client, rng *rand.Rand)
+	RunHTTP(ctx context.Context, id int, api *httpclient.Client, rng *rand.Rand)
 }
 
 // RunHTTP implements OverHTTP.
-func (r *Register) RunHTTP(ctx context.Context, id int, api *rest.Client, rng *rand.Rand) {
-	agents, known := map[string]*rest.Agent{}, map[string]*seen{}
+func (r *Register) RunHTTP(ctx context.Context, id int, api *httpclient.Client, rng *rand.Rand) {
+	agents, known := map[string]*httpclient.Agent{}, map[string]*seen{}
 	for ctx.Err() == nil {
 		name := r.agent(rng)
 		if agents[name] == nil {
@@ -36,7 +36,7 @@ func (r *Register) RunHTTP(ctx context.Context, id int, api *rest.Client, rng *r
 	}
 }
 
-func (r *Register) stepHTTP(ctx context.Context, id int, a *rest.Agent, s *seen, rng *rand.Rand) history.Op {
+func (r *Register) stepHTTP(ctx context.Context, id int, a *httpclient.Agent, s *seen, rng *rand.Rand) history.Op {
 	of := history.Op{Client: id, Agent: a.Name()}
 	switch dice := rng.IntN(200); {
 	case dice < 56:
@@ -64,7 +64,7 @@ func (r *Register) stepHTTP(ctx context.Context, id int, a *rest.Agent, s *seen,
 
 // saveHTTP saves, with a condition if there is one, or if nothing is known of the agent. Some
 // states are sent as what differs from the one before.
-func (r *Register) saveHTTP(ctx context.Context, op history.Op, a *rest.Agent, s *seen, rng *rand.Rand) history.Op {
+func (r *Register) saveHTTP(ctx context.Context, op history.Op, a *httpclient.Agent, s *seen, rng *rand.Rand) history.Op {
 	if op.Expect == nil && !a.Seen() {
 		op.Expect = new(uint64)
 	}
@@ -78,12 +78,12 @@ func (r *Register) saveHTTP(ctx context.Context, op history.Op, a *rest.Agent, s
 	})
 }
 
-func (r *Register) deleteHTTP(ctx context.Context, op history.Op, a *rest.Agent, head uint64) history.Op {
+func (r *Register) deleteHTTP(ctx context.Context, op history.Op, a *httpclient.Agent, head uint64) history.Op {
 	op.Kind, op.Expect = history.Delete, &head
 	return write(ctx, r.recorder, op, func(ctx context.Context) (hawser.Version, error) { return hawser.Version{}, a.Delete(ctx, head) })
 }
 
-func (r *Register) rollbackHTTP(ctx context.Context, op history.Op, a *rest.Agent, s *seen, rng *rand.Rand) history.Op {
+func (r *Register) rollbackHTTP(ctx context.Context, op history.Op, a *httpclient.Agent, s *seen, rng *rand.Rand) history.Op {
 	head := s.head
 	op.Number = 1 + rng.Uint64N(head)
 	value, ok := s.values[op.Number]
@@ -94,7 +94,7 @@ func (r *Register) rollbackHTTP(ctx context.Context, op history.Op, a *rest.Agen
 	return write(ctx, r.recorder, op, func(ctx context.Context) (hawser.Version, error) { return a.Rollback(ctx, op.Number, head) })
 }
 
-func (r *Register) restoreHTTP(ctx context.Context, of history.Op, a *rest.Agent) history.Op {
+func (r *Register) restoreHTTP(ctx context.Context, of history.Op, a *httpclient.Agent) history.Op {
 	consistency := ""
 	switch {
 	case of.Least != 0:
@@ -109,7 +109,7 @@ func (r *Register) restoreHTTP(ctx context.Context, of history.Op, a *rest.Agent
 }
 
 // claimHTTP owns an agent and records its renewals.
-func claimHTTP(ctx context.Context, r *history.Recorder, w Workload, id int, api *rest.Client, agent string) (*rest.Claim, error) {
+func claimHTTP(ctx context.Context, r *history.Recorder, w Workload, id int, api *httpclient.Client, agent string) (*httpclient.Claim, error) {
 	const ttl = time.Second
 	return api.Claim(ctx, agent, ttl, func(lease string, sent time.Time) {
 		now := r.Now()
@@ -120,7 +120,7 @@ func claimHTTP(ctx context.Context, r *history.Recorder, w Workload, id int, api
 }
 
 // RunHTTP implements OverHTTP.
-func (c *Claims) RunHTTP(ctx context.Context, id int, api *rest.Client, rng *rand.Rand) {
+func (c *Claims) RunHTTP(ctx context.Context, id int, api *httpclient.Client, rng *rand.Rand) {
 	for ctx.Err() == nil {
 		agent := nameIn(c, rng.IntN(claimed))
 		if rng.IntN(4) == 0 {
@@ -133,7 +133,7 @@ func (c *Claims) RunHTTP(ctx context.Context, id int, api *rest.Client, rng *ran
 }
 
 // takeHTTP takes the claim of an agent from whoever owns it.
-func (c *Claims) takeHTTP(ctx context.Context, id int, a *rest.Agent, rng *rand.Rand) {
+func (c *Claims) takeHTTP(ctx context.Context, id int, a *httpclient.Agent, rng *rand.Rand) {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
 	if rng.IntN(3) > 0 {
@@ -147,7 +147,7 @@ func (c *Claims) takeHTTP(ctx context.Context, id int, a *rest.Agent, rng *rand.
 	op.Outcome, op.Error = outcome(a.Unclaim(ctx, op.Value))
 }
 
-func (c *Claims) tenureHTTP(ctx context.Context, id int, claim *rest.Claim, rng *rand.Rand) {
+func (c *Claims) tenureHTTP(ctx context.Context, id int, claim *httpclient.Claim, rng *rand.Rand) {
 	saving := history.Op{Client: id, Agent: claim.Name(), Epoch: number(claim)}
 	send := func(ctx context.Context, state []byte) (hawser.Version, error) { return claim.Save(ctx, state, nil) }
 	end := own(ctx, c.recorder, id, claim.Name(), claim)
@@ -166,7 +166,7 @@ func (c *Claims) tenureHTTP(ctx context.Context, id int, claim *rest.Claim, rng 
 }
 
 // RunHTTP implements OverHTTP.
-func (e *Effects) RunHTTP(ctx context.Context, id int, api *rest.Client, rng *rand.Rand) {
+func (e *Effects) RunHTTP(ctx context.Context, id int, api *httpclient.Client, rng *rand.Rand) {
 	for ctx.Err() == nil {
 		name, owned := e.choose(rng)
 		if owned {
@@ -178,7 +178,7 @@ func (e *Effects) RunHTTP(ctx context.Context, id int, api *rest.Client, rng *ra
 	}
 }
 
-func (e *Effects) tenureHTTP(ctx context.Context, id int, api *rest.Client, name string, rng *rand.Rand) {
+func (e *Effects) tenureHTTP(ctx context.Context, id int, api *httpclient.Client, name string, rng *rand.Rand) {
 	claiming, cancel := context.WithTimeout(ctx, callTime)
 	claim, err := claimHTTP(claiming, e.recorder, e, id, api, name)
 	cancel()
@@ -202,7 +202,7 @@ func (e *Effects) tenureHTTP(ctx context.Context, id int, api *rest.Client, name
 }
 
 // runHTTP begins an effect, runs it if it is told to, and records its end alone or with a save.
-func (e *Effects) runHTTP(ctx context.Context, id int, a *rest.Agent, rng *rand.Rand) {
+func (e *Effects) runHTTP(ctx context.Context, id int, a *httpclient.Agent, rng *rand.Rand) {
 	begun := e.beginHTTP(ctx, id, a, rng)
 	if begun.Key == "" {
 		return
@@ -236,7 +236,7 @@ func (e *Effects) runHTTP(ctx context.Context, id int, a *rest.Agent, rng *rand.
 }
 
 // beginHTTP returns an operation with a key if the effect is to be run.
-func (e *Effects) beginHTTP(ctx context.Context, id int, a *rest.Agent, rng *rand.Rand) history.Op {
+func (e *Effects) beginHTTP(ctx context.Context, id int, a *httpclient.Agent, rng *rand.Rand) history.Op {
 	effect := e.effect(a.Name(), rng)
 	op := e.begin(history.Op{Client: id, Kind: history.Begin, Agent: a.Name(), Effect: effect})
 	defer e.recorder.End(op)

@@ -16,8 +16,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/authority"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/config/tlsutil"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
@@ -82,7 +82,7 @@ type person struct {
 
 // certify gives it a certificate.
 func (p *person) certify() error {
-	a, err := authority.Open(p.site.Files.CA, p.site.AuthorityKey)
+	a, err := tlsutil.OpenAuthority(p.site.Files.CA, p.site.AuthorityKey)
 	if err != nil {
 		return err
 	}
@@ -238,7 +238,7 @@ func (p *person) watch(ctx context.Context, node string) {
 				})
 			}
 		}
-		sleep.For(ctx, 100*time.Millisecond)
+		async.Sleep(ctx, 100*time.Millisecond)
 	}
 }
 

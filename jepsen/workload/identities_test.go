@@ -14,7 +14,7 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 	"github.com/hawserdb/hawser/jepsen/workload"
@@ -23,7 +23,7 @@ import (
 // Claim: in a cluster with access control identities do what they may, are refused when they have lost that,
 // and the checker sees both.
 func TestIdentities(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	cluster := hawsertest.StartCluster(t, 3)
 	site := workload.Site{Files: client.Files{Token: filepath.Join(t.TempDir(), "token")}}
 	for i := range 3 {

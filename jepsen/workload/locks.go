@@ -13,7 +13,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/jepsen/check"
-	"github.com/hawserdb/hawser/jepsen/guarded"
+	"github.com/hawserdb/hawser/jepsen/fencedresource"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
@@ -22,7 +22,7 @@ import (
 // not noticed that it holds it no longer.
 type Locks struct {
 	recorder *history.Recorder
-	resource *guarded.Client
+	resource *fencedresource.Client
 }
 
 const (
@@ -66,7 +66,7 @@ func (l *Locks) write(ctx context.Context, id int, name string, fence hawser.Fen
 	defer l.recorder.End(op)
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
-	switch err := l.resource.Write(ctx, guarded.Writing{Client: id, Lock: name, Value: op.Value, Fence: fence}); {
+	switch err := l.resource.Write(ctx, fencedresource.Writing{Client: id, Lock: name, Value: op.Value, Fence: fence}); {
 	case err == nil:
 		op.Outcome = history.OK
 	case errors.Is(err, hawser.ErrFenced):

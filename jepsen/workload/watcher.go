@@ -11,7 +11,7 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
@@ -51,7 +51,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 			}
 			w.take(batch)
 		}
-		sleep.For(ctx, 50*time.Millisecond)
+		async.Sleep(ctx, 50*time.Millisecond)
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (w *Watcher) Told(ctx context.Context, upTo hawser.Revision) ([]check.Told,
 		if !at.IsZero() && at.Revision >= upTo {
 			return told, nil
 		}
-		if !sleep.For(ctx, 20*time.Millisecond) {
+		if !async.Sleep(ctx, 20*time.Millisecond) {
 			return nil, ctx.Err()
 		}
 	}

@@ -15,9 +15,9 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/sleep"
+	"github.com/hawserdb/hawser/internal/async"
 	"github.com/hawserdb/hawser/jepsen/check"
-	"github.com/hawserdb/hawser/jepsen/guarded"
+	"github.com/hawserdb/hawser/jepsen/fencedresource"
 	"github.com/hawserdb/hawser/jepsen/history"
 )
 
@@ -75,7 +75,7 @@ type Site struct {
 func All(r *history.Recorder, site Site) []Workload {
 	toResource := func(ctx context.Context) (net.Conn, error) { return site.connect(ctx, Harness, "unix", site.Resource) }
 	return []Workload{
-		&Register{recorder: r}, &Claims{recorder: r}, &Bank{recorder: r, site: site}, &Locks{recorder: r, resource: guarded.Dial(toResource)},
+		&Register{recorder: r}, &Claims{recorder: r}, &Bank{recorder: r, site: site}, &Locks{recorder: r, resource: fencedresource.Dial(toResource)},
 		&Leases{recorder: r}, &Messages{recorder: r}, &Effects{recorder: r}, &Cuts{recorder: r}, &Archives{recorder: r},
 		&Semaphores{recorder: r}, &Pools{recorder: r}, &Identities{recorder: r, site: site},
 	}
@@ -278,5 +278,5 @@ func pause(ctx context.Context, rng *rand.Rand, most time.Duration) {
 	if factor, ok := ctx.Value(paceKey{}).(int); ok {
 		most *= time.Duration(factor)
 	}
-	sleep.For(ctx, time.Duration(rng.Int64N(int64(most))))
+	async.Sleep(ctx, time.Duration(rng.Int64N(int64(most))))
 }

@@ -19,10 +19,10 @@ import (
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/gateway"
 	"github.com/hawserdb/hawser/hawsertest"
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 	"github.com/hawserdb/hawser/jepsen/check"
 	"github.com/hawserdb/hawser/jepsen/history"
-	"github.com/hawserdb/hawser/jepsen/rest"
+	"github.com/hawserdb/hawser/jepsen/httpclient"
 	"github.com/hawserdb/hawser/jepsen/workload"
 )
 
@@ -34,7 +34,7 @@ const (
 // Claim: what every workload does and sees in a cluster whose leader dies is what
 // its own checkers allow, and they have looked at something.
 func TestWorkloads(t *testing.T) {
-	long.Medium(t)
+	testutil.Medium(t)
 	cluster := hawsertest.StartCluster(t, 3)
 	recorder, err := history.Create(filepath.Join(t.TempDir(), "history.jsonl"))
 	if err != nil {
@@ -121,7 +121,7 @@ func run(t *testing.T, all []workload.Workload, conn *client.Client, web []strin
 	}
 	for id, w := range all {
 		if over, ok := w.(workload.OverHTTP); ok {
-			api := rest.New(fmt.Sprint("http-", id), "", web)
+			api := httpclient.New(fmt.Sprint("http-", id), "", web)
 			group.Go(func() {
 				defer api.Close()
 				over.RunHTTP(ctx, 100+id, api, rand.New(rand.NewPCG(2, uint64(id))))

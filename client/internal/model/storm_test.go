@@ -24,9 +24,8 @@ import (
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/client"
-	"github.com/hawserdb/hawser/internal/long"
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/internal/testseed"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 var modelTime = flag.Duration("model.time", 4*time.Second, "for how long TestRun_Model begins new crews")
@@ -59,8 +58,8 @@ func TestMain(m *testing.M) {
 // hang. All the time steps fail, and transactions arrive from outside. The seed (TEST_SEED) fixes the programs and
 // the draws of faults, but not their timing.
 func TestRun_Model(t *testing.T) {
-	long.Medium(t)
-	seed := testseed.Of(t)
+	testutil.Medium(t)
+	seed := testutil.Seed(t)
 	logs := keptIfFailed(t)
 	nodes := startNodes(t, logs)
 	c, err := client.Dial(client.Config{Endpoints: nodes.Endpoints()})
@@ -95,7 +94,7 @@ func keptIfFailed(t *testing.T) string {
 }
 
 // startNodes starts three nodes of the program that HAWSER_BINARY names, or of this tree.
-func startNodes(t *testing.T, logs string) *procs.Cluster {
+func startNodes(t *testing.T, logs string) *localcluster.Cluster {
 	t.Helper()
 	run := func(name string, args ...string) {
 		if out, err := exec.CommandContext(t.Context(), name, args...).CombinedOutput(); err != nil {
@@ -109,14 +108,14 @@ func startNodes(t *testing.T, logs string) *procs.Cluster {
 	}
 	secret := filepath.Join(dir, "secret")
 	run(program, "secret", "generate", "-f", secret)
-	plan, err := procs.PlanFree(dir, 3)
+	plan, err := localcluster.PlanFree(dir, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range plan {
 		plan[i].Log = filepath.Join(logs, plan[i].Name+".log")
 	}
-	nodes := procs.NewCluster(procs.Config{Path: program, Nodes: plan, SecretFile: secret})
+	nodes := localcluster.NewCluster(localcluster.Config{Path: program, Nodes: plan, SecretFile: secret})
 	t.Cleanup(func() { _ = nodes.KillAll() })
 	ctx, cancel := context.WithTimeout(t.Context(), calmLimit)
 	defer cancel()
@@ -129,8 +128,8 @@ func startNodes(t *testing.T, logs string) *procs.Cluster {
 // victim is a node, or a process of a crew. It is started again when it has ended.
 type victim struct {
 	name    string
-	start   func() (*procs.Process, error)
-	process *procs.Process // nil while none runs
+	start   func() (*localcluster.Process, error)
+	process *localcluster.Process // nil while none runs
 	// until is when it starts or thaws.
 	until    time.Time
 	isFrozen bool
@@ -149,7 +148,7 @@ type storm struct {
 	*crew
 
 	t      *testing.T
-	nodes  *procs.Cluster
+	nodes  *localcluster.Cluster
 	client *client.Client
 	dir    string
 	rng    *rand.Rand
@@ -209,7 +208,7 @@ func (s *storm) check(err error) {
 // cast lists the victims. The processes of the crew start in random order, some agents in two.
 func (s *storm) cast() {
 	for i, node := range s.nodes.Nodes() {
-		s.victims = append(s.victims, &victim{name: node.Name, process: s.nodes.Process(i), start: func() (*procs.Process, error) {
+		s.victims = append(s.victims, &victim{name: node.Name, process: s.nodes.Process(i), start: func() (*localcluster.Process, error) {
 			err := s.nodes.Start(i)
 			return s.nodes.Process(i), err
 		}})
@@ -226,9 +225,9 @@ func (s *storm) cast() {
 	}
 	for i, name := range append(names, names[s.rng.IntN(len(names))]) {
 		late := time.Duration(s.rng.IntN(1500)) * time.Millisecond
-		s.victims = append(s.victims, &victim{name: name, until: time.Now().Add(late), start: func() (*procs.Process, error) {
+		s.victims = append(s.victims, &victim{name: name, until: time.Now().Add(late), start: func() (*localcluster.Process, error) {
 			s.lives++
-			return procs.Start(procs.Command{
+			return localcluster.Start(localcluster.Command{
 				Path: os.Args[0], Log: filepath.Join(s.dir, fmt.Sprintf("%d-%s.log", i, filepath.Base(name))),
 				Env: append(os.Environ(), "GORACE=halt_on_error=1", crewEndpoints+"="+strings.Join(s.nodes.Endpoints(), ","),
 					fmt.Sprintf("%s=%d %d %s %d %q", crewTask, s.seed, s.round, name, s.lives, s.dir)),
@@ -282,7 +281,7 @@ func (s *storm) tend() {
 	}
 }
 
-func hasEnded(p *procs.Process) bool {
+func hasEnded(p *localcluster.Process) bool {
 	select {
 	case <-p.Done():
 		return true

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/hawserdb/hawser/internal/retryafter"
+	"github.com/hawserdb/hawser/internal/flowcontrol/retryafter"
 )
 
 // RetryAfter returns the delay that a service requested with err, at most [retryafter.Max], or 0

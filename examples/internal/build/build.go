@@ -9,13 +9,13 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hawserdb/hawser/internal/long"
+	"github.com/hawserdb/hawser/internal/testutil"
 )
 
 // Program builds a package and returns the path of the program. It marks the test as medium.
 func Program(t testing.TB, pkg string) string {
 	t.Helper()
-	long.Medium(t)
+	testutil.Medium(t)
 	program := filepath.Join(t.TempDir(), "program")
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", program, pkg).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

@@ -21,8 +21,8 @@ import (
 
 	"github.com/hawserdb/hawser/client"
 	"github.com/hawserdb/hawser/examples/internal/build"
-	"github.com/hawserdb/hawser/internal/procs"
-	"github.com/hawserdb/hawser/internal/proctable"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+	"github.com/hawserdb/hawser/internal/proc/procfs"
 )
 
 // readyTime bounds the start of a cluster.
@@ -41,7 +41,7 @@ type Fleet struct {
 	// URLs are the nodes' HTTP addresses, separated by commas.
 	URLs string
 	// Nodes can be killed and started again.
-	Nodes *procs.Cluster
+	Nodes *localcluster.Cluster
 }
 
 // Start builds ./cmd/hawser and starts so many nodes of it.
@@ -59,11 +59,11 @@ func StartBuilt(t testing.TB, hawser string, nodes int) *Fleet {
 	if out, err := exec.CommandContext(t.Context(), f.Hawser, "secret", "generate", "-f", secret).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	plan, err := procs.PlanFree(dir, nodes)
+	plan, err := localcluster.PlanFree(dir, nodes)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster := procs.NewCluster(procs.Config{Path: f.Hawser, Nodes: plan, SecretFile: secret})
+	cluster := localcluster.NewCluster(localcluster.Config{Path: f.Hawser, Nodes: plan, SecretFile: secret})
 	t.Cleanup(func() {
 		for i := range plan {
 			if p := cluster.Process(i); p != nil && t.Failed() {
@@ -167,8 +167,8 @@ func (p *Process) Kill() {
 // Child returns the id of a child of the process that was started with this last
 // argument, 0 if there is none now.
 func (p *Process) Child(argument string) int {
-	for child := range proctable.All() {
-		if words := proctable.Arguments(child.ID); child.Parent == p.Cmd.Process.Pid && len(words) > 0 && words[len(words)-1] == argument {
+	for child := range procfs.Processes() {
+		if words := procfs.Arguments(child.ID); child.Parent == p.Cmd.Process.Pid && len(words) > 0 && words[len(words)-1] == argument {
 			return child.ID
 		}
 	}

@@ -71,7 +71,7 @@ def build(folder: Path, tag: str, environment: dict[str, str]) -> str:
 def licenses(go: str, environment: dict[str, str]) -> dict[str, bytes]:
     """Return the licenses of Hawser and of all modules and fonts that the program contains, by path."""
     found = {"LICENSE": (CHECKOUT / "LICENSE").read_bytes()}
-    found |= {f"fonts/{file.name}": file.read_bytes() for file in sorted(CHECKOUT.glob("console/built/*-licence.txt"))}
+    found |= {f"fonts/{file.name}": file.read_bytes() for file in sorted(CHECKOUT.glob("gateway/console/built/*-licence.txt"))}
     form = "{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}"
     command = [go, "list", "-deps", "-f", form, "./cmd/hawser"]
     listed = subprocess.run(command, cwd=CHECKOUT, env=environment, check=True, capture_output=True, text=True).stdout

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Lists what the package offers to programs, and compares it with the lists in internal/released/testdata.
+"""Lists what the package offers to programs, and compares it with the lists in internal/testutil/compat/testdata.
 
 ``python tests/released.py COMMIT`` records a release. It needs the frameworks.
 """
@@ -17,7 +17,7 @@ import sys
 import textwrap
 from pathlib import Path
 
-RECORDINGS = Path(__file__).parents[3] / "internal/released/testdata"
+RECORDINGS = Path(__file__).parents[3] / "internal/testutil/compat/testdata"
 # The public modules by the name of their list. A module offers its __all__, or else its own classes and functions.
 MODULES = {
     "python.txt": ["", ".aio", ".dev", ".durable", ".testing"],

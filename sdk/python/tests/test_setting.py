@@ -13,7 +13,7 @@ import pytest
 
 from hawserdb import Hawser, Invalid
 
-CASES = json.loads((Path(__file__).parents[3] / "internal/setting/settingtest/cases.json").read_text())
+CASES = json.loads((Path(__file__).parents[3] / "internal/config/settingtest/cases.json").read_text())
 ENCODINGS = [("", "utf-8"), ("\ufeff", "utf-8"), ("\ufeff", "utf-16-le"), ("\ufeff", "utf-16-be")]
 TOKEN = CASES["tokens"][0]["want"]
 

@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Compares a package with the declarations that it released, in internal/released/testdata/COMMIT/FOLDER.d.ts.txt.
+// Compares a package with the declarations that it released, in internal/testutil/compat/testdata/COMMIT/FOLDER.d.ts.txt.
 //
 //   node released.js           in the folder of a built package: fails if a released program would not compile
 //   node released.js COMMIT    records the package
@@ -11,7 +11,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-const recordings = fileURLToPath(new URL("../../../../internal/released/testdata", import.meta.url));
+const recordings = fileURLToPath(new URL("../../../../internal/testutil/compat/testdata", import.meta.url));
 const unreleased = ["typescript-mastra", "typescript-workflow"]; // packages that may lack a recording
 const separator = /^\/\/ file (.*)\n/m;
 

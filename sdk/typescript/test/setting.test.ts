@@ -17,7 +17,7 @@ import { parseAddresses, setting } from "../src/setting.js";
 
 type Case<T> = { name: string; text: string; want?: T; error?: boolean };
 const cases: { tokens: Case<string>[]; addresses: Case<string[]>[] } = JSON.parse(
-  readFileSync(new URL("../../../../internal/setting/settingtest/cases.json", import.meta.url), "utf8"),
+  readFileSync(new URL("../../../../internal/config/settingtest/cases.json", import.meta.url), "utf8"),
 );
 const token = cases.tokens[0]?.want as string;
 

@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Differences between two versions of a state, in the format of internal/delta/FORMAT.md."""
+"""Differences between two versions of a state, in the format of internal/codec/delta/FORMAT.md."""
 
 from __future__ import annotations
 

@@ -1,0 +1,38 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package watchdog
+
+import "context"
+
+// Tracker counts the effects in flight, which have the [Long] limit. It is safe for concurrent use.
+type Tracker interface {
+	// Running records an effect that is in flight until done is called.
+	Running() (done func())
+	// Begun records an effect that the program runs itself. The effect is in flight until Finished
+	// is called with the same name, or until the step ends.
+	Begun(name string)
+	// Finished records the end of such an effect.
+	Finished(name string)
+}
+
+type trackerKey struct{}
+
+// WithTracker returns a context whose effects are reported to t.
+func WithTracker(ctx context.Context, t Tracker) context.Context {
+	return context.WithValue(ctx, trackerKey{}, t)
+}
+
+// Track returns the tracker of ctx, or a tracker that does nothing.
+func Track(ctx context.Context) Tracker {
+	if t, ok := ctx.Value(trackerKey{}).(Tracker); ok {
+		return t
+	}
+	return untracked{}
+}
+
+type untracked struct{}
+
+func (untracked) Running() func() { return func() {} }
+func (untracked) Begun(string)    {}
+func (untracked) Finished(string) {}

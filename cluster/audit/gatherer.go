@@ -1,0 +1,238 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package audit
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"path"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+)
+
+const (
+	// maxFacts is how many facts wait at most.
+	maxFacts = 256
+	// maxKinds is how many kinds of refusals and reads are told apart until they are sent.
+	maxKinds = 64
+	// firstPause and lastPause are the times from one look at what was gathered to the next.
+	firstPause = time.Second
+	lastPause  = time.Minute
+	// sendTime bounds one attempt to send.
+	sendTime = 5 * time.Second
+)
+
+// Config configures a [Gatherer]. All fields are required.
+type Config struct {
+	// Node is the node's own id.
+	Node string
+	// Send takes notes to the leader.
+	Send func(ctx context.Context, r *audit.Record) error
+	// Settings returns what the trail is to keep, as this node knows it.
+	Settings func() (audit.Settings, error)
+	Logger   *slog.Logger
+}
+
+// kind is what makes calls alike.
+type kind struct {
+	identity, proof, address, instance, action string
+	subject                                    hawser.AgentID
+	code                                       hawser.Code
+}
+
+// Gatherer notes refusals and reads of one node. Safe for concurrent use.
+type Gatherer struct {
+	cfg   Config
+	tasks async.Group
+	// reads is whether reads are noted.
+	reads atomic.Bool
+
+	mu sync.Mutex
+	// counts has maxKinds entries at most, order their keys as they came. Others are only
+	// counted in more. Guarded by mu.
+	counts map[kind]uint64
+	order  []kind
+	more   uint64
+	// facts are to be sent, maxFacts at most: the oldest are dropped. Guarded by mu.
+	facts []audit.Fact
+}
+
+// Start returns a Gatherer. Close ends it.
+func Start(cfg Config) *Gatherer {
+	g := &Gatherer{cfg: cfg, counts: map[kind]uint64{}}
+	g.tasks.Go(g.run)
+	return g
+}
+
+// Close joins what Start has begun. What was not sent is lost.
+func (g *Gatherer) Close() { g.tasks.Close() }
+
+// run sends what was gathered: facts every second, and notes after a pause that doubles while there are
+// some each time.
+func (g *Gatherer) run(ctx context.Context) {
+	facts, notes := time.NewTicker(firstPause), time.NewTimer(firstPause)
+	defer facts.Stop()
+	defer notes.Stop()
+	for pause := firstPause; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-facts.C:
+			g.sendFacts(ctx)
+		case <-notes.C:
+			if settings, err := g.cfg.Settings(); err == nil {
+				g.reads.Store(settings.Reads)
+			}
+			if pause = min(2*pause, lastPause); !g.flush(ctx) {
+				pause = firstPause
+			}
+			notes.Reset(pause)
+		}
+	}
+}
+
+// Tell has the history of the cluster keep what this node has seen. It waits for nobody.
+func (g *Gatherer) Tell(f audit.Fact) {
+	f.Reason = clip(f.Reason)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.queueLocked(append(g.facts, f))
+}
+
+func (g *Gatherer) queueLocked(facts []audit.Fact) {
+	g.facts = facts[max(len(facts)-maxFacts, 0):]
+}
+
+// sendFacts sends the facts that wait. They wait on if there is no leader.
+func (g *Gatherer) sendFacts(ctx context.Context) {
+	g.mu.Lock()
+	facts := g.facts
+	g.facts = nil
+	g.mu.Unlock()
+	if len(facts) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, sendTime)
+	defer cancel()
+	if err := g.cfg.Send(ctx, &audit.Record{Facts: facts}); err != nil {
+		g.cfg.Logger.DebugContext(ctx, "the history of the cluster does not take what happened; it is tried again", "error", err)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.queueLocked(append(facts, g.facts...))
+	}
+}
+
+// flush sends what there is, and reports whether there was something.
+func (g *Gatherer) flush(ctx context.Context) bool {
+	order, counts, more := g.take()
+	if len(order) == 0 {
+		return false
+	}
+	r := &audit.Record{}
+	for _, k := range order {
+		r.Notes = append(r.Notes, audit.Note{
+			Identity: k.identity, Proof: k.proof, Address: k.address, Instance: k.instance, Node: g.cfg.Node,
+			Action: k.action, Subject: k.subject, Code: k.code, Count: counts[k], Aside: true,
+		})
+	}
+	if more > 0 {
+		r.Notes = append(r.Notes, audit.Note{Address: unknownAddress, Node: g.cfg.Node, Action: "other calls", Count: more, Aside: true})
+	}
+	ctx, cancel := context.WithTimeout(ctx, sendTime)
+	defer cancel()
+	if err := g.cfg.Send(ctx, r); err != nil {
+		g.cfg.Logger.WarnContext(ctx, "the audit trail does not take what was gathered; it is tried again", "error", err)
+		for _, k := range order {
+			g.add(k, counts[k])
+		}
+		g.mu.Lock()
+		g.more += more
+		g.mu.Unlock()
+	}
+	return true
+}
+
+func (g *Gatherer) take() (order []kind, counts map[kind]uint64, more uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	order, counts, more = g.order, g.counts, g.more
+	g.order, g.counts, g.more = nil, map[kind]uint64{}, 0
+	return order, counts, more
+}
+
+func (g *Gatherer) add(k kind, n uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if _, known := g.counts[k]; !known {
+		if len(g.order) == maxKinds {
+			g.more += n
+			return
+		}
+		g.order = append(g.order, k)
+	}
+	g.counts[k] += n
+}
+
+// Ended counts a call that was refused, or a read. req is its first request. A nil Gatherer counts nothing.
+func (g *Gatherer) Ended(ctx context.Context, method string, req any, err error) {
+	if g != nil && (isDenied(err) || g.notes(method)) {
+		n := &audit.Note{}
+		sign(withSource(ctx), n)
+		g.add(kind{n.Identity, n.Proof, n.Address, n.Instance, path.Base(method), subjectOf(req), hawser.CodeOf(err)}, 1)
+	}
+}
+
+// notes reports whether a call is noted that is not refused: exports of archives always, restores
+// if reads are.
+func (g *Gatherer) notes(method string) bool {
+	return method == hawserv1.Archive_Export_FullMethodName || method == hawserv1.State_Restore_FullMethodName && g.reads.Load()
+}
+
+// isDenied reports whether a call was refused because of who made it.
+func isDenied(err error) bool {
+	if err == nil {
+		return false
+	}
+	code := wire.CodeOf(wire.FromStatus(err))
+	return code == hawser.CodeUnauthenticated || code == hawser.CodePermissionDenied
+}
+
+// subjectOf returns what a request is about, as far as it says so in the usual way: an agent, a cut or a
+// lock, or the beginning of their names.
+func subjectOf(req any) hawser.AgentID {
+	switch r := req.(type) {
+	case interface{ GetAgent() *hawserv1.Agent }:
+		return named(r.GetAgent())
+	case interface{ GetName() *hawserv1.Agent }:
+		return named(r.GetName())
+	case interface{ GetResource() *hawserv1.Resource }:
+		return named(r.GetResource().GetName())
+	case interface{ GetSave() *hawserv1.SaveRequest }:
+		return named(r.GetSave().GetAgent())
+	case interface {
+		GetNamespace() string
+		GetPrefix() string
+	}:
+		name := r.GetPrefix()
+		if one, ok := req.(interface{ GetName() string }); ok {
+			name = cmp.Or(one.GetName(), name)
+		}
+		return hawser.AgentID{Namespace: clip(r.GetNamespace()), Name: clip(name)}
+	case interface{ GetNamespace() string }:
+		return hawser.AgentID{Namespace: clip(r.GetNamespace())}
+	}
+	return hawser.AgentID{}
+}
+
+func named(a *hawserv1.Agent) hawser.AgentID {
+	return hawser.AgentID{Namespace: clip(a.GetNamespace()), Name: clip(a.GetName())}
+}

@@ -1,0 +1,37 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package audit
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser/cluster/leader"
+	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/async"
+)
+
+// lookEvery is how often the leader looks whether the nodes of the cluster have changed.
+const lookEvery = time.Second
+
+// TellMembers returns the [leader.Job] that tells the history of the cluster which nodes belong to it. The
+// machine finds out what has changed, also since the leader before.
+func TellMembers(members func() []audit.Member, level func() uint32) leader.Job {
+	return func(ctx context.Context, t leader.Term) {
+		var told []audit.Member
+		async.Every(ctx, lookEvery, func() {
+			now := members()
+			if len(now) == 0 || slices.Equal(now, told) || level() < table.Level2 {
+				return
+			}
+			if _, err := t.Submit(ctx, &audit.Record{Members: now}); err != nil {
+				t.Logger.DebugContext(ctx, "the members were not noted; they are in a moment", "error", err)
+				return
+			}
+			told = now
+		})
+	}
+}

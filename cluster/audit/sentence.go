@@ -1,0 +1,172 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package audit
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/claim"
+)
+
+// Sentence tells people what happened, with the evidence. Members are the ids of the present nodes,
+// by which it tells a node from another one of its name.
+func Sentence(m *audit.Moment, members ...string) string {
+	node := roster(members).name
+	if m.Kind.IsOfAgent() {
+		return ofAgent(m)
+	}
+	switch m.Kind { //nolint:exhaustive // the others are of agents, or of a later version
+	case hawser.MomentLeaderElected:
+		return elected(m, node)
+	case hawser.MomentNodeStarted:
+		return node(m.Node) + " started with version " + cmp.Or(m.Name, "unknown")
+	case hawser.MomentNodeJoined:
+		return node(m.Node) + " joined as a standby"
+	case hawser.MomentNodePromoted:
+		return node(m.Node) + " became a voter"
+	case hawser.MomentNodeRemoved:
+		return node(m.Node) + " was removed from the cluster"
+	case hawser.MomentNodeSilent:
+		return node(m.Node) + " does not answer the leader"
+	case hawser.MomentNodeBack:
+		return node(m.Node) + " answers the leader again" + after(m)
+	case hawser.MomentConditionBegan:
+		return audit.Because(condition(m, node), m.Reason)
+	case hawser.MomentConditionEnded:
+		return condition(m, node) + ": over" + after(m)
+	case hawser.MomentLevelRaised:
+		return fmt.Sprintf("all nodes know the features of level %d", m.Number)
+	case hawser.MomentArchiveRestored:
+		return "an archive was restored"
+	}
+	return fmt.Sprintf("%s, of which this node knows no more", m.Kind)
+}
+
+// roster has the ids of the present members.
+type roster []string
+
+// name returns the name of a node, which people know. It adds or takes the id if a member has the
+// same name.
+func (r roster) name(id string) string {
+	name := membership.NodeName(id)
+	switch {
+	case name == "":
+		return id
+	case !slices.ContainsFunc(r, func(other string) bool { return other != id && membership.NodeName(other) == name }):
+		return name
+	case slices.Contains(r, id):
+		return id
+	}
+	return "the old " + name + " (" + id + ")"
+}
+
+// elected tells who leads in whose place, and why. The reason names the leader before, as the election
+// has judged it.
+func elected(m *audit.Moment, node func(id string) string) string {
+	now, before := node(m.Node), node(m.Other)
+	if now == before && m.Node != m.Other {
+		now, before = m.Node, m.Other // only their ids tell them apart
+	}
+	switch reason, judged := strings.CutPrefix(m.Reason, "leader "+m.Other+": "); {
+	case m.Other == "":
+		return audit.Because(now+" became the leader", m.Reason)
+	case m.Other == m.Node:
+		return audit.Because(now+" became the leader again", m.Reason)
+	case judged:
+		return now + " became the leader in place of " + before + ", because " + reason
+	default:
+		return audit.Because(now+" became the leader in place of "+before, m.Reason)
+	}
+}
+
+func ofAgent(m *audit.Moment) string {
+	agent := m.Agent.Name
+	if m.Agent.Namespace != hawser.DefaultNamespace {
+		agent = m.Agent.String()
+	}
+	who := cmp.Or(m.Instance, "somebody")
+	switch m.Kind { //nolint:exhaustive // the others are of nodes
+	case hawser.MomentClaimLost:
+		why := m.Reason
+		if why == claim.ReasonExpired {
+			why = "it gave no sign of life"
+			if m.Since > 0 {
+				why += " for " + short(m.Time-m.Since)
+			}
+		}
+		text := audit.Because(who+" lost "+agent, why)
+		if m.Other != "" {
+			text += "; " + m.Other + " took over at once"
+		}
+		return text
+	case hawser.MomentTakenOver:
+		if m.Other == m.Instance {
+			return fmt.Sprintf("%s owns %s again, which had no owner for %s", who, agent, short(m.Time-m.Since))
+		}
+		return fmt.Sprintf("%s took over %s from %s, after %s without an owner", who, agent, cmp.Or(m.Other, "somebody"), short(m.Time-m.Since))
+	case hawser.MomentWriteRefused:
+		text := fmt.Sprintf("%s was refused a %s of %s", who, m.Name, agent)
+		if m.Count > 1 {
+			text += fmt.Sprintf(", %d times in %s", m.Count, short(m.Until-m.Time))
+		}
+		if m.Other == "" {
+			return text + ": it does not own the agent, and nobody does"
+		}
+		return text + ": " + m.Other + " owns the agent"
+	case hawser.MomentUnhealthy:
+		return audit.Because(who+", which owns "+agent+", is unhealthy", m.Reason)
+	case hawser.MomentHealthy:
+		return agent + " is healthy again" + after(m)
+	case hawser.MomentDecision:
+		return decided(agent, m.Reason)
+	}
+	if m.Reason == "" {
+		return fmt.Sprintf("version %d of %s is corrupt", m.Number, agent)
+	}
+	return fmt.Sprintf("%s cannot use version %d: %s", agent, m.Number, m.Reason)
+}
+
+// decided tells what somebody or something that supervises an agent has decided. The reason begins with that.
+func decided(agent, reason string) string {
+	if why, is := strings.CutPrefix(reason, "quarantine"); is {
+		return agent + " was put in quarantine" + why
+	}
+	if why, is := strings.CutPrefix(reason, "release"); is {
+		return agent + " was released from quarantine" + why
+	}
+	return audit.Because("decision about "+agent, reason)
+}
+
+// condition returns the name of a condition, such as "disk-slow", in words.
+func condition(m *audit.Moment, node func(id string) string) string {
+	words := strings.ReplaceAll(m.Name, "-", " ")
+	if m.Node == "" {
+		return words
+	}
+	return node(m.Node) + ": " + words
+}
+
+// after says how long what has ended took.
+func after(m *audit.Moment) string {
+	if m.Since == 0 {
+		return ""
+	}
+	return ", after " + short(m.Time-m.Since)
+}
+
+// short is a time in nanoseconds for people.
+func short(ns int64) string {
+	d := max(time.Duration(ns), 0)
+	if d < 10*time.Second {
+		return d.Round(100 * time.Millisecond).String()
+	}
+	return d.Round(time.Second).String()
+}

@@ -1,0 +1,68 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package authz
+
+import (
+	"context"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/auth"
+)
+
+// Explanation says whether an identity may do something.
+type Explanation struct {
+	Identity string
+	Allowed  bool
+	// Rule allows it.
+	Rule auth.Rule
+	// Needed is the role that it takes, for the whole cluster if Whole is set.
+	Needed auth.Role
+	Whole  bool
+}
+
+// Explain says whether an identity, or the caller if it is empty, may do something to an agent.
+func (g *Guard) Explain(ctx context.Context, identity, action, namespace, name string) (Explanation, error) {
+	row := actions[strings.ToLower(action)]
+	if row == nil {
+		return Explanation{}, &hawser.Error{
+			Code: hawser.CodeInvalid, Op: "explain", Key: action, Msg: "is no call of a node, such as save, restore, rollback-to or export",
+		}
+	}
+	if identity == "" {
+		identity = auth.From(ctx).Identity
+	}
+	x := Explanation{Identity: identity, Needed: row.Role, Whole: row.Whole}
+	if row.Whole {
+		namespace, name = "", ""
+	}
+	rules := g.current.Load().rules
+	x.Rule, x.Allowed = rules.Decide(identity, row.Role, namespace, name)
+	if parts := rules.Parts(identity, row.Role, namespace, name); !x.Allowed && row.some == ofBelow && len(parts) > 0 {
+		x.Rule, x.Allowed = rules.Decide(identity, row.Role, namespace, parts[0])
+	}
+	if !x.Allowed && name == "" && row.some != ofNone {
+		if row.some == ofAll {
+			namespace = ""
+		}
+		x.Rule, x.Allowed = rules.Some(identity, row.Role, namespace)
+	}
+	x.Allowed = x.Allowed || row.isOpen()
+	return x, nil
+}
+
+// CheckAdmin returns an error unless the caller has proved to be an administrator, also while rules
+// are not enforced.
+func (g *Guard) CheckAdmin(ctx context.Context) error {
+	c, p := callerOf(ctx), g.current.Load()
+	if c == nil {
+		return nil // another node
+	}
+	if err := p.checkProof(c, g.cfg.Now()); err != nil {
+		return err
+	}
+	q := question{rules: p.rules, identity: c.Identity, row: actions["enforce"]}
+	q.need(auth.Admin, "", "")
+	return q.err
+}

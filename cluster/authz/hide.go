@@ -1,0 +1,301 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package authz
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/fsm/quota"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+	"github.com/hawserdb/hawser/snapshot"
+	"github.com/hawserdb/hawser/txn"
+)
+
+// answer returns what a caller gets of an answer or an error.
+func (p *policy) answer(c *caller, resp any, err error) (any, error) {
+	if err != nil {
+		return resp, p.hideInError(c, err)
+	}
+	resp = p.hide(c, resp)
+	if show, ok := resp.(*hawserv1.ShowTransactionResponse); ok && len(show.GetTransaction().GetParticipants()) == 0 {
+		id, err := wire.TxnIDFromProto(show.GetTransaction().GetId())
+		if err == nil {
+			err = twophase.Unknown(id)
+		}
+		return nil, err
+	}
+	return resp, nil
+}
+
+// hideInError takes the names of other agents out of the version that a conflict tells of, and out of
+// why a transaction was aborted. It takes what others store out of a refusal by a limit, and gives a missing
+// transaction the words of a hidden one.
+func (p *policy) hideInError(c *caller, err error) error {
+	if p.seesAll(c.Identity) {
+		return err
+	}
+	if conflict, ok := errors.AsType[*hawser.ConflictError](err); ok {
+		shown := *conflict
+		p.hideSources(c.Identity, &shown.Head)
+		return &shown
+	}
+	if refusal, ok := errors.AsType[*hawser.Error](err); ok {
+		namespace, name, _ := strings.Cut(refusal.Key, "/")
+		if twophase.IsUnknown(refusal) {
+			return twophase.Unknown(hawser.TxnID{Namespace: namespace, ID: name})
+		}
+		msg := p.withoutVote(c.Identity, namespace, refusal.Msg)
+		if !p.reads(c.Identity, namespace, "") {
+			msg = quota.WithoutCounts(msg)
+		}
+		if msg != refusal.Msg {
+			shown := *refusal
+			shown.Msg = msg
+			return &shown
+		}
+	}
+	return err
+}
+
+// hideSources removes the agents from which a version was computed, forked or rolled back.
+func (p *policy) hideSources(identity string, v *hawser.Version) {
+	v.DerivedFrom = slices.DeleteFunc(slices.Clone(v.DerivedFrom), func(ref hawser.VersionRef) bool {
+		return !p.reads(identity, ref.Agent.Namespace, ref.Agent.Name)
+	})
+	if o := v.Origin; !o.IsZero() && !p.reads(identity, o.Agent.Namespace, o.Agent.Name) {
+		v.Origin = hawser.VersionRef{}
+	}
+}
+
+// withoutVote returns a text about a transaction without who voted no, and why, unless the caller may
+// read that agent.
+func (p *policy) withoutVote(identity, namespace, text string) string {
+	before, after, _ := strings.Cut(text, `"`)
+	name, _, ok := strings.Cut(after, txn.VotedNo)
+	if !ok || p.reads(identity, namespace, name) {
+		return text
+	}
+	return before + "another participant voted no"
+}
+
+// Exported returns an item of an archive without the names of agents that the caller may not read.
+func (g *Guard) Exported(ctx context.Context, item snapshot.Item) snapshot.Item {
+	c, p := callerOf(ctx), g.current.Load()
+	v, ok := item.(*snapshot.Version)
+	if !ok || c == nil || !p.enforced || p.seesAll(c.Identity) {
+		return item
+	}
+	shown := *v
+	p.hideSources(c.Identity, &shown.Version)
+	return &shown
+}
+
+// Sees returns what tells of which agents a caller may hear; the zero id stands for the whole cluster. It is
+// nil for a caller who may read everything.
+func (g *Guard) Sees(ctx context.Context) func(hawser.AgentID) bool {
+	c, p := callerOf(ctx), g.current.Load()
+	if c == nil || !p.enforced || p.seesAll(c.Identity) {
+		return nil
+	}
+	return func(id hawser.AgentID) bool { return id.Namespace != "" && p.reads(c.Identity, id.Namespace, id.Name) }
+}
+
+// Parts returns the prefixes within prefix whose agents a caller may read. No part lies within another.
+func (g *Guard) Parts(ctx context.Context, namespace, prefix string) []string {
+	c, p := callerOf(ctx), g.current.Load()
+	if c == nil || !p.enforced {
+		return []string{prefix}
+	}
+	return p.rules.Parts(c.Identity, auth.Read, namespace, prefix)
+}
+
+// hide returns an answer without what the caller may not see. It leaves the message itself as it
+// is: handlers compare answers with earlier ones.
+func (p *policy) hide(c *caller, m any) any {
+	message, ok := m.(proto.Message)
+	if !ok || p.seesAll(c.Identity) {
+		return m
+	}
+	e := eraser{policy: p, identity: c.Identity}
+	if e.walk(message); !e.found {
+		return m
+	}
+	message = proto.Clone(message)
+	e.erase = true
+	e.walk(message)
+	return message
+}
+
+// eraser finds what an identity may not see, and removes it if erase is set.
+type eraser struct {
+	policy       *policy
+	identity     string
+	erase, found bool
+}
+
+func (e *eraser) walk(m proto.Message) {
+	switch m := m.(type) {
+	case *hawserv1.StatusResponse:
+		e.status(m)
+	case *hawserv1.NamespacesResponse:
+		e.namespaces(m)
+	case *hawserv1.RetentionResponse:
+		m.Policies = strip(e, m.GetPolicies(), func(x *hawserv1.RetentionPolicy) bool { return e.reads(x.GetNamespace(), x.GetPrefix()) })
+	case *hawserv1.ShowCutResponse:
+		e.cut(m.GetCut())
+	case *hawserv1.ListCutsResponse:
+		for _, c := range m.GetCuts() {
+			if len(c.GetAgents()) > 0 { // the service lists them where some may be hidden, so that the others can be counted
+				if e.cut(c); e.erase {
+					c.Agents = nil
+				}
+				e.found = true
+			}
+		}
+	case *hawserv1.ListTransactionsResponse:
+		e.transactions(m.GetTransactions()...)
+	case *hawserv1.PlanRollbackResponse:
+		m.Agents = strip(e, m.GetAgents(), func(a *hawserv1.AgentRollback) bool { return e.readsAgent(a.GetAgent()) })
+	case interface{ GetTransaction() *hawserv1.Transaction }:
+		e.transactions(m.GetTransaction())
+	case *hawserv1.ParticipateResponse:
+		e.transactions(append(slices.Clip(m.GetOpen()), m.GetTurn())...)
+		e.versions(m.GetHead())
+	case *hawserv1.WatchResponse:
+		for _, event := range m.GetEvents() {
+			if event.GetTxn() != "" {
+				e.text(event.GetName().GetNamespace(), &event.Reason)
+			}
+		}
+	case *hawserv1.ClaimAnyResponse:
+		for _, claimed := range m.GetClaims() {
+			e.versions(claimed.GetHead())
+		}
+	case *hawserv1.AgentsResponse:
+		for _, a := range m.GetAgents() {
+			e.versions(a.GetVersion())
+		}
+	case *hawserv1.VersionsResponse:
+		e.versions(m.GetVersions()...)
+	case *hawserv1.ShowResponse:
+		e.versions(m.GetAgent().GetVersion(), m.GetVersion())
+	case *hawserv1.SaveAllResponse:
+		for _, save := range m.GetSaves() {
+			e.versions(save.GetVersion())
+		}
+	case interface{ GetVersion() *hawserv1.Version }:
+		e.versions(m.GetVersion())
+	case interface{ GetHead() *hawserv1.Version }:
+		e.versions(m.GetHead())
+	case *hawserv1.ObserveResponse:
+		e.versions(m.GetHold().GetHead())
+	}
+}
+
+func (e *eraser) reads(namespace, prefix string) bool {
+	return e.policy.reads(e.identity, namespace, prefix)
+}
+
+func (e *eraser) readsAgent(a *hawserv1.Agent) bool { return e.reads(a.GetNamespace(), a.GetName()) }
+
+// strip returns the items that may be seen, or all while nothing is to be removed yet.
+func strip[T any](e *eraser, items []T, visible func(T) bool) []T {
+	if !e.erase {
+		e.found = e.found || slices.ContainsFunc(items, func(x T) bool { return !visible(x) })
+		return items
+	}
+	return slices.DeleteFunc(items, func(x T) bool { return !visible(x) })
+}
+
+// versions removes the agents from which versions were computed, forked or rolled back.
+func (e *eraser) versions(versions ...*hawserv1.Version) {
+	for _, v := range versions {
+		if v == nil {
+			continue
+		}
+		v.DerivedFrom = strip(e, v.GetDerivedFrom(), func(ref *hawserv1.VersionRef) bool { return e.readsAgent(ref.GetAgent()) })
+		if v.GetOrigin() != nil && !e.readsAgent(v.GetOrigin().GetAgent()) {
+			if e.found = true; e.erase {
+				v.Origin = nil
+			}
+		}
+	}
+}
+
+// cut removes the other agents of a cut, and their number.
+func (e *eraser) cut(c *hawserv1.Cut) {
+	if c.GetByPrefix() && !e.reads(c.GetName().GetNamespace(), c.GetPrefix()) {
+		if e.found = true; e.erase { // it is as if the agents had been named
+			c.ByPrefix, c.Prefix = false, ""
+		}
+	}
+	if agents := strip(e, c.GetAgents(), func(a *hawserv1.CutAgent) bool { return e.readsAgent(a.GetAgent()) }); e.erase {
+		c.Agents, c.Size = agents, uint32(len(agents))
+		for _, back := range c.GetRollbacks() {
+			back.Size, back.LeftOut = min(back.GetSize(), c.GetSize()), min(back.GetLeftOut(), c.GetSize())
+		}
+	}
+}
+
+// text removes who voted no from what is said of a transaction.
+func (e *eraser) text(namespace string, text *string) {
+	if shown := e.policy.withoutVote(e.identity, namespace, *text); shown != *text {
+		if e.found = true; e.erase {
+			*text = shown
+		}
+	}
+}
+
+// transactions removes the other participants.
+func (e *eraser) transactions(transactions ...*hawserv1.Transaction) {
+	for _, t := range transactions {
+		if t != nil {
+			e.text(t.GetId().GetNamespace(), &t.Reason)
+			t.Participants = strip(e, t.GetParticipants(), func(x *hawserv1.TransactionParticipant) bool { return e.readsAgent(x.GetAgent()) })
+		}
+	}
+}
+
+// status leaves what a program needs to find the leader, and shows members to those who have a rule.
+func (e *eraser) status(m *hawserv1.StatusResponse) {
+	if e.found = true; !e.erase {
+		return
+	}
+	m.Agents, m.Notes, m.Conditions = 0, nil, nil
+	if len(e.policy.rules.Of(e.identity)) == 0 {
+		m.Members, m.BackupEvery, m.BackupKeep = nil, nil, nil
+		m.Self = &hawserv1.Member{Id: m.GetSelf().GetId(), Name: m.GetSelf().GetName()}
+	}
+}
+
+// namespaces shows those of the caller's rules, on one page.
+func (e *eraser) namespaces(m *hawserv1.NamespacesResponse) {
+	if e.found = true; !e.erase {
+		return
+	}
+	sizes := map[string]*hawserv1.NamespaceSize{} // the service counts only what the caller may read
+	for _, info := range m.GetNamespaces() {
+		sizes[info.GetName()] = info.GetSize()
+	}
+	m.Namespaces, m.NextPageToken = nil, ""
+	var names []string
+	for _, rule := range e.policy.rules.Of(e.identity) {
+		if rule.Role >= auth.Read {
+			names = append(names, rule.Namespace)
+		}
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		m.Namespaces = append(m.Namespaces, &hawserv1.NamespaceInfo{Name: name, Size: sizes[name]})
+	}
+}

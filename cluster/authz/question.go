@@ -1,0 +1,171 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package authz
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+)
+
+// question gathers what a request needs. The first thing that the caller lacks is the answer.
+type question struct {
+	rules    *auth.Rules
+	identity string
+	row      *Row
+	err      error
+	// lacks reports whether other rules leave the caller without what it lacks; nil if it lacks nothing.
+	lacks func(*auth.Rules) bool
+}
+
+// need asks for a role for all agents of a namespace whose names begin with prefix; an empty
+// namespace is the whole cluster.
+func (q *question) need(role auth.Role, namespace, prefix string) {
+	if q.err != nil {
+		return
+	}
+	if _, ok := q.rules.Decide(q.identity, role, namespace, prefix); !ok {
+		q.lacks = func(rules *auth.Rules) bool {
+			_, ok := rules.Decide(q.identity, role, namespace, prefix)
+			return !ok
+		}
+		place := ofCluster
+		if namespace != "" {
+			place = namespace + "/" + prefix
+		}
+		wanted := auth.Rule{Identity: q.identity, Role: role, Namespace: namespace, Prefix: strings.TrimSuffix(prefix, "/")}
+		lacks := fmt.Sprintf("%s lacks the role %s there", q.identity, role)
+		if parts := q.parts(wanted); len(parts) > 0 {
+			lacks = fmt.Sprintf("%s has the role %s only for %s", q.identity, role, strings.Join(parts, ", "))
+		}
+		next := "an administrator can grant it: " + wanted.Grant()
+		if role >= auth.Admin {
+			lacks, next = q.identity+" is no administrator", "ask one to do it"
+		}
+		q.err = &hawser.Error{Code: hawser.CodePermissionDenied, Op: q.row.Action, Key: place, Msg: lacks + "; " + next}
+	}
+}
+
+// maxParts is how many places a refusal names at most.
+const maxParts = 5
+
+// parts returns for which agents of those wanted the caller has the role.
+func (q *question) parts(wanted auth.Rule) (parts []string) {
+	for _, rule := range q.rules.Of(q.identity) {
+		if rule.Role < wanted.Role || !wanted.Covers(rule.Namespace, rule.Prefix) {
+			continue
+		}
+		if len(parts) == maxParts {
+			return append(parts, "others")
+		}
+		parts = append(parts, rule.Namespace+"/"+rule.Prefix)
+	}
+	return parts
+}
+
+// agent asks for a role for one agent, or for a lock or cut, whose names are like those of agents.
+func (q *question) agent(role auth.Role, m *hawserv1.Agent) {
+	if q.err != nil {
+		return
+	}
+	namespace, name := m.GetNamespace(), m.GetName()
+	if namespace == "" || !isPlain(name) {
+		id, err := wire.AgentFromProto(m)
+		if err != nil {
+			q.err = err
+			return
+		}
+		namespace, name = id.Namespace, id.Name
+	}
+	q.need(role, namespace, name)
+}
+
+// look asks to read one agent for a call with which programs also begin a change.
+func (q *question) look(m *hawserv1.Agent) {
+	if q.agent(auth.Read, m); q.err != nil {
+		q.advise("to change it too, write instead of read")
+	}
+}
+
+// within asks for a role for the agents below a prefix.
+func (q *question) within(role auth.Role, namespace, prefix string) {
+	if q.err != nil {
+		return
+	}
+	if !isPlain(prefix) {
+		if prefix, q.err = hawser.NewPrefix(prefix); q.err != nil {
+			return
+		}
+	}
+	q.need(role, inNamespace(namespace), prefix)
+}
+
+// somewhere asks for a role for any agent of a namespace, or of any namespace if that is empty.
+func (q *question) somewhere(role auth.Role, namespace string) {
+	if q.err != nil {
+		return
+	}
+	lacks := func(rules *auth.Rules) bool {
+		_, ok := rules.Some(q.identity, role, namespace)
+		return !ok
+	}
+	if !lacks(q.rules) {
+		return
+	}
+	q.lacks = lacks
+	grant := auth.Rule{Identity: q.identity, Role: role, Namespace: cmp.Or(namespace, hawser.DefaultNamespace), Prefix: "PREFIX"}.Grant()
+	q.err = &hawser.Error{
+		Code: hawser.CodePermissionDenied, Op: q.row.Action, Key: namespace,
+		Msg: fmt.Sprintf("%s has the role %s for no agent; an administrator can grant it: %s", q.identity, role, grant),
+	}
+}
+
+// partly asks for the right to read some of the agents below a prefix.
+func (q *question) partly(namespace, prefix string) {
+	if q.err != nil {
+		return
+	}
+	if !isPlain(prefix) {
+		if prefix, q.err = hawser.NewPrefix(prefix); q.err != nil {
+			return
+		}
+	}
+	lacks := func(rules *auth.Rules) bool {
+		return len(rules.Parts(q.identity, auth.Read, inNamespace(namespace), prefix)) == 0
+	}
+	if lacks(q.rules) {
+		q.within(auth.Read, namespace, prefix)
+		q.lacks = lacks
+	}
+}
+
+// advise adds a sentence to a refusal.
+func (q *question) advise(text string) {
+	if refusal, ok := errors.AsType[*hawser.Error](q.err); ok && refusal.Code == hawser.CodePermissionDenied {
+		refusal.Msg += "; " + text
+	}
+}
+
+func inNamespace(namespace string) string {
+	if namespace == "" {
+		return hawser.DefaultNamespace
+	}
+	return namespace
+}
+
+// isPlain reports whether a name has one spelling in Unicode: it is ASCII.
+func isPlain(name string) bool {
+	for i := range len(name) {
+		if name[i] >= 0x80 {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,205 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package authz
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/internal/auth"
+)
+
+// checkState refuses a command by what the state says of what it names: whoever knows the id of
+// somebody else's lease, session or transaction can do nothing with it.
+func (g *Guard) checkState(p *policy, c *caller, command fsm.Command) error {
+	return g.checkTraits(p, c, fsm.TraitsOf(command))
+}
+
+func (g *Guard) checkTraits(p *policy, c *caller, t table.Traits) (err error) {
+	if t.Forces != nil {
+		err = g.checkForce(p, c, *t.Forces)
+	}
+	if err == nil && t.Lease != nil {
+		err = g.checkLease(c, *t.Lease)
+	}
+	if err == nil && t.Session != nil && (!t.AnySession || !p.administers(c.Identity)) {
+		err = g.checkSession(c, t.Namespace, *t.Session)
+	}
+	if err == nil && t.Decides != nil {
+		err = g.checkTransaction(p, c, *t.Decides)
+	}
+	if err == nil && t.Joins != nil {
+		err = g.checkSeen(p, c, *t.Joins)
+	}
+	if err == nil && t.Cut != nil {
+		err = g.checkCut(p, c, *t.Cut)
+	}
+	for i := 0; err == nil && i < len(t.Parts); i++ {
+		err = g.checkTraits(p, c, t.Parts[i])
+	}
+	return err
+}
+
+// look calls f with the newest moment of the machine.
+func (g *Guard) look(f func(*fsm.View) error) error {
+	view, err := g.cfg.View()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = view.Close() }() // reads only
+	return f(view)
+}
+
+// isOwn reports whether something that owner has opened is the caller's. What was opened without an
+// identity is open to all: its program may have got one since.
+func (c *caller) isOwn(owner string) bool { return owner == "" || owner == c.Identity }
+
+// checkForce asks for the role operate where a forced write would end the claim of another identity.
+func (g *Guard) checkForce(p *policy, c *caller, agent hawser.AgentID) error {
+	return g.look(func(view *fsm.View) error {
+		holding, _, err := view.Claims().Holding(hawser.Resource{Kind: hawser.ResourceClaim, Name: agent})
+		if err != nil {
+			return err
+		}
+		q := question{rules: p.rules, identity: c.Identity, row: c.row}
+		for _, holder := range holding.Holders {
+			lease, _, err := view.Claims().Lease(holder.Lease)
+			if err != nil {
+				return err
+			}
+			if !holder.Ending && lease.Owner != c.Identity {
+				q.need(auth.Operate, agent.Namespace, agent.Name)
+			}
+		}
+		return q.err
+	})
+}
+
+func (g *Guard) checkLease(c *caller, id hawser.LeaseID) error {
+	return g.look(func(view *fsm.View) error {
+		lease, _, err := view.Claims().Lease(id)
+		if err == nil && !c.isOwn(lease.Owner) {
+			err = &hawser.Error{Code: hawser.CodeLeaseExpired, Op: "lease", Key: id.String(), Msg: "it is not open; open another one"}
+		}
+		return err
+	})
+}
+
+func (g *Guard) checkSession(c *caller, namespace string, id hawser.SessionID) error {
+	return g.look(func(view *fsm.View) error {
+		owner, err := view.Inboxes().OwnerOf(namespace, id)
+		if err == nil && !c.isOwn(owner) {
+			err = &hawser.Error{Code: hawser.CodeRequestExpired, Op: "session", Key: id.String(), Msg: "there is no such session, or not any more"}
+		}
+		return err
+	})
+}
+
+// participants returns those of a transaction, none if it is not there. For a caller who may read none of them
+// the error is the one for a transaction that is not there.
+func (g *Guard) participants(p *policy, c *caller, id hawser.TxnID) (all []hawser.TxnParticipant, err error) {
+	err = g.look(func(view *fsm.View) error {
+		t, err := view.Txns().Info(id)
+		all = t.Participants
+		return err
+	})
+	switch {
+	case errors.Is(err, hawser.ErrNotFound):
+		return nil, nil // the machine says so
+	case err == nil && !slices.ContainsFunc(all, func(x hawser.TxnParticipant) bool { return p.reads(c.Identity, x.Agent.Namespace, x.Agent.Name) }):
+		return nil, twophase.Unknown(id)
+	}
+	return all, err
+}
+
+// checkSeen keeps a call of one agent from telling that a transaction among hidden agents exists.
+func (g *Guard) checkSeen(p *policy, c *caller, id hawser.TxnID) error {
+	if p.reads(c.Identity, id.Namespace, "") {
+		return nil
+	}
+	_, err := g.participants(p, c, id)
+	return err
+}
+
+// checkTransaction asks for the role of the call for each participant. A refusal names only a participant
+// that the caller may read.
+func (g *Guard) checkTransaction(p *policy, c *caller, id hawser.TxnID) error {
+	all, err := g.participants(p, c, id)
+	q := question{rules: p.rules, identity: c.Identity, row: c.row, err: err}
+	for _, x := range all {
+		if !p.reads(c.Identity, x.Agent.Namespace, x.Agent.Name) {
+			return &hawser.Error{
+				Code: hawser.CodePermissionDenied, Op: c.row.Action, Key: id.String(),
+				Msg: "the transaction has participants for which " + c.Identity + " lacks the role " + c.row.Role.String() + "; \"hawser txn show\" names them to an administrator",
+			}
+		}
+		q.need(c.row.Role, x.Agent.Namespace, x.Agent.Name)
+	}
+	return q.err
+}
+
+// checkCut asks for the role of the call for each agent of a cut.
+func (g *Guard) checkCut(p *policy, c *caller, name hawser.AgentID) error {
+	return g.look(func(view *fsm.View) error {
+		found, err := view.Cuts().Info(name)
+		if errors.Is(err, hawser.ErrNotFound) {
+			return nil // the machine says so
+		}
+		q := question{rules: p.rules, identity: c.Identity, row: c.row, err: err}
+		for _, a := range found.Agents {
+			q.need(c.row.Role, a.Agent.Namespace, a.Agent.Name)
+		}
+		if q.err != nil && err == nil { // without the name of the agent, which the caller may not see
+			return &hawser.Error{
+				Code: hawser.CodePermissionDenied, Op: c.row.Action, Key: name.String(),
+				Msg: "the cut has agents for which " + c.Identity + " lacks the role " + c.row.Role.String() + "; \"hawser cut show\" names them to an administrator",
+			}
+		}
+		return q.err
+	})
+}
+
+func (p *policy) administers(identity string) bool {
+	_, ok := p.rules.Decide(identity, auth.Admin, "", "")
+	return ok
+}
+
+func (p *policy) reads(identity, namespace, name string) bool {
+	_, ok := p.rules.Decide(identity, auth.Read, namespace, name)
+	return ok
+}
+
+// Owner returns the identity to which something belongs that a call opens, empty for none.
+func Owner(ctx context.Context) string { return auth.From(ctx).Identity }
+
+// Foreign returns which leases are somebody else's. They are to the caller as if they were not open.
+func (g *Guard) Foreign(ctx context.Context, leases []hawser.LeaseID) (map[hawser.LeaseID]bool, error) {
+	c := callerOf(ctx)
+	if c == nil || !g.Enforced() {
+		return nil, nil //nolint:nilnil // none are
+	}
+	var foreign map[hawser.LeaseID]bool
+	err := g.look(func(view *fsm.View) error {
+		for _, id := range leases {
+			lease, _, err := view.Claims().Lease(id)
+			if err != nil {
+				return err
+			}
+			if c.isOwn(lease.Owner) {
+				continue
+			}
+			if foreign == nil {
+				foreign = map[hawser.LeaseID]bool{}
+			}
+			foreign[id] = true
+		}
+		return nil
+	})
+	return foreign, err
+}

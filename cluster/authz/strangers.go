@@ -1,0 +1,108 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package authz
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/auth"
+)
+
+const (
+	// maxStrangers is how many callers a node remembers, strangerTime for how long.
+	maxStrangers = 1_000
+	strangerTime = time.Hour
+	// noteEvery is how often the same one is noted.
+	noteEvery = time.Second
+)
+
+// Stranger is a caller that the rules would refuse.
+type Stranger struct {
+	Address, Instance, Identity string
+	// Action is the newest call that would be refused, Needed the role that it takes.
+	Action string
+	Needed auth.Role
+	At     time.Time
+}
+
+type strangerKey struct{ address, instance, identity string }
+
+// strangers remembers whom the rules would refuse, while they are not enforced.
+type strangers struct {
+	mu sync.Mutex
+	// noted has maxStrangers entries at most: beyond that the oldest goes. Guarded by mu.
+	noted map[strangerKey]*stranger
+}
+
+// stranger can be judged again when somebody asks.
+type stranger struct {
+	Stranger
+
+	// lacks is nil for a caller without an identity, which always lacks one.
+	lacks func(*auth.Rules) bool
+}
+
+// note remembers a caller if it would be refused.
+func (s *strangers) note(p *policy, c *caller, row *Row, req any) {
+	if row.isOpen() || strings.HasPrefix(row.Method, "/"+hawserv1.Access_ServiceDesc.ServiceName+"/") { // who switches it on is no stranger
+		return
+	}
+	now := time.Now()
+	key := strangerKey{address: c.Address, identity: c.Identity}
+	if r, ok := req.(interface{ GetInstance() string }); ok {
+		key.instance = r.GetInstance()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	known := s.noted[key]
+	if known != nil && now.Sub(known.At) < noteEvery {
+		return
+	}
+	q := question{rules: p.rules, identity: c.Identity, row: row}
+	if c.Identity != "" {
+		if row.ask(&q, req); q.lacks == nil {
+			return
+		}
+	}
+	if known == nil && len(s.noted) >= maxStrangers {
+		s.dropOldestLocked()
+	}
+	if s.noted == nil {
+		s.noted = map[strangerKey]*stranger{}
+	}
+	s.noted[key] = &stranger{
+		Stranger: Stranger{Address: c.Address, Instance: key.instance, Identity: c.Identity, Action: row.Action, Needed: row.Role, At: now},
+		lacks:    q.lacks,
+	}
+}
+
+func (s *strangers) dropOldestLocked() {
+	var oldest strangerKey
+	var at time.Time
+	for key, known := range s.noted {
+		if at.IsZero() || known.At.Before(at) {
+			oldest, at = key, known.At
+		}
+	}
+	delete(s.noted, oldest)
+}
+
+// Strangers returns the callers of the last hour that the rules would refuse now, the newest first.
+func (g *Guard) Strangers() []Stranger {
+	p, now := g.current.Load(), time.Now()
+	g.known.mu.Lock()
+	defer g.known.mu.Unlock()
+	var list []Stranger
+	for _, s := range g.known.noted {
+		if now.Sub(s.At) < strangerTime && (s.lacks == nil || s.lacks(p.rules)) {
+			list = append(list, s.Stranger)
+		}
+	}
+	slices.SortFunc(list, func(a, b Stranger) int { return b.At.Compare(a.At) })
+	return list
+}

@@ -1,0 +1,121 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package authz
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+
+	"github.com/hawserdb/hawser/internal/auth"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+)
+
+// guarded is a stream whose requests are judged one by one, and which ends when the rules no
+// longer allow it.
+type guarded struct {
+	grpc.ServerStream
+
+	guard  *Guard
+	caller *caller
+	method string
+	end    context.CancelCauseFunc
+	begun  bool
+}
+
+// Stream is [Guard.Admit] and [Guard.Answer] for each message of a streaming call.
+func (g *Guard) Stream(stream grpc.ServerStream, method string, handle func(grpc.ServerStream) error) error {
+	c := callerOf(stream.Context())
+	if c == nil {
+		return handle(stream)
+	}
+	ctx, end := context.WithCancelCause(stream.Context())
+	defer end(nil)
+	s := &guarded{ServerStream: wire.Within(ctx, stream), guard: g, caller: c, method: method, end: end}
+	defer g.forget(s)
+	err := handle(s)
+	if refusal := s.refusal(); refusal != nil {
+		return refusal
+	}
+	if p := g.current.Load(); p.enforced && err != nil {
+		_, err = p.answer(c, nil, err)
+	}
+	return err
+}
+
+// refusal returns why the stream was ended, nil if it was not.
+func (s *guarded) refusal() error {
+	if ended, ok := context.Cause(s.Context()).(refused); ok { //nolint:errorlint // it is the cause itself
+		return ended.error
+	}
+	return nil
+}
+
+// refused is the cause of a context that a Guard has ended.
+type refused struct{ error }
+
+// RecvMsg implements grpc.ServerStream.
+func (s *guarded) RecvMsg(m any) error {
+	if err := s.ServerStream.RecvMsg(m); err != nil {
+		return err
+	}
+	if err := s.refusal(); err != nil {
+		return err
+	}
+	p, err := s.guard.admit(s.Context(), s.caller, s.method, m)
+	if err != nil {
+		s.end(refused{err})
+		return err
+	}
+	if !s.begun {
+		s.begun = true
+		if s.guard.remember(s); s.guard.current.Load() != p { // it changed before the stream was known
+			s.guard.endForbiddenStreams(false)
+		}
+	}
+	return nil
+}
+
+// SendMsg implements grpc.ServerStream.
+func (s *guarded) SendMsg(m any) error {
+	if err := s.refusal(); err != nil {
+		return err
+	}
+	if p := s.guard.current.Load(); p.enforced {
+		m = p.hide(s.caller, m)
+	}
+	return s.ServerStream.SendMsg(m)
+}
+
+func (g *Guard) remember(s *guarded) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.streams[s] = struct{}{}
+}
+
+func (g *Guard) forget(s *guarded) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.streams, s)
+}
+
+// endForbiddenStreams ends the streams that the rules no longer allow, and those that read from a node that lags.
+func (g *Guard) endForbiddenStreams(lags bool) {
+	now := g.cfg.Now()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p := g.current.Load() // not before: a stream may have been allowed by newer rules
+	if !p.enforced {
+		return
+	}
+	for s := range g.streams {
+		err := p.decide(s.caller, s.caller.row, s.caller.request, now)
+		if err == nil && lags && s.caller.row.Role == auth.Read {
+			err = unsure(s.caller.row, nil)
+		}
+		if err != nil {
+			s.end(refused{err})
+		}
+	}
+}

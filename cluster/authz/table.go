@@ -1,0 +1,351 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package authz
+
+import (
+	"path"
+	"strings"
+
+	"google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/auth"
+)
+
+// Row says what a call takes.
+type Row struct {
+	// Method is the full name of the gRPC method.
+	Method string
+	// Action names the call for people, such as "save-all".
+	Action string
+	// Role is needed for what the call is about; [words.None] for a call that is open to all.
+	Role auth.Role
+	// Whole says that the role is needed for the whole cluster.
+	Whole bool
+	// On says for which agents the role is needed, and what else is.
+	On string
+
+	// some says for which agents the role will do if the call names none.
+	some scope
+	ask  func(*question, any)
+}
+
+// scope are agents of which one is enough.
+type scope uint8
+
+const (
+	// ofNone is for a call that needs the role for all that it is about.
+	ofNone scope = iota
+	// ofNamespace are the agents of the call's namespace.
+	ofNamespace
+	// ofAll are those of all namespaces.
+	ofAll
+	// ofBelow are those below the prefix that the call names.
+	ofBelow
+)
+
+func (r Row) forSome(s scope) Row {
+	r.some = s
+	return r
+}
+
+func (r *Row) isOpen() bool { return r.Role == auth.None }
+
+// on makes a row for a call that has requests of type R.
+func on[R any](method string, role auth.Role, about string, ask func(*question, R)) Row {
+	return Row{Method: method, Action: actionOf(method), Role: role, On: about, ask: func(q *question, req any) {
+		r, ok := req.(R)
+		if !ok { // a defect, which must not open a door
+			q.need(auth.Admin+1, "", "")
+			return
+		}
+		ask(q, r)
+	}}
+}
+
+// whole makes a row for a call that is about the whole cluster.
+func whole(method string, role auth.Role, about string) Row {
+	return Row{Method: method, Action: actionOf(method), Role: role, Whole: true, On: about, ask: func(q *question, _ any) { q.need(role, "", "") }}
+}
+
+// open makes a row for a call that needs no identity.
+func open(method, about string) Row { return Row{Method: method, Action: actionOf(method), On: about} }
+
+// actionOf returns "save-all" for ".../SaveAll".
+func actionOf(method string) string {
+	var b strings.Builder
+	for i, r := range path.Base(method) {
+		if 'A' <= r && r <= 'Z' {
+			if i > 0 {
+				b.WriteByte('-')
+			}
+			r += 'a' - 'A'
+		}
+		b.WriteRune(r)
+	}
+	return b.String()
+}
+
+const (
+	ofAgent   = "the agent"
+	ofPrefix  = "all agents below the prefix"
+	ofPart    = "some agents below the prefix; shows those that the caller may read"
+	ofCluster = "the whole cluster"
+	// ofClaim is judged by the state.
+	ofClaim = "operate to end the claim of another identity (--force)"
+)
+
+// agentRow is for calls about one agent.
+func agentRow[R interface{ GetAgent() *hawserv1.Agent }](method string, role auth.Role) Row {
+	return on(method, role, ofAgent, func(q *question, r R) { q.agent(role, r.GetAgent()) })
+}
+
+// prefixed is a request about the agents below a prefix.
+type prefixed interface {
+	GetNamespace() string
+	GetPrefix() string
+}
+
+func prefixRow[R prefixed](method string, role auth.Role) Row {
+	return on(method, role, ofPrefix, func(q *question, r R) { q.within(role, r.GetNamespace(), r.GetPrefix()) })
+}
+
+// listRow is for calls that list or follow the agents below a prefix, or the one agent that they name. Their
+// handlers keep to [Guard.Parts] or [Guard.Sees].
+func listRow[R prefixed](method string) Row {
+	return on(method, auth.Read, ofPart, func(q *question, r R) {
+		if one, ok := any(r).(interface{ GetName() string }); ok && one.GetName() != "" {
+			q.agent(auth.Read, &hawserv1.Agent{Namespace: r.GetNamespace(), Name: one.GetName()})
+			return
+		}
+		q.partly(r.GetNamespace(), r.GetPrefix())
+	}).forSome(ofBelow)
+}
+
+// Table has every call that a node takes from clients. A call that is not in it is refused.
+var Table = []Row{
+	on(hawserv1.State_Save_FullMethodName, auth.Write, "the agent and those that get messages; read for what it is derived from; "+ofClaim, saves),
+	on(hawserv1.State_SaveParts_FullMethodName, auth.Write, "as for save", func(q *question, r *hawserv1.SavePartsRequest) {
+		if r.GetSave() != nil {
+			saves(q, r.GetSave())
+		}
+	}),
+	on(hawserv1.State_SaveAll_FullMethodName, auth.Write, "as for save, each agent by itself", func(q *question, r *hawserv1.SaveAllRequest) {
+		for _, save := range r.GetSaves() {
+			saves(q, save)
+		}
+	}),
+	agentRow[*hawserv1.RestoreRequest](hawserv1.State_Restore_FullMethodName, auth.Read),
+	listRow[*hawserv1.AgentsRequest](hawserv1.State_Agents_FullMethodName),
+	on(hawserv1.State_Namespaces_FullMethodName, auth.Read, "any agent; shows the namespaces of the caller's rules", func(q *question, _ *hawserv1.NamespacesRequest) {
+		q.somewhere(auth.Read, "")
+	}).forSome(ofAll),
+	agentRow[*hawserv1.VersionsRequest](hawserv1.State_Versions_FullMethodName, auth.Read),
+	on(hawserv1.State_Heads_FullMethodName, auth.Read, "each agent", func(q *question, r *hawserv1.HeadsRequest) {
+		for _, agent := range r.GetAgents() {
+			q.agent(auth.Read, agent)
+		}
+	}),
+	on(hawserv1.State_Show_FullMethodName, auth.Read, ofAgent, func(q *question, r *hawserv1.ShowRequest) { q.look(r.GetAgent()) }),
+	agentRow[*hawserv1.DeleteRequest](hawserv1.State_Delete_FullMethodName, auth.Write),
+	agentRow[*hawserv1.UndeleteRequest](hawserv1.State_Undelete_FullMethodName, auth.Write),
+	listRow[*hawserv1.DeletedAgentsRequest](hawserv1.State_DeletedAgents_FullMethodName),
+	agentRow[*hawserv1.OutcomeRequest](hawserv1.State_Outcome_FullMethodName, auth.Read),
+	on(hawserv1.State_Rollback_FullMethodName, auth.Write, "the agent; "+ofClaim, func(q *question, r *hawserv1.RollbackRequest) {
+		q.agent(auth.Write, r.GetAgent())
+	}),
+	on(hawserv1.State_Fork_FullMethodName, auth.Write, "the new agent; read for its source", func(q *question, r *hawserv1.ForkRequest) {
+		q.agent(auth.Write, r.GetAgent())
+		q.agent(auth.Read, r.GetSource())
+	}),
+	agentRow[*hawserv1.PinRequest](hawserv1.State_Pin_FullMethodName, auth.Write),
+	agentRow[*hawserv1.RemoveVersionsRequest](hawserv1.State_RemoveVersions_FullMethodName, auth.Write),
+	whole(hawserv1.State_Impact_FullMethodName, auth.Read, "the whole cluster: what was computed from a version may be anywhere"),
+	prefixRow[*hawserv1.VerifyRequest](hawserv1.State_Verify_FullMethodName, auth.Read),
+	prefixRow[*hawserv1.SetRetentionRequest](hawserv1.State_SetRetention_FullMethodName, auth.Operate),
+	prefixRow[*hawserv1.RetentionRequest](hawserv1.State_Retention_FullMethodName, auth.Read),
+
+	on(hawserv1.Coordination_OpenLease_FullMethodName, auth.Write, "any agent", func(q *question, _ *hawserv1.OpenLeaseRequest) { q.somewhere(auth.Write, "") }).forSome(ofAll),
+	on(hawserv1.Coordination_EndLease_FullMethodName, auth.Write, "any agent; only whoever opened the lease", func(q *question, _ *hawserv1.EndLeaseRequest) {
+		q.somewhere(auth.Write, "")
+	}).forSome(ofAll),
+	on(hawserv1.Coordination_KeepAlive_FullMethodName, auth.Write, "each agent that it reports on; only whoever opened the lease", keeps).forSome(ofAll),
+	on(hawserv1.Coordination_Acquire_FullMethodName, auth.Write, "the agent or lock; only whoever opened the lease", func(q *question, r *hawserv1.AcquireRequest) {
+		q.agent(auth.Write, r.GetResource().GetName())
+	}),
+	on(hawserv1.Coordination_Release_FullMethodName, auth.Write, "the agent or lock; only whoever opened the lease", func(q *question, r *hawserv1.ReleaseRequest) {
+		q.agent(auth.Write, r.GetResource().GetName())
+	}),
+	on(hawserv1.Coordination_Observe_FullMethodName, auth.Read, "the agent or lock", func(q *question, r *hawserv1.ObserveRequest) {
+		q.look(r.GetResource().GetName())
+	}),
+	agentRow[*hawserv1.HandoverRequest](hawserv1.Coordination_Handover_FullMethodName, auth.Write),
+	agentRow[*hawserv1.UnclaimRequest](hawserv1.Coordination_Unclaim_FullMethodName, auth.Operate),
+	listRow[*hawserv1.HoldingsRequest](hawserv1.Coordination_Holdings_FullMethodName),
+	prefixRow[*hawserv1.ClaimAnyRequest](hawserv1.Coordination_ClaimAny_FullMethodName, auth.Write),
+
+	on(hawserv1.Transactions_Transact_FullMethodName, auth.Write, "each participant", func(q *question, r *hawserv1.TransactRequest) {
+		q.somewhere(auth.Write, inNamespace(r.GetId().GetNamespace()))
+		for _, task := range r.GetParticipants() {
+			q.agent(auth.Write, task.GetAgent())
+		}
+	}),
+	transactionRow[*hawserv1.DecideRequest](hawserv1.Transactions_Decide_FullMethodName, auth.Write, "each participant"),
+	agentRow[*hawserv1.ParticipateRequest](hawserv1.Transactions_Participate_FullMethodName, auth.Read),
+	agentRow[*hawserv1.VoteRequest](hawserv1.Transactions_Vote_FullMethodName, auth.Write),
+	agentRow[*hawserv1.AcknowledgeRequest](hawserv1.Transactions_Acknowledge_FullMethodName, auth.Write),
+	agentRow[*hawserv1.ResolveRequest](hawserv1.Transactions_Resolve_FullMethodName, auth.Operate),
+	transactionRow[*hawserv1.ForgetRequest](hawserv1.Transactions_Forget_FullMethodName, auth.Operate, "each participant"),
+	transactionRow[*hawserv1.ShowTransactionRequest](hawserv1.Transactions_ShowTransaction_FullMethodName, auth.Read, "a participant; shows those that the caller may read"),
+	on(hawserv1.Transactions_ListTransactions_FullMethodName, auth.Read, "some agents of the namespace; shows those with a participant that the caller may read", func(q *question, r *hawserv1.ListTransactionsRequest) {
+		q.partly(r.GetNamespace(), "")
+	}).forSome(ofNamespace),
+
+	on(hawserv1.Messages_OpenSession_FullMethodName, auth.Write, "any agent of the namespace", func(q *question, r *hawserv1.OpenSessionRequest) {
+		q.somewhere(auth.Write, inNamespace(r.GetNamespace()))
+	}).forSome(ofNamespace),
+	on(hawserv1.Messages_CloseSession_FullMethodName, auth.Write, "any agent of the namespace; only whoever opened the session, or an administrator", func(q *question, r *hawserv1.CloseSessionRequest) {
+		q.somewhere(auth.Write, inNamespace(r.GetNamespace()))
+	}).forSome(ofNamespace),
+	whole(hawserv1.Messages_EndSessions_FullMethodName, auth.Admin, ofCluster),
+	on(hawserv1.Messages_Send_FullMethodName, auth.Write, "the agent that gets it, and the one that sends it", func(q *question, r *hawserv1.SendRequest) {
+		q.agent(auth.Write, r.GetAgent())
+		if r.GetFrom() != "" {
+			q.agent(auth.Write, &hawserv1.Agent{Namespace: r.GetAgent().GetNamespace(), Name: r.GetFrom()})
+		}
+	}),
+	agentRow[*hawserv1.InboxRequest](hawserv1.Messages_Inbox_FullMethodName, auth.Read),
+	agentRow[*hawserv1.ListMessagesRequest](hawserv1.Messages_ListMessages_FullMethodName, auth.Read),
+	agentRow[*hawserv1.DropMessageRequest](hawserv1.Messages_DropMessage_FullMethodName, auth.Operate),
+
+	on(hawserv1.Cuts_MakeCut_FullMethodName, auth.Write, "the cut's name and each agent", func(q *question, r *hawserv1.MakeCutRequest) {
+		q.agent(auth.Write, r.GetName())
+		if r.GetByPrefix() {
+			q.within(auth.Write, r.GetName().GetNamespace(), r.GetPrefix())
+		}
+		for _, name := range r.GetAgents() {
+			q.agent(auth.Write, &hawserv1.Agent{Namespace: r.GetName().GetNamespace(), Name: name})
+		}
+	}),
+	on(hawserv1.Cuts_ListCuts_FullMethodName, auth.Read, "some agents of the namespace; shows the cuts whose names the caller may read", func(q *question, r *hawserv1.ListCutsRequest) {
+		q.partly(r.GetNamespace(), "")
+	}).forSome(ofNamespace),
+	cutRow[*hawserv1.ShowCutRequest](hawserv1.Cuts_ShowCut_FullMethodName, auth.Read, "the cut's name; shows the agents that the caller may read"),
+	cutRow[*hawserv1.PlanRollbackRequest](hawserv1.Cuts_PlanRollback_FullMethodName, auth.Read, "the cut's name; shows the agents that the caller may read"),
+	cutRow[*hawserv1.RollbackToRequest](hawserv1.Cuts_RollbackTo_FullMethodName, auth.Operate, "the cut's name and each agent"),
+	cutRow[*hawserv1.DeleteCutRequest](hawserv1.Cuts_DeleteCut_FullMethodName, auth.Write, "the cut's name and each agent"),
+
+	agentRow[*hawserv1.BeginEffectRequest](hawserv1.Effects_BeginEffect_FullMethodName, auth.Write),
+	agentRow[*hawserv1.FinishEffectRequest](hawserv1.Effects_FinishEffect_FullMethodName, auth.Write),
+	agentRow[*hawserv1.ResolveEffectRequest](hawserv1.Effects_ResolveEffect_FullMethodName, auth.Operate),
+	agentRow[*hawserv1.ForgetEffectsRequest](hawserv1.Effects_ForgetEffects_FullMethodName, auth.Write),
+	agentRow[*hawserv1.ListEffectsRequest](hawserv1.Effects_ListEffects_FullMethodName, auth.Read),
+	agentRow[*hawserv1.ShowEffectRequest](hawserv1.Effects_ShowEffect_FullMethodName, auth.Read),
+
+	listRow[*hawserv1.ListHealthRequest](hawserv1.Health_ListHealth_FullMethodName),
+	listRow[*hawserv1.ListFindingsRequest](hawserv1.Health_ListFindings_FullMethodName),
+	listRow[*hawserv1.ListWaitingRequest](hawserv1.Health_ListWaiting_FullMethodName),
+	agentRow[*hawserv1.NoteRequest](hawserv1.Health_Note_FullMethodName, auth.Write),
+	agentRow[*hawserv1.ObserveMetricsRequest](hawserv1.Health_ObserveMetrics_FullMethodName, auth.Write),
+	agentRow[*hawserv1.UsualMetricsRequest](hawserv1.Health_UsualMetrics_FullMethodName, auth.Read),
+	listRow[*hawserv1.WatchRequest](hawserv1.Watch_Watch_FullMethodName),
+
+	on(hawserv1.Archive_Export_FullMethodName, auth.Operate, "all agents of the archive", func(q *question, r *hawserv1.ExportRequest) {
+		if r.GetNamespace() == "" {
+			q.need(auth.Operate, "", "")
+			return
+		}
+		q.within(auth.Operate, r.GetNamespace(), r.GetPrefix())
+	}),
+	whole(hawserv1.Archive_Import_FullMethodName, auth.Admin, ofCluster),
+	whole(hawserv1.Archive_Continue_FullMethodName, auth.Admin, ofCluster),
+
+	open(hawserv1.Cluster_Status_FullMethodName, "open; without an identity it tells only how to reach the leader"),
+	on(hawserv1.Cluster_Members_FullMethodName, auth.Read, "any agent", func(q *question, _ *hawserv1.MembersRequest) { q.somewhere(auth.Read, "") }).forSome(ofAll),
+	whole(hawserv1.Cluster_Promote_FullMethodName, auth.Admin, ofCluster),
+	whole(hawserv1.Cluster_Remove_FullMethodName, auth.Admin, ofCluster),
+	whole(hawserv1.Cluster_TransferLeadership_FullMethodName, auth.Admin, ofCluster),
+	whole(hawserv1.Cluster_FinishUpgrade_FullMethodName, auth.Admin, ofCluster),
+	whole(hawserv1.Cluster_Compact_FullMethodName, auth.Operate, ofCluster),
+	whole(hawserv1.Cluster_Audit_FullMethodName, auth.Admin, ofCluster),
+	on(hawserv1.Cluster_History_FullMethodName, auth.Read, "the agent that it names, else any agent; shows the agents that the caller may read", func(q *question, r *hawserv1.HistoryRequest) {
+		if r.GetName() != "" {
+			q.partly(r.GetNamespace(), r.GetName())
+			return
+		}
+		q.somewhere(auth.Read, "")
+	}).forSome(ofAll),
+	whole(hawserv1.Cluster_Trend_FullMethodName, auth.Read, ofCluster),
+	whole(hawserv1.Cluster_Limits_FullMethodName, auth.Operate, ofCluster),
+	whole(hawserv1.Cluster_SetLimits_FullMethodName, auth.Admin, ofCluster),
+	whole(hawserv1.Cluster_SetAudit_FullMethodName, auth.Admin, ofCluster),
+
+	whole(hawserv1.Access_CreateToken_FullMethodName, auth.Admin, ofCluster),
+	whole(hawserv1.Access_RevokeTokens_FullMethodName, auth.Admin, ofCluster),
+	whole(hawserv1.Access_SetRule_FullMethodName, auth.Admin, ofCluster),
+	on(hawserv1.Access_ShowAccess_FullMethodName, auth.Admin, "the whole cluster; everybody may see the own identity", func(q *question, r *hawserv1.ShowAccessRequest) {
+		if r.GetIdentity() != q.identity {
+			q.need(auth.Admin, "", "")
+			q.advise(hawser.Suggest("hawser access list", []string{q.identity}).InText() + " shows your own roles")
+		}
+	}),
+	on(hawserv1.Access_Explain_FullMethodName, auth.Admin, "the whole cluster; everybody may ask about the own identity", func(q *question, r *hawserv1.ExplainRequest) {
+		if r.GetIdentity() != "" && r.GetIdentity() != q.identity {
+			q.need(auth.Admin, "", "")
+		}
+	}),
+	whole(hawserv1.Access_Enforce_FullMethodName, auth.Admin, ofCluster),
+	whole(hawserv1.Access_ListStrangers_FullMethodName, auth.Admin, ofCluster),
+
+	open(hawserv1.Calls_Exchange_FullMethodName, "open; each call in it is judged by itself"),
+
+	open(grpc_health_v1.Health_Check_FullMethodName, "open, for probes"),
+	open(grpc_health_v1.Health_List_FullMethodName, "open, for probes"),
+	open(grpc_health_v1.Health_Watch_FullMethodName, "open, for probes"),
+}
+
+// rows finds a row by its method, and actions by its action.
+var rows, actions = func() (byMethod, byAction map[string]*Row) {
+	byMethod, byAction = make(map[string]*Row, len(Table)), make(map[string]*Row, len(Table))
+	for i := range Table {
+		byMethod[Table[i].Method] = &Table[i]
+		if _, taken := byAction[Table[i].Action]; !taken { // probes come last
+			byAction[Table[i].Action] = &Table[i]
+		}
+	}
+	return byMethod, byAction
+}()
+
+func saves(q *question, r *hawserv1.SaveRequest) {
+	q.agent(auth.Write, r.GetAgent())
+	for _, ref := range r.GetDerivedFrom() {
+		q.agent(auth.Read, ref.GetAgent())
+	}
+	for _, e := range r.GetEmit() {
+		q.agent(auth.Write, e.GetAgent())
+	}
+}
+
+func keeps(q *question, r *hawserv1.KeepAliveRequest) {
+	q.somewhere(auth.Write, "")
+	for _, f := range r.GetFollowed() {
+		q.agent(auth.Write, f.GetAgent())
+	}
+	for _, report := range r.GetReports() {
+		q.agent(auth.Write, report.GetAgent())
+	}
+}
+
+// transactionRow is for calls that name a transaction: who takes part in it only the state tells.
+func transactionRow[R interface {
+	GetId() *hawserv1.TransactionID
+}](method string, role auth.Role, about string) Row {
+	return on(method, role, about, func(q *question, r R) { q.somewhere(role, inNamespace(r.GetId().GetNamespace())) })
+}
+
+// cutRow is for calls that name a cut.
+func cutRow[R interface{ GetName() *hawserv1.Agent }](method string, role auth.Role, about string) Row {
+	return on(method, role, about, func(q *question, r R) { q.agent(role, r.GetName()) })
+}

@@ -1,0 +1,94 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package alert
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/inbox"
+)
+
+// OnApplied notes the agents whose signals may have changed. Call it while the node leads.
+func (f *Finder) OnApplied(applied []fsm.Applied) {
+	for i := range applied {
+		for k, command := range applied[i].Commands {
+			events, asks := applied[i].Results[k].Events, mayAsk(command)
+			for j := range events {
+				if e := &events[j]; matters(e, asks) {
+					f.note(e.Name)
+				}
+			}
+		}
+	}
+}
+
+// mayAsk returns false for the frequent commands, unless they carry a question.
+func mayAsk(command fsm.Command) bool {
+	switch c := command.(type) {
+	case *history.Save:
+		_, asks := c.Labels[hawser.LabelAsks]
+		return asks || slices.ContainsFunc(c.Emit, func(e inbox.Emission) bool { return e.Labels[hawser.LabelAnswerTo] != "" })
+	case *history.SaveAll:
+		return slices.ContainsFunc(c.Saves, func(s *history.Save) bool { return mayAsk(s) })
+	case *inbox.SendMessage:
+		return c.Labels[hawser.LabelAnswerTo] != ""
+	}
+	return true
+}
+
+// matters reports whether an event may change the signals of an agent.
+func matters(e *hawser.Event, mayAsk bool) bool {
+	switch e.Kind { //nolint:exhaustive // the other kinds change no signal
+	case hawser.EventVersionSaved:
+		return mayAsk || strings.HasPrefix(e.Name.Name, alert.Runs) || strings.HasPrefix(e.Name.Name, alert.Records)
+	case hawser.EventMessageSent:
+		return mayAsk
+	case hawser.EventClaimGranted:
+		return strings.HasPrefix(e.Name.Name, alert.Runs)
+	case hawser.EventEffectBegun:
+		return e.Token == 0 // no end of a claim will follow
+	case hawser.EventClaimEnded, hawser.EventEffectResolved, hawser.EventAgentDeleted:
+		return true
+	}
+	return false
+}
+
+func (f *Finder) note(id hawser.AgentID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case f.changed == nil:
+	case len(f.changed) < mostAgents:
+		f.changed[alert.Subject(id)] = true
+	default:
+		f.hasLost = true
+	}
+}
+
+// follow begins or ends the noting of changes.
+func (f *Finder) follow(changed map[hawser.AgentID]bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.changed, f.hasLost = changed, false
+}
+
+// take returns at most [perTick] agents that have changed, and whether there was no room for others.
+func (f *Finder) take() (ids []hawser.AgentID, hasLost bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for id := range f.changed {
+		if len(ids) == perTick {
+			break
+		}
+		ids = append(ids, id)
+		delete(f.changed, id)
+	}
+	hasLost, f.hasLost = f.hasLost, false
+	return ids, hasLost
+}

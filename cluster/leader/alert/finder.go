@@ -1,0 +1,223 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package alert
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/condition"
+	"github.com/hawserdb/hawser/cluster/leader"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+)
+
+const (
+	// perTick is how many agents each reason brings to a look in one second.
+	perTick = 5000
+	// mostAgents bounds the agents that have changed, and also those that need another look.
+	mostAgents = 100_000
+	// mostWorkflows bounds the workflows without a worker.
+	mostWorkflows = 10_000
+)
+
+// Finder begins and ends signals. Set Tokens and Waits before its first use.
+type Finder struct {
+	// Tokens returns the tokens that end and have no successor.
+	Tokens func() []condition.Token
+	// Waits reports the owners that wait for a service.
+	Waits Waits
+	// Pacer is the node's; nil for no rests.
+	Pacer *flowcontrol.Pacer
+
+	mu      sync.Mutex
+	changed map[hawser.AgentID]bool // nil while Run does not run
+	hasLost bool                    // changed had no room for an agent
+}
+
+// term is what the Finder knows in one term.
+type term struct {
+	leader.Term
+	finder  *Finder
+	sweep   sweep
+	later   map[hawser.AgentID]time.Time // agents, and when to look at them again
+	missing map[string]*absence          // by the lock of the workflow
+	stalled map[hawser.AgentID]bool      // agents with a long wait for a service, as of their last check
+}
+
+// absence is a workflow without a worker. Only one of its runs gets the signal.
+type absence struct {
+	run         hawser.AgentID
+	since, last time.Time // the first and the last look that found the run without a worker
+}
+
+// Run is the [leader.Job] that keeps the signals up to date.
+func (f *Finder) Run(ctx context.Context, t leader.Term) {
+	s := f.begin(t)
+	defer f.follow(nil)
+	async.Every(ctx, time.Second, func() {
+		if err := s.tick(ctx); err != nil {
+			t.Logger.DebugContext(ctx, "signals were not updated; the next sweep finds them", "error", err)
+			s.sweep.next, s.stalled = time.Time{}, nil
+		}
+	})
+}
+
+func (f *Finder) begin(t leader.Term) *term {
+	f.follow(map[hawser.AgentID]bool{})
+	return &term{Term: t, finder: f, later: map[hawser.AgentID]time.Time{}, missing: map[string]*absence{}}
+}
+
+func (s *term) tick(ctx context.Context) error {
+	changed, hasLost := s.finder.take()
+	if hasLost {
+		s.sweep.next = time.Time{}
+	}
+	v, err := s.View()
+	if err != nil {
+		return err
+	}
+	sets, err := s.look(ctx, v, changed)
+	if err = errors.Join(err, v.Close()); err != nil {
+		return err
+	}
+	for _, set := range sets {
+		if _, err := s.Submit(ctx, set); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// look returns the commands that bring the signals of the tokens and of all agents that are due up to date.
+func (s *term) look(ctx context.Context, v *fsm.View, changed []hawser.AgentID) (sets batches, err error) {
+	if v.State.Level < table.Level3 || v.State.Importing {
+		s.sweep = sweep{}
+		return nil, nil
+	}
+	now, tx := s.Now(), v.Tx()
+	swept, err := s.sweep.step(ctx, v, now, s.finder.Pacer)
+	if err != nil {
+		return nil, err
+	}
+	open, err := alert.Of(tx, alert.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	sets.add(open, s.endingTokens(now))
+	maps.DeleteFunc(s.missing, func(_ string, a *absence) bool { return now.Sub(a.last) > 2*alert.Poll })
+	seen := map[hawser.AgentID]bool{alert.Cluster: true}
+	for _, id := range slices.Concat(changed, s.changedWaits(v.State.Level), s.due(now), swept) {
+		if err := ctx.Err(); err != nil { // thousands of full inboxes take seconds
+			return nil, err
+		}
+		if seen[id] {
+			continue
+		}
+		seen[id] = true
+		found, err := alert.Find(tx, id, now)
+		if err != nil {
+			return nil, err
+		}
+		if v.State.Level >= alert.ServiceWait.Level() {
+			s.addServiceWait(id, &found, now)
+		}
+		s.lookAgain(id, found.Again, now)
+		if found.Lock != "" && !s.speaksFor(id, &found, now) {
+			found.Due = slices.DeleteFunc(found.Due, isNoWorker)
+		}
+		sets.add(found.Open, found.Due)
+	}
+	return sets, nil
+}
+
+// due returns at most [perTick] agents whose next look has come.
+func (s *term) due(now time.Time) (ids []hawser.AgentID) {
+	for id, at := range s.later {
+		if !now.Before(at) && len(ids) < perTick {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// lookAgain notes the next look at an agent, unless a sweep comes long before that.
+func (s *term) lookAgain(id hawser.AgentID, at, now time.Time) {
+	delete(s.later, id)
+	if !at.IsZero() && at.Sub(now) < 2*sweepEvery && len(s.later) < mostAgents {
+		s.later[id] = at
+	}
+}
+
+func isNoWorker(s alert.Signal) bool { return s.Kind == alert.NoWorker }
+
+// speaksFor reports whether a run gets the signal that its workflow has no worker. The first such run
+// gets it, after an [alert.Poll] in which a worker can restart.
+func (s *term) speaksFor(id hawser.AgentID, found *alert.Found, now time.Time) bool {
+	a, isOpen := s.missing[found.Lock], slices.ContainsFunc(found.Open, isNoWorker)
+	if a == nil && len(s.missing) >= mostWorkflows {
+		return isOpen
+	}
+	if a == nil || isOpen {
+		a = &absence{run: id, since: now}
+		s.missing[found.Lock] = a
+	}
+	if a.run != id {
+		return false
+	}
+	a.last = now
+	return isOpen || now.Sub(a.since) >= alert.Poll
+}
+
+// endingTokens names no identity, because more callers may watch events than may list tokens.
+func (s *term) endingTokens(now time.Time) (due []alert.Signal) {
+	for _, t := range s.finder.Tokens() {
+		if t.IsDue(now) {
+			due = append(due, alert.Signal{
+				Key:  alert.Key{Agent: alert.Cluster, Kind: alert.Token, Number: uint64(t.Ends.UnixNano())},
+				Text: fmt.Sprintf("an access token ends on %s UTC; \"hawser token list\" names it", t.Ends.UTC().Format(time.DateTime)),
+			})
+		}
+	}
+	return due
+}
+
+// batches are commands of at most [alert.MaxSet] changes each.
+type batches []*alert.Set
+
+// add appends the changes that turn the open signals of an agent into the due ones.
+func (b *batches) add(open, due []alert.Signal) {
+	isOpen, isDue := map[alert.Key]bool{}, map[alert.Key]bool{}
+	for _, s := range open {
+		isOpen[s.Key] = true
+	}
+	for _, s := range due {
+		if isDue[s.Key] = true; !isOpen[s.Key] {
+			set := b.withRoom()
+			set.Begin = append(set.Begin, s)
+		}
+	}
+	for _, s := range open {
+		if !isDue[s.Key] {
+			set := b.withRoom()
+			set.End = append(set.End, s.Key)
+		}
+	}
+}
+
+func (b *batches) withRoom() *alert.Set {
+	if len(*b) == 0 || (*b)[len(*b)-1].Len() == alert.MaxSet {
+		*b = append(*b, &alert.Set{})
+	}
+	return (*b)[len(*b)-1]
+}

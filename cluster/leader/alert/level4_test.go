@@ -1,0 +1,135 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package alert
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/leader/health"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/effect"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// waits implements [Waits].
+type waits map[hawser.AgentID]health.WaitState
+
+func (w waits) LongWaits() map[hawser.AgentID]bool {
+	long := map[hawser.AgentID]bool{}
+	for id, state := range w {
+		if state == health.WaitLong {
+			long[id] = true
+		}
+	}
+	return long
+}
+
+func (w waits) ServiceWait(id hawser.AgentID) (health.WaitState, string) { return w[id], "no credit" }
+
+// own claims an agent, and returns a function that ends the claim.
+func (l *testLeader) own(name string) (end func()) {
+	lease := hawser.LeaseID{byte(l.index)}
+	l.hold(hawser.ResourceClaim, name)
+	return func() { l.apply(&claim.EndLease{Lease: lease}) }
+}
+
+func (l *testLeader) begin(name, id string, policy hawser.EffectPolicy) {
+	l.apply(&effect.BeginEffect{Agent: named(name), ID: id, Nonce: hawser.Nonce{byte(l.index)}, Policy: policy, Description: "secret", Fence: l.fences[name]})
+}
+
+const (
+	unknownPayment = ` effect-unknown: effect "pay" has an unknown outcome, and must be resolved`
+	noCredit       = " service-unavailable: the agent has waited 30 s for a service: no credit"
+)
+
+// Claim: an effect is a signal from the end of its claim until its resolution, unless its policy needs no person.
+func TestFinder_UnknownEffects(t *testing.T) {
+	l := newTestLeader(t, table.Level4)
+	l.after(time.Second, 0)
+	end := l.own("buyer")
+	l.begin("buyer", "read", hawser.OnUnknownRetry)
+	l.begin("buyer", "mail", hawser.OnUnknownSkip)
+	l.begin("buyer", "pay", hawser.OnUnknownAsk)
+	l.after(2*time.Hour, 0)
+	end()
+	l.after(time.Second, 1, "buyer"+unknownPayment)
+	end = l.own("buyer") // a standby takes over
+	l.elect()
+	l.after(time.Second, 1)
+	l.apply(&effect.ResolveEffect{Agent: named("buyer"), ID: "pay", State: hawser.EffectRetry})
+	l.after(time.Second, 0)
+
+	l.begin("buyer", "pay", hawser.OnUnknownAsk)
+	end()
+	l.elect() // only the sweep finds it
+	l.after(time.Second, 1, "buyer"+unknownPayment)
+
+	l.save("unclaimed")
+	l.begin("unclaimed", "pay", hawser.OnUnknownAsk)
+	l.after(time.Second, 1)
+	l.after(time.Minute, 2, "unclaimed"+unknownPayment)
+}
+
+// Claim: the signal of a wait stays while a new leader knows nothing, and ends with progress or with the claim.
+func TestFinder_ServiceWaits(t *testing.T) {
+	l := newTestLeader(t, table.Level4)
+	endA, _ := l.own("a"), l.own("b")
+	l.after(time.Second, 0)
+	l.waits[named("a")], l.waits[named("b")] = health.WaitLong, health.WaitLong
+	l.after(time.Second, 2, "a"+noCredit, "b"+noCredit)
+	clear(l.waits)
+	l.elect()
+	l.after(time.Second, 2)
+	l.after(time.Hour, 2)
+	l.waits[named("b")] = health.WaitNone
+	l.after(time.Second, 1)
+	endA()
+	l.after(time.Second, 0)
+}
+
+// Claim: nodes of 0.2.0 get no signal of level 4, and the signals begin as soon as the level rises.
+func TestFinder_Level4(t *testing.T) {
+	l := newTestLeader(t, table.Level3)
+	end := l.own("buyer")
+	l.begin("buyer", "pay", hawser.OnUnknownAsk)
+	end()
+	l.own("support")
+	l.waits[named("support")] = health.WaitLong
+	l.after(time.Second, 0)
+	l.apply(&fsm.RaiseLevel{Level: table.Level4})
+	l.after(time.Second, 2, "buyer"+unknownPayment, "support"+noCredit)
+
+	keys := []alert.Key{{Agent: named("a"), Kind: alert.ServiceWait}}
+	for _, set := range []*alert.Set{{Begin: []alert.Signal{{Key: keys[0]}}}, {End: keys}, {Sent: keys}} {
+		if fsm.CheckLevel(set, table.Level3) == nil {
+			t.Errorf("%+v is accepted at level 3", set)
+		}
+	}
+	if encoded := table.Encode(nil, &alert.Counts{}); len(encoded) != 1+2+2*int(alert.Token) {
+		t.Errorf("the counts differ from those of 0.2.0: %x", encoded)
+	}
+}
+
+// Claim: a quarantine is listed for an agent that has no record of its own.
+func TestWaiting_QuarantineWithoutAgent(t *testing.T) {
+	l := newTestLeader(t, table.Level4)
+	l.save("recovery/crew/a", "action=quarantine")
+	l.save("crew/b", "hawser.asks=Go on?")
+	l.view(func(v *fsm.View) error {
+		found, _, err := v.Waiting(hawser.DefaultNamespace, "crew", "", 10)
+		var names []string
+		for _, w := range found {
+			names = append(names, w.Agent.Name+" "+w.Kind.String())
+		}
+		if !slices.Equal(names, []string{"crew/a quarantine", "crew/b question"}) {
+			t.Errorf("found %q", names)
+		}
+		return err
+	})
+}

@@ -1,0 +1,68 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package alert
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/leader/health"
+	"github.com/hawserdb/hawser/fsm/alert"
+)
+
+// Waits is the part of [health.Manager] that reports waits for services.
+type Waits interface {
+	LongWaits() map[hawser.AgentID]bool
+	ServiceWait(agent hawser.AgentID) (state health.WaitState, reason string)
+}
+
+// changedWaits returns at most [perTick] agents whose long wait for a service has begun or ended.
+func (s *term) changedWaits(level uint32) (ids []hawser.AgentID) {
+	if level < alert.ServiceWait.Level() {
+		return nil
+	}
+	if s.stalled == nil {
+		s.stalled = map[hawser.AgentID]bool{}
+	}
+	long := s.finder.Waits.LongWaits()
+	for id := range s.stalled {
+		if !long[id] && len(ids) < perTick {
+			ids = append(ids, id)
+			delete(s.stalled, id)
+		}
+	}
+	for id := range long {
+		if !s.stalled[id] && len(ids) < perTick {
+			ids = append(ids, id)
+			s.stalled[id] = true
+		}
+	}
+	return ids
+}
+
+// addServiceWait adds the signal of an owner that has waited long for a service. Health reports are not
+// replicated, so a new leader keeps an open signal until the same owner reports progress.
+func (s *term) addServiceWait(id hawser.AgentID, found *alert.Found, now time.Time) {
+	if found.Owner == nil {
+		return
+	}
+	key := alert.Key{Agent: id, Kind: alert.ServiceWait, Number: found.Owner.Number}
+	isOpen := slices.ContainsFunc(found.Open, func(open alert.Signal) bool { return open.Key == key })
+	state, reason := s.finder.Waits.ServiceWait(id)
+	if state != health.WaitLong && (!isOpen || state != health.WaitUndecided) {
+		return
+	}
+	text := fmt.Sprintf("the agent has waited %.0f s for a service: %s", health.LongWait.Seconds(), cmp.Or(reason, "the owner's log has the error"))
+	found.Due = append(found.Due, alert.Signal{Key: key, Text: text})
+	again := now.Add(alert.Poll)
+	if state == health.WaitUndecided { // changedWaits does not report the end of such a wait
+		again = now.Add(time.Second)
+	}
+	if found.Again.IsZero() || again.Before(found.Again) {
+		found.Again = again
+	}
+}

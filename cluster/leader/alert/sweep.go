@@ -1,0 +1,57 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package alert
+
+import (
+	"context"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/flowcontrol"
+)
+
+const (
+	// sweepEvery is the time from the beginning of one sweep to the next.
+	sweepEvery = time.Hour
+	// sweepPiece is how many agents a sweep reads at a time. Beside saves it then takes
+	// the pacer's usual rest sweepShare times.
+	sweepPiece = 250
+	sweepShare = 2
+)
+
+// sweep goes through the open signals, and then through all agents. The zero value begins at once.
+type sweep struct {
+	next       time.Time // when the next sweep begins, if this one has ended by then
+	generation uint64
+	level      uint32
+	// from is where the sweep resumes: among the signals while inSignals is set, and then among the agents.
+	from                []byte
+	inSignals, inAgents bool
+}
+
+// step returns the next agents that have or may need a signal.
+func (s *sweep) step(ctx context.Context, v *fsm.View, now time.Time, p *flowcontrol.Pacer) (ids []hawser.AgentID, err error) {
+	if v.State.Generation != s.generation || v.State.Level != s.level || !s.inAgents && !now.Before(s.next) { // a restore and an upgrade emit no events
+		*s = sweep{next: now.Add(sweepEvery), generation: v.State.Generation, level: v.State.Level, inSignals: true, inAgents: true}
+	}
+	if s.inSignals {
+		ids, s.from, err = alert.Agents(v.Tx(), s.from, perTick)
+		if s.inSignals = s.from != nil; s.inSignals || err != nil {
+			return ids, err
+		}
+	}
+	for left := perTick; s.inAgents && left > 0 && err == nil; left -= sweepPiece {
+		began := time.Now()
+		var more []hawser.AgentID
+		more, s.from, err = v.MaySignal(s.from, sweepPiece)
+		ids, s.inAgents = append(ids, more...), s.from != nil
+		if rest := p.Rest(sweepShare * time.Since(began)); s.inAgents && rest > 0 && !async.Sleep(ctx, rest) {
+			return nil, ctx.Err()
+		}
+	}
+	return ids, err
+}

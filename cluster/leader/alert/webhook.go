@@ -1,0 +1,93 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package alert
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/hawserdb/hawser/cluster/leader"
+	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/internal/async"
+)
+
+const (
+	// mostSignals is how many signals one request carries.
+	mostSignals = 100
+	// The pause between two requests is firstPause, which is what Slack allows. It doubles after each failure, up to lastPause.
+	firstPause, lastPause = time.Second, time.Minute
+	// maxRetryAfter limits the wait that a receiver can ask for, because a corrected URL waits for it too.
+	maxRetryAfter = 10 * time.Minute
+)
+
+// Sender posts signals. Set File before its first use.
+type Sender struct {
+	// File holds the URL, and is read for each request. Without a file the Sender does nothing.
+	File string
+
+	failure atomic.Value // a string
+}
+
+// Failure says why the last request has failed. It is "" if no signal waits for the receiver.
+func (s *Sender) Failure() string {
+	text, _ := s.failure.Load().(string)
+	return text
+}
+
+// Run is the [leader.Job] that posts signals.
+func (s *Sender) Run(ctx context.Context, t leader.Term) {
+	defer s.failure.Store("")
+	var retryAfter time.Duration
+	for pause := firstPause; s.File != "" && async.Sleep(ctx, max(pause, retryAfter)); {
+		err := s.send(ctx, t)
+		retryAfter = 0
+		if rejected, ok := errors.AsType[*statusError](err); ok {
+			retryAfter = min(rejected.retryAfter, maxRetryAfter)
+		}
+		if err == nil || ctx.Err() != nil {
+			pause = firstPause
+			s.failure.Store("")
+			continue
+		}
+		if err.Error() != s.Failure() {
+			t.Logger.WarnContext(ctx, "the webhook has not taken the signals; the node retries", "error", err)
+		}
+		pause = min(2*pause, lastPause)
+		s.failure.Store(err.Error())
+	}
+}
+
+// send posts the next signals, if there are any, and marks them as sent.
+func (s *Sender) send(ctx context.Context, t leader.Term) error {
+	generation, signals, err := unsent(t)
+	if err != nil || len(signals) == 0 {
+		return err
+	}
+	if err := post(ctx, s.File, messageOf(generation, signals)); err != nil {
+		return err
+	}
+	set := &alert.Set{}
+	for _, one := range signals {
+		set.Sent = append(set.Sent, one.Key)
+	}
+	for { // a cluster that refuses writes must not make the receiver get the signals again
+		if _, err := t.Submit(ctx, set); err == nil || !async.Sleep(ctx, firstPause) {
+			return err
+		}
+	}
+}
+
+func unsent(t leader.Term) (generation uint64, signals []alert.Signal, err error) {
+	v, err := t.View()
+	if err != nil {
+		return 0, nil, err
+	}
+	counts, err := alert.Count(v.Tx())
+	if err == nil && counts.Unsent > 0 && !v.State.Importing {
+		signals, err = alert.Unsent(v.Tx(), mostSignals)
+	}
+	return v.State.Generation, signals, errors.Join(err, v.Close())
+}

@@ -1,0 +1,106 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package alert
+
+import (
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/alert"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+const (
+	// mostLines is how many signals the text of a message shows.
+	mostLines = 10
+	// maxLinesLength is the max number of characters in those lines. Discord rejects more than 2,000,
+	// and other chats split a long message, possibly within a code span.
+	maxLinesLength = 1900
+	// maxCodeLength is the max number of characters of one name or text, so that one line always fits.
+	maxCodeLength = 600
+)
+
+// message is the body of a request. Keys are stable: add, never rename.
+type message struct {
+	// Text is what a chat shows.
+	Text    string `json:"text"`
+	Signals []item `json:"signals"`
+}
+
+type item struct {
+	// ID is the same when a signal arrives twice.
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// Namespace and Agent are empty for a token.
+	Namespace string    `json:"namespace"`
+	Agent     string    `json:"agent"`
+	Text      string    `json:"text"`
+	Since     time.Time `json:"since"`
+}
+
+func messageOf(generation uint64, signals []alert.Signal) message {
+	var m message
+	var lines []string
+	length := 0
+	for _, s := range signals {
+		one := item{ID: fmt.Sprintf("%d-%d", generation, s.Serial), Name: s.Kind.String(), Text: s.Text, Since: table.Unix(s.Since).UTC()}
+		if s.Agent != alert.Cluster {
+			one.Namespace, one.Agent = s.Agent.Namespace, s.Agent.Name
+		}
+		m.Signals = append(m.Signals, one)
+		line := one.line()
+		if length += utf8.RuneCountInString(line) + 1; len(lines) < mostLines && length <= maxLinesLength {
+			lines = append(lines, line)
+		}
+	}
+	if rest := len(signals) - len(lines); rest > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more; run \"hawser doctor\"", rest))
+	}
+	m.Text = strings.Join(lines, "\n")
+	return m
+}
+
+// line returns the signal for a chat. A model may have written its text and the agent's name.
+func (i item) line() string {
+	head := "Hawser " + i.Name
+	switch i.Namespace {
+	case "":
+	case hawser.DefaultNamespace:
+		head += " (" + code(i.Agent) + ")"
+	default:
+		head += " (" + code(i.Agent) + " in " + code(i.Namespace) + ")"
+	}
+	return head + ": " + code(i.Text)
+}
+
+// markup replaces the text that is active even within a code span. A backtick would end the span, and
+// Slack interprets & < > everywhere. A zero-width space disables Discord's mentions.
+var markup = strings.NewReplacer(
+	"`", "'", "&", "&amp;", "<@", "&lt;\u200b@", "<", "&lt;", ">", "&gt;", "@everyone", "@\u200beveryone", "@here", "@\u200bhere",
+)
+
+// code returns untrusted text as a code span on one line. Chats find no mentions and no Markdown
+// there. Backslashes would not work: Slack shows them, and Mattermost finds mentions after removing them.
+func code(text string) string {
+	text = strings.TrimSpace(strings.Map(func(r rune) rune {
+		if unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) {
+			return ' '
+		}
+		return r
+	}, text))
+	if text == "" {
+		return ""
+	}
+	if text = markup.Replace(text); utf8.RuneCountInString(text) > maxCodeLength {
+		text = string([]rune(text)[:maxCodeLength]) + "..."
+	}
+	if strings.HasSuffix(text, `\`) {
+		text += " " // some parsers read a backslash before the backtick as an escape
+	}
+	return "`" + text + "`"
+}

@@ -1,0 +1,122 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package gc
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/async"
+)
+
+// eraseEvery is how often the contents of versions are looked for that somebody has removed.
+const eraseEvery = 10 * time.Second
+
+// maxStuck is how many runs are remembered that cannot be erased as they are.
+const maxStuck = 1000
+
+// erasing is one look at them.
+type erasing struct {
+	// ended is when the last one ended; after is the place that this one has come to.
+	ended time.Time
+	after table.Place
+	// freed is set when something went, so that more may go.
+	freed bool
+	// stuck has runs, by their segments, beside which too much differs for a delta.
+	stuck map[uint64]history.Erasure
+}
+
+// erase frees the bytes of versions that were removed by number, whatever that is worth,
+// and reports whether there may be more.
+func (j *Janitor) erase(ctx context.Context) bool {
+	look := &j.erasing
+	if look.after == (table.Place{}) && !look.freed && time.Since(look.ended) < eraseEvery {
+		return false
+	}
+	if look.after == (table.Place{}) {
+		look.freed = false
+	}
+	var list []history.Erasure
+	err := j.view(func(v view) (err error) {
+		list, look.after, err = v.Erasures(look.after)
+		return err
+	})
+	if err != nil {
+		j.term.Logger.Warn("looking for removed versions to erase failed", "error", err)
+		look.after, look.freed, look.ended = table.Place{}, false, time.Now()
+		return false
+	}
+	for _, e := range list {
+		if look.stuck[e.Segment] == e {
+			continue
+		}
+		freed, err := j.eraseRun(ctx, e)
+		if ctx.Err() != nil {
+			return false
+		}
+		switch {
+		case errors.Is(err, hawser.ErrTooLarge):
+			look.stick(e)
+			j.term.Logger.Info("removed versions stay stored until those before them are removed", "agent", e.Agent, "before", e.Next, "error", err)
+		case err != nil: // the scrubber deals with a version that cannot be rebuilt
+			j.term.Logger.Warn("a removed version was not erased; trying again", "agent", e.Agent, "before", e.Next, "error", err)
+		}
+		look.freed = look.freed || freed
+	}
+	if look.after == (table.Place{}) {
+		look.ended = time.Now()
+	}
+	return look.freed || look.after != (table.Place{})
+}
+
+// stick has a run left alone until it changes.
+func (l *erasing) stick(e history.Erasure) {
+	if len(l.stuck) >= maxStuck || l.stuck == nil {
+		l.stuck = make(map[uint64]history.Erasure)
+	}
+	l.stuck[e.Segment] = e
+}
+
+// eraseRun frees one run, unless its segment has changed meanwhile.
+func (j *Janitor) eraseRun(ctx context.Context, e history.Erasure) (freed bool, err error) {
+	c, staged, err := j.erasure(ctx, e)
+	if err != nil || !staged {
+		return false, err
+	}
+	start := time.Now()
+	err = j.propose(ctx, c).Err
+	if !async.Sleep(ctx, j.pace.took(time.Since(start))) || errors.Is(err, hawser.ErrRefused) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// erasure makes the command that frees a run, and stages its content if that is long.
+func (j *Janitor) erasure(ctx context.Context, e history.Erasure) (c fsm.Command, staged bool, err error) {
+	if e.Base == 0 {
+		content, parts, err := j.keyframe(history.Rewrite{Agent: e.Agent, Number: e.Next})
+		if err != nil {
+			return nil, false, err
+		}
+		return &history.Replace{Segment: e.Segment, Position: e.To, Stamp: e.Stamp, Content: content}, j.stage(ctx, content.Upload, parts), nil
+	}
+	var erase *history.Erase
+	var parts [][]byte
+	if err := j.view(func(v view) (err error) {
+		erase, parts, err = v.Erase(e)
+		return err
+	}); err != nil {
+		return nil, false, err
+	}
+	if len(parts) > 0 {
+		_, _ = rand.Read(erase.Content.Upload[:]) // documented never to fail
+	}
+	return erase, j.stage(ctx, erase.Content.Upload, parts), nil
+}

@@ -1,0 +1,77 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package gc
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/async"
+)
+
+// expireTogether is how many agents are deleted in one entry.
+const expireTogether = 16
+
+// idleLook is one look for agents that nobody has changed for long.
+type idleLook struct {
+	// ended is when the last one ended, last the agent that this one has come to.
+	ended time.Time
+	last  hawser.AgentID
+	// stamp is that of the retention policies by which it goes.
+	stamp uint64
+	// deleted counts the agents that this one had deleted.
+	deleted int
+}
+
+// expireAgents deletes agents that have expired, and reports whether there may be more.
+func (j *Janitor) expireAgents(ctx context.Context) bool {
+	look := &j.idle
+	start := time.Now()
+	var list []history.Expire
+	var more bool
+	err := j.view(func(v view) (err error) {
+		stamp := v.RetentionStamp()
+		if look.last.IsZero() && stamp == look.stamp && time.Since(look.ended) < passEvery {
+			return errNothing
+		}
+		look.stamp = stamp
+		list, look.last, more, err = v.Expired(look.last, scanAgents, j.term.Now())
+		return err
+	})
+	if errors.Is(err, errNothing) {
+		return false
+	}
+	if err != nil {
+		j.term.Logger.Warn("looking for expired agents failed", "error", err)
+	}
+	if err != nil || !more {
+		if look.deleted > 0 {
+			j.term.Logger.Info("agents expired", "agents", look.deleted)
+		}
+		*look = idleLook{ended: time.Now(), stamp: look.stamp}
+		return false
+	}
+	for some := range slices.Chunk(list, expireTogether) {
+		commands := make([]fsm.Command, len(some))
+		for i := range some {
+			some[i].Nonce = hawser.NewNonce()
+			commands[i] = &some[i]
+		}
+		results, _ := j.submitAll(ctx, commands)
+		for _, res := range results {
+			if res.Err == nil {
+				look.deleted++
+			}
+		}
+		if ctx.Err() != nil {
+			return false
+		}
+	}
+	return async.Sleep(ctx, shareOfTime*time.Since(start))
+}

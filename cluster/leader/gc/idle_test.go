@@ -1,0 +1,44 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package gc
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hawserdb/hawser"
+)
+
+// All agents that have expired go, over several views, and the next look is a minute later.
+func TestJanitor_ExpiresAgents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		m.idle = map[hawser.AgentID]bool{}
+		for i := range 2*scanAgents + 7 {
+			m.idle[agentID(fmt.Sprintf("idle%04d", i))] = true
+		}
+		m.start(t)
+		time.Sleep(passEvery / 2)
+		m.look(func() {
+			if len(m.idle) != 0 {
+				t.Errorf("%d agents are left", len(m.idle))
+			}
+			m.idle[agentID("later")] = true
+		})
+		time.Sleep(passEvery / 4)
+		m.look(func() {
+			if len(m.idle) != 1 {
+				t.Error("it looked again at once")
+			}
+		})
+		time.Sleep(passEvery)
+		m.look(func() {
+			if len(m.idle) != 0 {
+				t.Errorf("%d agents are left", len(m.idle))
+			}
+		})
+	})
+}

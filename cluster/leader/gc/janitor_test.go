@@ -1,0 +1,372 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package gc
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/codec/record"
+)
+
+// A leader reclaims everything within two turns, in bounded commands, and
+// raises the level once. If it steps down in the middle it proposes nothing
+// more, and goes on when it leads again.
+func TestJanitor_StepsDownInTheMiddle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		m.level = 1
+		for _, name := range []string{"a", "b", "c"} {
+			m.garbage[agentID(name)] = 5
+		}
+		stepDown := runJob(t, m.janitor().run)
+		time.Sleep(turn + 20*time.Millisecond)
+		stepDown()
+		proposed := 0
+		m.look(func() { proposed = len(m.seen) })
+		time.Sleep(5 * turn)
+		m.look(func() {
+			if len(m.seen) != proposed || proposed < 2 || len(m.garbage) == 0 {
+				t.Errorf("proposed %d commands as leader and %d after it; left %v", proposed, len(m.seen)-proposed, m.garbage)
+			}
+		})
+		m.start(t)
+		time.Sleep(2 * turn)
+		m.look(func() {
+			if len(m.garbage) != 0 || m.level != 2 {
+				t.Errorf("left %v, level %d", m.garbage, m.level)
+			}
+			if want := 3*5 + 1; len(m.seen) != want {
+				t.Errorf("proposed %d commands, want %d", len(m.seen), want)
+			}
+		})
+	})
+}
+
+// A refused or lost command ends the turn instead of spinning.
+func TestJanitor_DoesNotSpinOnFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		m.garbage[agentID("a")] = 1
+		m.refuse = hawser.ErrUnavailable
+		m.start(t)
+		time.Sleep(3*turn + turn/2)
+		m.look(func() {
+			if got := len(m.seen); got != 3 {
+				t.Errorf("tried %d times in three turns", got)
+			}
+		})
+	})
+}
+
+// A pass removes all that is due, from many agents and from large ones, in
+// commands that the machine takes and with pauses between them; then nothing is
+// looked at until the minute is over or a policy has changed.
+func TestJanitor_Prunes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		total := 0
+		for i := range 3*scanAgents/2 + 7 {
+			m.due[agentID(fmt.Sprintf("small%04d", i))] = []history.NumberRange{{From: 1, To: 1}, {From: 5, To: 6}}
+			total += 3
+		}
+		m.due[agentID("large")] = []history.NumberRange{{From: 1, To: 5000}}
+		total += 5000
+		j := m.start(t)
+		time.Sleep(20 * time.Second)
+		looked := 0
+		m.look(func() {
+			if looked = m.scans; len(m.due) != 0 || j.Stats().Pruned != int64(total) {
+				t.Errorf("%d agents have something due, %d of %d pruned", len(m.due), j.Stats().Pruned, total)
+			}
+		})
+		for _, c := range of[*history.Prune](m) {
+			n := uint64(0)
+			for _, r := range c.Ranges {
+				n += r.To - r.From + 1
+			}
+			if n == 0 || n > maxNumbers {
+				t.Fatalf("a command removes %d versions", n)
+			}
+		}
+		time.Sleep(30 * time.Second)
+		m.look(func() {
+			if m.scans != looked {
+				t.Errorf("looked %d times more within a minute", m.scans-looked)
+			}
+		})
+		time.Sleep(30 * time.Second)
+		m.look(func() {
+			if m.scans != looked+1 {
+				t.Errorf("looked %d times more after a minute", m.scans-looked)
+			}
+			m.stamp++
+			m.due[agentID("x")] = []history.NumberRange{{From: 3, To: 4}}
+		})
+		time.Sleep(2 * turn)
+		m.look(func() {
+			if len(m.due) != 0 {
+				t.Error("a change of policy waited for the next pass")
+			}
+		})
+	})
+}
+
+// A policy that changes in the middle of a pass ends it: what it found is
+// refused, and the next one goes by the new policy.
+func TestJanitor_PolicyChangesInAPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		m.due[agentID("a")] = []history.NumberRange{{From: 1, To: 5000}}
+		m.start(t)
+		time.Sleep(turn + 50*time.Millisecond)
+		fakeView{m}.locked(func(m *fakeMachine) { m.stamp++ })
+		time.Sleep(10 * time.Second)
+		commands := of[*history.Prune](m)
+		m.look(func() {
+			if first, last := commands[0].Stamp, commands[len(commands)-1].Stamp; first != 7 || last != 8 || len(m.due) != 0 {
+				t.Errorf("stamps from %d to %d, left %v", first, last, m.due)
+			}
+		})
+	})
+}
+
+// A pass goes on where it was after a time without room for its commands: if it began anew, the last agents
+// would never have their turn. What it could not remove the next one does.
+func TestJanitor_GoesOnAfterOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		for i := range 20 * scanAgents {
+			m.due[agentID(fmt.Sprintf("a%04d", i))] = []history.NumberRange{{From: 1, To: 1}}
+		}
+		m.start(t)
+		refuse := func(err error) { fakeView{m}.locked(func(m *fakeMachine) { m.refuse = err }) }
+		time.Sleep(turn + 50*time.Millisecond)
+		for range 10 {
+			refuse(hawser.ErrOverloaded)
+			time.Sleep(turn)
+			refuse(nil)
+			time.Sleep(50 * time.Millisecond)
+		}
+		time.Sleep(20 * time.Second)
+		m.look(func() {
+			if m.scans > 21 || len(m.due) == 0 || len(m.due) > 11*scanAgents {
+				t.Errorf("looked %d times at 100 agents, and %d of 2,000 have something left", m.scans, len(m.due))
+			}
+		})
+		time.Sleep(passEvery)
+		m.look(func() {
+			if len(m.due) > 0 {
+				t.Errorf("%d have something left after the next pass", len(m.due))
+			}
+		})
+	})
+}
+
+// An agent that is deleted in the middle of a pass neither ends nor delays it,
+// and is no reason for a warning.
+func TestJanitor_AgentDeletedInAPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		for i := range 3 * scanAgents {
+			m.due[agentID(fmt.Sprintf("a%04d", i))] = []history.NumberRange{{From: 1, To: 300}}
+		}
+		j, log := m.janitor(), &bytes.Buffer{}
+		j.term.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		runJob(t, j.run)
+		time.Sleep(turn + 50*time.Millisecond)
+		fakeView{m}.locked(func(m *fakeMachine) {
+			for _, i := range []int{20, 40, 60} {
+				delete(m.due, agentID(fmt.Sprintf("a%04d", i)))
+			}
+		})
+		for left := 1; left > 0; {
+			time.Sleep(100 * time.Millisecond)
+			m.look(func() { left = len(m.due) })
+		}
+		m.look(func() {
+			if m.scans != 3 || log.Len() > 0 {
+				t.Errorf("looked %d times for three hundred agents; logged %s", m.scans, log)
+			}
+		})
+	})
+}
+
+// Agents that were pruned, and in time all others, are looked at for dead
+// weight; the keyframe that is proposed gives the version back, in parts when
+// it is large; what is not worth it is left alone. In true time, because the
+// codec's goroutines outlive a bubble.
+func TestJanitor_Rewrites(t *testing.T) {
+	m := newFake()
+	large := make([]byte, 2*record.MaxInline+1)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
+	for i, state := range [][]byte{bytes.Repeat([]byte("small"), 1000), large, []byte("not worth it")} {
+		id := agentID(fmt.Sprint("a", i))
+		m.states[id] = state
+		m.dead[id] = history.Rewrite{Agent: id, Number: 9, Segment: uint64(i + 1), Position: 8, Stamp: 3, Dead: 1 << 20, Keyframe: 1000}
+	}
+	few := m.dead[agentID("a2")]
+	few.Dead = 100
+	m.dead[agentID("a2")] = few
+	m.due[agentID("a0")] = []history.NumberRange{{From: 1, To: 8}}
+	j := m.janitor()
+	if !j.scan() || !j.rewrite(t.Context()) || len(of[*history.Replace](m)) != 0 {
+		t.Fatal("rewritten before it was pruned")
+	}
+	if !j.prune(t.Context()) || !j.rewrite(t.Context()) || len(of[*history.Replace](m)) != 1 {
+		t.Fatal("not rewritten after it was pruned")
+	}
+	for j.walk(2) {
+		for j.rewrite(t.Context()) {
+			continue
+		}
+	}
+	if len(m.dead) != 1 || j.Stats().Rewrites != 2 || j.Stats().Freed < 1<<20 {
+		t.Fatalf("left %v, %+v", m.dead, j.Stats())
+	}
+	parts := map[uint32][]byte{}
+	for _, p := range of[*history.Part](m) {
+		parts[p.Index] = p.Data
+	}
+	for _, c := range of[*history.Replace](m) {
+		for index := range c.Content.Parts {
+			c.Content.Data = append(c.Content.Data, parts[index]...)
+		}
+		got, err := c.Content.Decode(hawser.MaxStateSize)
+		if want := m.states[agentID(fmt.Sprint("a", c.Segment-1))]; err != nil || !bytes.Equal(got, want) {
+			t.Errorf("segment %d: %d bytes for %d, %v", c.Segment, len(got), len(want), err)
+		}
+		if c.Position != 8 || c.Stamp != 3 || (c.Content.Parts > 0) != (c.Segment == 2) {
+			t.Errorf("segment %d: %d parts, position %d, stamp %d", c.Segment, c.Content.Parts, c.Position, c.Stamp)
+		}
+	}
+}
+
+// Agents that expire, or were deleted, by the thousand go several in one entry: each entry waits for disks.
+func TestJanitor_ManyAgentsGoTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		m.idle = map[hawser.AgentID]bool{}
+		for i := range 2000 {
+			m.idle[agentID(fmt.Sprintf("idle%04d", i))] = true
+			m.garbage[agentID(fmt.Sprintf("deleted%04d", i))] = 1
+		}
+		m.start(t)
+		time.Sleep(turn + 5*time.Second) // one by one it takes 24 s
+		m.look(func() {
+			if len(m.idle)+len(m.garbage) > 0 {
+				t.Errorf("%d have not expired, and %d are not reclaimed", len(m.idle), len(m.garbage))
+			}
+		})
+		for _, c := range of[*history.Reclaim](m) {
+			if c.Limit == 0 || c.Limit > reclaimRecords {
+				t.Fatalf("a command reclaims %d records", c.Limit)
+			}
+		}
+	})
+}
+
+// Uploads go ten minutes after their last part and not before, tombs are asked
+// for with their time.
+func TestJanitor_Expires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		m.uploads = []history.Upload{{ID: [16]byte{1}, TouchedAt: time.Now()}, {ID: [16]byte{2}, TouchedAt: time.Now().Add(5 * time.Minute)}}
+		m.tombs = []hawser.AgentID{agentID("a")}
+		m.events = 2_000_000
+		m.start(t)
+		time.Sleep(uploadTime - turn)
+		m.look(func() {
+			if m.events != keptEvents {
+				t.Errorf("%d events are left", m.events)
+			}
+			if len(m.uploads) != 2 || len(m.tombs) != 0 {
+				t.Errorf("uploads %v, tombs %v", m.uploads, m.tombs)
+			}
+		})
+		time.Sleep(2 * expireEvery)
+		m.look(func() {
+			if len(m.uploads) != 1 || m.uploads[0].ID != [16]byte{2} {
+				t.Errorf("uploads %v", m.uploads)
+			}
+		})
+		for _, c := range of[*history.PruneTombs](m) {
+			if age := time.Since(time.Unix(0, c.Before)); age < tombTime {
+				t.Errorf("tombs of %s ago are removed", age)
+			}
+		}
+	})
+}
+
+// A busy cluster has events to remove by many commands each minute. All tombs, of which there may be a
+// million, are looked at once meanwhile.
+func TestJanitor_TrimsWithoutLookingAtTombs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		m.events = 41_000_000 // a hundred commands
+		m.start(t)
+		time.Sleep(expireEvery)
+		m.look(func() {
+			if m.events != keptEvents || m.tombLooks != 1 {
+				t.Errorf("%d events are left, and all tombs were looked at %d times", m.events, m.tombLooks)
+			}
+		})
+	})
+}
+
+// Deleted agents can come back for a week, and not while the disks are full.
+func TestJanitor_Buries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newFake()
+		var full atomic.Bool
+		m.graves = map[hawser.AgentID]time.Time{agentID("a"): time.Now().Add(5*time.Minute - graveTime), agentID("b"): time.Now()}
+		j := m.janitor()
+		j.Full = full.Load
+		runJob(t, j.run)
+		left := func(want int) {
+			t.Helper()
+			m.look(func() {
+				if len(m.graves) != want {
+					t.Errorf("%d can come back, want %d", len(m.graves), want)
+				}
+			})
+		}
+		time.Sleep(4 * time.Minute)
+		left(2)
+		time.Sleep(5 * time.Minute)
+		left(1)
+		full.Store(true)
+		time.Sleep(2 * expireEvery)
+		left(0)
+	})
+}
+
+// Claim: only scans that find nothing rest longer, only beside saves, and less so in a pass that is late.
+func TestJanitor_SpreadsEmptyScans(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newFake().janitor()
+		j.pass.started = time.Now()
+		want := func(when string, share int) {
+			t.Helper()
+			if got := j.restAfterScan(time.Millisecond); got != time.Duration(share)*time.Millisecond {
+				t.Errorf("%s: rests %v after a scan of 1 ms", when, got)
+			}
+		}
+		want("without saves", shareOfTime)
+		j.Pacer.Committed(time.Millisecond)
+		want("beside saves", emptyScanShare)
+		j.pass.started = time.Now().Add(-passEvery)
+		want("in a late pass", emptyScanShare/2)
+		j.pass.due = make([]history.Prunable, 1)
+		want("with versions to remove", shareOfTime)
+	})
+}

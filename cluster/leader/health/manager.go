@@ -1,0 +1,450 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package health
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/leader"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/internal/async"
+)
+
+const (
+	// lookEvery is how often the loop looks at all instances.
+	lookEvery = time.Second
+	// flushPause is between two proposals, each with maxChanges changes at most.
+	flushPause = 100 * time.Millisecond
+	maxChanges = 400
+	// notedAtOnce bounds how long OnApplied waits, and with it the answers to all commands: so many reports
+	// are taken, or agents looked at, in one go.
+	notedAtOnce = 64
+	// listedFor is how long the pages of a list have the same order.
+	listedFor = time.Minute
+)
+
+// View is the part of [fsm.View] that a manager reads.
+type View interface {
+	Holding(name hawser.Resource) (hawser.Holding, bool, error)
+	Hold(name hawser.Resource, lease hawser.LeaseID) (claim.Hold, error)
+	Close() error
+}
+
+// Config configures a [Manager]. All fields are required.
+type Config struct {
+	// Self is the node's ServerID.
+	Self string
+	// View returns the newest moment of the machine.
+	View func() (View, error)
+}
+
+// Report is an instance's report of itself.
+type Report struct {
+	Lease hawser.LeaseID
+	Agent hawser.AgentID
+	hawser.HealthReport
+}
+
+// Manager judges instances while its node leads. Make one with [New]. Safe for concurrent
+// use.
+type Manager struct {
+	cfg Config
+	// wake has capacity 1: there is something to propose.
+	wake chan struct{}
+
+	// looking are the agents that the loop is looking at. It is the loop's own.
+	looking []hawser.AgentID
+
+	mu    sync.Mutex
+	table *table
+
+	// The order of the newest list, for its further pages. Guarded by listing.
+	listing sync.Mutex
+	listed  order
+}
+
+// order has the names of the agents of a list, ascending.
+type order struct {
+	namespace, prefix string
+	names             []string
+	at                time.Time
+}
+
+// New returns a manager that knows nothing yet.
+func New(cfg Config) *Manager { return &Manager{cfg: cfg, wake: make(chan struct{}, 1)} }
+
+// Note takes reports of leases that live. On another node than the leader it does
+// nothing.
+func (m *Manager) Note(reports []Report) {
+	for ; len(reports) > notedAtOnce; reports = reports[notedAtOnce:] {
+		m.note(reports[:notedAtOnce])
+	}
+	m.note(reports)
+}
+
+func (m *Manager) note(reports []Report) {
+	if len(reports) == 0 {
+		return
+	}
+	fresh := m.fresh(reports)
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.table == nil {
+		return
+	}
+	for i := range reports {
+		r := &reports[i]
+		hold, isNew := fresh[instance{r.Agent, r.Lease}]
+		if isNew && hold.State != claim.HoldGranted && hold.State != claim.HoldQueued {
+			continue // it has nothing to do with the agent, or no more
+		}
+		m.table.note(r, hold.Token, now)
+	}
+	if len(m.table.changed) > 0 {
+		select {
+		case m.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// fresh returns what those have in their agents that nothing is known of yet.
+func (m *Manager) fresh(reports []Report) map[instance]claim.Hold {
+	m.mu.Lock()
+	var fresh map[instance]claim.Hold
+	for i := range reports {
+		r := &reports[i]
+		if m.table != nil && m.table.find(r.Agent, r.Lease) == nil {
+			if fresh == nil {
+				fresh = map[instance]claim.Hold{}
+			}
+			fresh[instance{r.Agent, r.Lease}] = claim.Hold{}
+		}
+	}
+	m.mu.Unlock()
+	if fresh == nil {
+		return nil
+	}
+	view, err := m.cfg.View()
+	if err != nil {
+		return fresh
+	}
+	defer closeView(view)
+	for of := range fresh {
+		if hold, err := view.Hold(claimOf(of.agent), of.lease); err == nil {
+			fresh[of] = hold
+		}
+	}
+	return fresh
+}
+
+func claimOf(agent hawser.AgentID) hawser.Resource {
+	return hawser.Resource{Kind: hawser.ResourceClaim, Name: agent}
+}
+
+// OnApplied takes what the own machine has applied, in order.
+func (m *Manager) OnApplied(applied []fsm.Applied) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i := range applied {
+		for k, c := range applied[i].Commands {
+			if res := &applied[i].Results[k]; res.Err == nil {
+				m.appliedLocked(c, res)
+			}
+		}
+	}
+}
+
+func (m *Manager) appliedLocked(c fsm.Command, res *fsm.Result) {
+	switch c := c.(type) {
+	case *fsm.LeaderStart:
+		m.table = nil
+		if c.Node == m.cfg.Self {
+			m.table = newTable(c.Term)
+		}
+	case *history.ImportStart, *history.ImportEnd: // all holds are gone
+		if m.table != nil {
+			m.table = newTable(m.table.term)
+		}
+	case *claim.EndLease:
+		if m.table != nil {
+			m.table.forgetLease(c.Lease)
+		}
+	case *claim.Release:
+		if m.table != nil && res.Released {
+			m.table.forget(c.Resource.Name, c.Lease)
+		}
+	}
+	if m.table == nil {
+		return
+	}
+	for i := range res.Events {
+		e := &res.Events[i]
+		if e.Kind == hawser.EventVersionSaved {
+			m.table.saved(e.Name, time.Now())
+		}
+		if e.Kind == hawser.EventClaimGranted {
+			m.table.granted(e.Name, e.Lease, e.Token)
+		}
+		if e.Kind == hawser.EventClaimEnded {
+			m.table.forget(e.Name, e.Lease)
+		}
+	}
+}
+
+// State returns how an instance that waits for an agent, or owns it, does.
+func (m *Manager) State(agent hawser.AgentID, lease hawser.LeaseID) hawser.HealthState {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.table == nil {
+		return hawser.HealthUnknown
+	}
+	if e := m.table.find(agent, lease); e != nil {
+		return e.state
+	}
+	return hawser.HealthUnknown
+}
+
+// Counts returns how many instances there are of each state, by the state.
+func (m *Manager) Counts() (counts [hawser.HealthHealthy + 1]int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.table == nil {
+		return counts
+	}
+	for _, list := range m.table.agents {
+		for _, e := range list {
+			counts[e.state]++
+		}
+	}
+	return counts
+}
+
+// Agent returns the instances of one agent with their results, those that wait last.
+func (m *Manager) Agent(id hawser.AgentID) []hawser.InstanceHealth {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.table == nil {
+		return nil
+	}
+	return m.table.describe(id, time.Now(), true)
+}
+
+// List returns the instances of the agents below a prefix whose names come after one,
+// in order, those of limit agents at most.
+func (m *Manager) List(namespace, prefix, after string, limit int) []hawser.InstanceHealth {
+	names := m.names(namespace, prefix, after)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.table == nil {
+		return nil
+	}
+	var list []hawser.InstanceHealth
+	now := time.Now()
+	for _, name := range names {
+		if limit == 0 {
+			break
+		}
+		if found := m.table.describe(hawser.AgentID{Namespace: namespace, Name: name}, now, false); len(found) > 0 { // else it is forgotten
+			list = append(list, found...)
+			limit--
+		}
+	}
+	return list
+}
+
+// names returns the agents after a name in their order. The first page of a list makes that.
+func (m *Manager) names(namespace, prefix, after string) []string {
+	m.listing.Lock()
+	defer m.listing.Unlock()
+	if o := &m.listed; after == "" || o.namespace != namespace || o.prefix != prefix || time.Since(o.at) > listedFor {
+		m.listed = order{namespace, prefix, m.below(namespace, prefix), time.Now()}
+	}
+	names := m.listed.names
+	from, found := slices.BinarySearch(names, after)
+	if found {
+		from++
+	}
+	return names[from:]
+}
+
+func (m *Manager) below(namespace, prefix string) (names []string) {
+	m.mu.Lock()
+	if m.table != nil {
+		for id := range m.table.agents {
+			if id.Namespace == namespace && below(id.Name, prefix) {
+				names = append(names, id.Name)
+			}
+		}
+	}
+	m.mu.Unlock()
+	slices.Sort(names)
+	return names
+}
+
+// below reports whether a name starts with the segments of prefix.
+func below(name, prefix string) bool {
+	rest, ok := strings.CutPrefix(name, strings.TrimSuffix(prefix, "/"))
+	return prefix == "" || ok && (rest == "" && !strings.HasSuffix(prefix, "/") || strings.HasPrefix(rest, "/"))
+}
+
+// Run is the [leader.Job] that has changes recorded, and agents given to healthy instances.
+func (m *Manager) Run(ctx context.Context, term leader.Term) {
+	ticker := time.NewTicker(lookEvery)
+	defer ticker.Stop()
+	last := time.Now()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			last = m.look(last)
+		case <-m.wake:
+		}
+		for m.flush(ctx, term) {
+			if !async.Sleep(ctx, flushPause) {
+				return
+			}
+		}
+		for _, y := range m.yielding() {
+			m.handOver(ctx, term, y)
+		}
+	}
+}
+
+// look judges those again that have not reported. After a pause of this process it does
+// not: what was reported meanwhile has yet to be read.
+func (m *Manager) look(last time.Time) (now time.Time) {
+	if now = time.Now(); now.Sub(last) >= 3*lookEvery {
+		return now
+	}
+	m.some(func(t *table, agents []hawser.AgentID) { t.look(agents, now) })
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.table != nil {
+		m.table.fit()
+	}
+	return now
+}
+
+// some calls f with all agents of the table, a few at a time.
+func (m *Manager) some(f func(t *table, agents []hawser.AgentID)) {
+	m.mu.Lock()
+	t := m.table
+	m.looking = m.looking[:0]
+	if t != nil {
+		m.looking = slices.AppendSeq(m.looking, maps.Keys(t.agents))
+	}
+	m.mu.Unlock()
+	for agents := range slices.Chunk(m.looking, notedAtOnce) {
+		m.mu.Lock()
+		if m.table == t {
+			f(t, agents)
+		}
+		m.mu.Unlock()
+	}
+}
+
+// flush proposes changes, and reports whether there may be more.
+func (m *Manager) flush(ctx context.Context, term leader.Term) (more bool) {
+	m.mu.Lock()
+	t := m.table
+	if t == nil || len(t.changed) == 0 {
+		m.mu.Unlock()
+		return false
+	}
+	changes, due := t.take(time.Now(), maxChanges)
+	m.mu.Unlock()
+	if len(changes) == 0 {
+		return false
+	}
+	c := &claim.SetHealth{Term: t.term, Changes: m.unknownToLog(changes)}
+	if len(c.Changes) > 0 {
+		if _, err := term.Submit(ctx, c); err != nil { // the next look finds them again
+			if ctx.Err() == nil && !errors.Is(err, hawser.ErrNotLeader) && !errors.Is(err, hawser.ErrUnavailable) {
+				term.Logger.WarnContext(ctx, "health: changes were not recorded; they are proposed again", "error", err)
+			}
+			return false
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t.told(changes, time.Now())
+	return m.table == t && due
+}
+
+// unknownToLog leaves out what the log knows, as after a change of the leader.
+func (m *Manager) unknownToLog(changes []claim.HealthChange) []claim.HealthChange {
+	view, err := m.cfg.View()
+	if err != nil {
+		return changes // the machine looks too
+	}
+	defer closeView(view)
+	return slices.DeleteFunc(slices.Clone(changes), func(c claim.HealthChange) bool {
+		h, _, err := view.Holding(claimOf(c.Agent))
+		return err == nil && (len(h.Holders) == 0 || h.Holders[0].Token != c.Token || h.Holders[0].Health == c.State)
+	})
+}
+
+// yielding returns the owners that are to give up their agents.
+func (m *Manager) yielding() (list []yield) {
+	now := time.Now()
+	m.some(func(t *table, agents []hawser.AgentID) { list = append(list, t.yielding(agents, now)...) })
+	return list
+}
+
+// handOver takes an agent from its owner and gives it to a healthy instance that waits.
+func (m *Manager) handOver(ctx context.Context, term leader.Term, y yield) {
+	to := m.successor(y)
+	if to == "" {
+		return
+	}
+	_, epoch := hawser.SplitToken(y.token)
+	c := &claim.EndClaim{Agent: y.agent, Epoch: epoch, To: to, Reason: bounded("unhealthy: " + y.reason)}
+	if _, err := term.Submit(ctx, c); err == nil {
+		term.Logger.InfoContext(ctx, "health: an agent was handed over", "agent", y.agent.String(), "to", to, "because", y.reason)
+	} else if ctx.Err() == nil {
+		term.Logger.WarnContext(ctx, "health: an agent was not handed over", "agent", y.agent.String(), "to", to, "error", err)
+	}
+}
+
+// successor returns the name of the instance that is to get the agent, "" if it waits
+// no more.
+func (m *Manager) successor(y yield) string {
+	view, err := m.cfg.View()
+	if err != nil {
+		return ""
+	}
+	defer closeView(view)
+	h, _, err := view.Holding(claimOf(y.agent))
+	if err != nil {
+		return ""
+	}
+	for _, w := range h.Waiters {
+		if w.Lease == y.to {
+			return w.Instance
+		}
+	}
+	return ""
+}
+
+func closeView(v View) { _ = v.Close() } // it was only read
+
+// bounded cuts a reason to what the log takes.
+func bounded(s string) string {
+	if len(s) > hawser.MaxReason {
+		s = strings.ToValidUTF8(s[:hawser.MaxReason], "")
+	}
+	return s
+}

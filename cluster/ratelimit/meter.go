@@ -1,0 +1,130 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package ratelimit
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/quota"
+)
+
+// minBurst is how many bytes may come at once whatever the limit: more than a message has.
+const minBurst = 8 << 20
+
+// meter measures what an identity or the callers of a namespace use. Safe for concurrent use.
+type meter struct {
+	// name says whose limits these are.
+	name              string
+	limits            hawser.Limits
+	requests, traffic *rate.Limiter
+
+	mu      sync.Mutex
+	streams uint64 // open now
+	// rested has the time at which each agent may again use all saves of a second. Past times are removed
+	// when the map has more than sweepAt entries, so it holds about the agents that saved in the last second.
+	rested  map[hawser.AgentID]time.Time
+	sweepAt int
+}
+
+func newMeter(l quota.Limited) *meter {
+	m := &meter{name: fmt.Sprintf("namespace %q", l.Namespace), limits: l.Limits, rested: map[hawser.AgentID]time.Time{}, sweepAt: leastSwept}
+	if l.Identity != "" {
+		m.name = fmt.Sprintf("identity %q", l.Identity)
+	}
+	if l.Requests > 0 {
+		n := int(min(l.Requests, 1<<30))
+		m.requests = rate.NewLimiter(rate.Limit(n), n)
+	}
+	if l.Traffic > 0 {
+		n := int(min(l.Traffic, 1<<50))
+		m.traffic = rate.NewLimiter(rate.Limit(n), max(n, minBurst))
+	}
+	return m
+}
+
+// take counts a call with so many bytes in all meters, or refuses it and counts nothing.
+func take(meters []*meter, bytes int) error {
+	now := time.Now()
+	var taken []*rate.Reservation
+	for _, m := range meters {
+		for _, l := range []struct {
+			limiter *rate.Limiter
+			n       int
+			limit   uint64
+			what    string
+		}{{m.requests, 1, m.limits.Requests, "requests"}, {m.traffic, bytes, m.limits.Traffic, "bytes"}} {
+			if l.limiter == nil || l.n == 0 {
+				continue
+			}
+			r := l.limiter.ReserveN(now, min(l.n, l.limiter.Burst()))
+			if taken = append(taken, r); r.DelayFrom(now) == 0 {
+				continue
+			}
+			wait := r.DelayFrom(now)
+			for _, r := range taken {
+				r.CancelAt(now)
+			}
+			return refuse(m, "has used its %d %s a second at this node; try again in %s", l.limit, l.what, max(wait.Round(time.Millisecond), time.Millisecond))
+		}
+	}
+	return nil
+}
+
+// giveBack has a call that was taken not count.
+func giveBack(meters []*meter) {
+	for _, m := range meters {
+		if m.requests != nil {
+			m.requests.ReserveN(time.Now(), -1)
+		}
+	}
+}
+
+func refuse(m *meter, format string, args ...any) error {
+	return &hawser.Error{Code: hawser.CodeOverloaded, Op: "call", Msg: m.name + " " + fmt.Sprintf(format, args...)}
+}
+
+// charge counts bytes that have been moved already, and returns how long to wait for the next.
+func charge(meters []*meter, bytes int) (wait time.Duration) {
+	now := time.Now()
+	for _, m := range meters {
+		if m.traffic != nil && bytes > 0 {
+			wait = max(wait, m.traffic.ReserveN(now, min(bytes, m.traffic.Burst())).DelayFrom(now))
+		}
+	}
+	return wait
+}
+
+// open counts a stream in all meters until close is called, or refuses it.
+func open(meters []*meter) (closed func(), err error) {
+	for i, m := range meters {
+		if !m.begin() {
+			end(meters[:i])
+			return nil, refuse(m, "has %d streams open at this node, which is its limit; try again after one has ended", m.limits.Streams)
+		}
+	}
+	return func() { end(meters) }, nil
+}
+
+func (m *meter) begin() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.limits.Streams > 0 && m.streams >= m.limits.Streams {
+		return false
+	}
+	m.streams++
+	return true
+}
+
+func end(meters []*meter) {
+	for _, m := range meters {
+		m.mu.Lock()
+		m.streams--
+		m.mu.Unlock()
+	}
+}

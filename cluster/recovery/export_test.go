@@ -1,0 +1,12 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package recovery
+
+import "slices"
+
+// Among compares directories that are open.
+func Among(nodes ...*Node) *Comparison {
+	slices.SortStableFunc(nodes, byWorth)
+	return &Comparison{Nodes: nodes}
+}

@@ -1,0 +1,112 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/halt"
+)
+
+// checkpointDir is where the state lies in a new data directory until the machine takes it.
+const checkpointDir = "recovered"
+
+// Founded is the first node of a new cluster.
+type Founded struct {
+	Dir, Node  string
+	Cluster    membership.ClusterID
+	Generation uint64
+}
+
+// Found makes the data directory path, new or empty, of all that the best copy has: that of the first
+// node, called name, of a new cluster that takes the place of the old one. The directories of the
+// old cluster are closed then, so that no node starts with them; their data stays. It may be called
+// once.
+func (c *Comparison) Found(path, name string) (Founded, error) {
+	best := c.Best()
+	dir, err := membership.CreateSuccessor(best.files, path, name, best.dir.State, uint64(best.Machine.Info().Generation))
+	if err != nil {
+		return Founded{}, err
+	}
+	if err := best.fill(dir); err != nil {
+		return Founded{}, errors.Join(fmt.Errorf("make the data directory %s: %w", path, err), dir.Discard())
+	}
+	if err := giveLike(best.files, dir.Path, best.dir.Path); err != nil {
+		return Founded{}, errors.Join(err, dir.Discard())
+	}
+	if err := dir.Finish(); err != nil {
+		return Founded{}, err
+	}
+	f := Founded{Dir: dir.Path, Node: dir.State.Node, Cluster: dir.State.ClusterID, Generation: dir.State.Generation}
+	if err := giveLike(best.files, dir.Path, best.dir.Path); err != nil { // node.json too
+		return f, err
+	}
+	return f, c.supersede(f)
+}
+
+// fill puts the state of n into a new data directory.
+func (n *Node) fill(dir *membership.Successor) (err error) {
+	if err := n.Machine.Succeed(dir.State.ClusterID, dir.State.Generation); err != nil {
+		return err
+	}
+	checkpoint := filepath.Join(dir.Path, checkpointDir)
+	meta, err := n.Machine.Checkpoint(checkpoint)
+	if err != nil {
+		return err
+	}
+	keys, err := n.keys.CopyTo(dir.Path)
+	if err != nil {
+		return err
+	}
+	machine, err := fsm.Open(filepath.Join(dir.Path, "state"), fsm.Options{FS: n.files, Keys: keys})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, machine.Close()) }()
+	return consensus.Found(consensus.Config{
+		ID: dir.State.Node, FS: n.files, Dir: dir.Path, LogStore: consensus.LogStoreOf(n.files, n.dir.Path), Machine: machine, Keys: keys, Logger: slog.New(slog.DiscardHandler),
+	}, checkpoint, meta)
+}
+
+// supersede closes the directories of the old cluster.
+func (c *Comparison) supersede(f Founded) error {
+	var errs []error
+	for _, n := range c.Nodes {
+		why := Superseded(n.dir.Path, n.ID, fmt.Sprintf("cluster %s was recovered as cluster %s, which began with node %s", n.Cluster, f.Cluster, f.Node))
+		if err := consensus.Quarantine(n.files, n.dir.Path, why); err != nil {
+			errs = append(errs, fmt.Errorf("never start a node with %s again: %w", n.dir.Path, err))
+			continue
+		}
+		errs = append(errs, giveLike(n.files, filepath.Join(n.dir.Path, consensus.QuarantineFile), n.dir.Path))
+	}
+	return errors.Join(errs...)
+}
+
+// Superseded returns the error of node, with its data directory dir, whose cluster goes on without it.
+func Superseded(dir, node, how string) error {
+	return &halt.Error{
+		Reason: halt.Superseded, Where: dir, Err: fmt.Errorf("%s; node %s must not come back with its old data", how, node),
+		Hint: fmt.Sprintf("keep this directory until you miss nothing (%s reads it), and start the node with an empty one",
+			hawser.Suggest("hawser recover archive FILE", nil, "--data-dir", dir).InText()),
+	}
+}
+
+// differed reports whether the node stopped because its state differed from a majority's.
+func (n *Node) differed() bool {
+	return n.Closed != nil && strings.Contains(n.Closed.Error(), halt.Diverged.String())
+}
+
+// asLeft reports whether the directory has what the node had when it ran last.
+func (n *Node) asLeft() bool {
+	closed, ok := errors.AsType[*halt.Error](n.Closed)
+	return !ok || closed.Reason == halt.Superseded
+}

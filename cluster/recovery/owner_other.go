@@ -1,0 +1,11 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !unix
+
+package recovery
+
+import "github.com/hawserdb/hawser/internal/storage/disk"
+
+// giveLike does nothing: files belong to whoever runs the program.
+func giveLike(disk.FS, string, string) error { return nil }

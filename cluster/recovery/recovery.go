@@ -1,0 +1,95 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/cluster/membership"
+	"github.com/hawserdb/hawser/fsm"
+	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+)
+
+// Node is the data of a stopped node. Close it.
+type Node struct {
+	// Dir is its data directory, ID the node's id, Cluster its cluster.
+	Dir, ID string
+	Cluster membership.ClusterID
+	// Machine has applied the node's whole log.
+	Machine *fsm.Machine
+	// Last is the last entry of the log, and Term that of this entry. Committed is the newest
+	// entry that it knew to be committed, 0 if it does not say.
+	Last, Term, Committed uint64
+	// Damage is the error at which the log could not be read further, nil if it could. Machine then
+	// has what comes before, up to Last.
+	Damage error
+	// Closed is why no node may start with the directory, nil if one may.
+	Closed error
+
+	committedTerm uint64
+	files         disk.FS
+	dir           *membership.Stopped
+	copy          string
+	keys          *encryption.Keys // of the directory, nil if it is plain
+}
+
+// Open reads the data directory dir of a node that does not run. It copies state
+// and log to a new folder in scratch, which needs room for them; Close removes it. Secrets
+// open a directory that is encrypted; the copy is encrypted too.
+func Open(ctx context.Context, files disk.FS, dir, scratch string, secrets encryption.Secrets, logger *slog.Logger) (*Node, error) {
+	stopped, err := membership.OpenStopped(files, dir)
+	if err != nil {
+		return nil, err
+	}
+	n := &Node{Dir: dir, ID: stopped.State.Node, files: files, dir: stopped, Closed: consensus.CheckQuarantine(files, stopped.Path)}
+	n.Cluster, _ = stopped.State.Identity()
+	n.Committed, n.committedTerm = consensus.ReadFloor(files, stopped.Path)
+	if n.keys, err = encryption.Load(files, stopped.Path, secrets); err != nil {
+		return nil, errors.Join(&halt.Error{Reason: halt.Directory, Where: stopped.Path, Err: err}, n.Close())
+	}
+	if err := n.rebuild(ctx, scratch, logger); err != nil {
+		return nil, errors.Join(fmt.Errorf("read the data directory of node %s: %w", n.ID, err), n.Close())
+	}
+	return n, nil
+}
+
+// rebuild makes the copy and applies its log.
+func (n *Node) rebuild(ctx context.Context, scratch string, logger *slog.Logger) (err error) {
+	if n.copy, err = disk.MakeTempDir(n.files, scratch, ".hawser-recover-"); err != nil {
+		return err
+	}
+	if err := copyParts(ctx, n.files, n.dir.Path, n.copy); err != nil {
+		return err
+	}
+	if n.Machine, err = fsm.Open(filepath.Join(n.copy, "state"), fsm.Options{FS: n.files, Logger: logger, Keys: n.keys}); err != nil {
+		return err
+	}
+	n.Last, n.Term, err = consensus.Replay(ctx, n.files, n.copy, n.Machine, n.keys)
+	if stopped, ok := errors.AsType[*halt.Error](err); ok && stopped.Reason == halt.Damaged {
+		n.Damage = err
+		applied, term := n.Machine.Applied()
+		n.Last, n.Term = max(n.Last, applied), max(n.Term, term)
+		return nil
+	}
+	return err
+}
+
+// Close removes the copy and unlocks the directory.
+func (n *Node) Close() error {
+	var errs []error
+	if n.Machine != nil {
+		errs = append(errs, n.Machine.Discard())
+	}
+	if n.copy != "" {
+		errs = append(errs, n.files.RemoveAll(n.copy))
+	}
+	return errors.Join(append(errs, n.dir.Close())...)
+}

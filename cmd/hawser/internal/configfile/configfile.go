@@ -1,0 +1,204 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package configfile reads settings from a flat YAML file, "NAME: VALUE" a line, as editors
+// save it. It knows neither the names nor what values mean.
+package configfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"regexp"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/hawserdb/hawser/internal/config"
+)
+
+// maxBytes is far more than a file with every setting and a comment on each.
+const maxBytes = 64 << 10
+
+// Setting is one entry of a file.
+type Setting struct {
+	Name string
+	// Values has one value, those of a list, or none if nothing stands behind the name.
+	// They are as they were written, without quotes.
+	Values []string
+	IsList bool
+	Line   int // from 1
+}
+
+// LineError says what is wrong in a line. Its text has no value of a setting.
+type LineError struct {
+	Line int // from 1; 0 if it is not known
+	Text string
+}
+
+// Error returns the line and the text.
+func (f LineError) Error() string {
+	if f.Line == 0 {
+		return f.Text
+	}
+	return fmt.Sprintf("line %d: %s", f.Line, f.Text)
+}
+
+// Read returns the settings of a file in their order, and all its faults. Settings without a
+// fault are returned beside an error, too.
+func Read(path string) ([]Setting, []error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, []error{err}
+	}
+	defer func() { _ = f.Close() }()
+	text, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
+	if err != nil {
+		return nil, []error{err}
+	}
+	if len(text) > maxBytes {
+		return nil, []error{LineError{Text: fmt.Sprintf("is larger than %d bytes: not a configuration file", maxBytes)}}
+	}
+	return parse(text)
+}
+
+func parse(text []byte) ([]Setting, []error) {
+	text = withoutTabs(config.PlainText(text))
+	nodes, err := decode(text)
+	if err == nil {
+		return settings(nodes)
+	}
+	// The library stops at the first fault and is vague about its line. Entries by themselves
+	// tell every fault.
+	nodes = nil
+	var faults []error
+	for line, entry := range entries(text) {
+		found, err := decode(entry)
+		if err != nil {
+			faults = append(faults, LineError{line, err.Error()})
+			continue
+		}
+		for _, n := range found {
+			n.Line += line - 1
+		}
+		nodes = append(nodes, found...)
+	}
+	if len(faults) == 0 {
+		faults = []error{LineError{Text: err.Error()}}
+	}
+	all, others := settings(nodes)
+	return all, append(faults, others...)
+}
+
+// decode returns the names and values of a document in turn.
+func decode(text []byte) ([]*yaml.Node, error) {
+	var document yaml.Node
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	err := decoder.Decode(&document)
+	if errors.Is(err, io.EOF) {
+		return nil, nil // nothing but comments
+	}
+	if err == nil {
+		if err = decoder.Decode(new(yaml.Node)); err == nil {
+			return nil, errors.New("a second document begins with ---; a file has one")
+		}
+	}
+	if !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%s; a value with special characters stands in single quotes", yamlPrefix.ReplaceAllString(err.Error(), ""))
+	}
+	root := document.Content[0]
+	switch {
+	case isEmpty(root):
+		return nil, nil
+	case root.Kind != yaml.MappingNode:
+		return nil, errors.New("is not NAME: VALUE, with a space after the colon")
+	}
+	return root.Content, nil
+}
+
+var yamlPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
+
+// entries returns each line that begins with a name, with those that belong to it, by its
+// number.
+func entries(text []byte) iter.Seq2[int, []byte] {
+	return func(yield func(int, []byte) bool) {
+		begin, entry := 1, []byte(nil)
+		line := 0
+		for next := range bytes.Lines(text) {
+			line++
+			if len(entry) > 0 && !bytes.ContainsAny(next[:1], " -#]}\r\n") {
+				if !yield(begin, entry) {
+					return
+				}
+				entry = nil
+			}
+			if len(entry) == 0 {
+				begin = line
+			}
+			entry = append(entry, next...)
+		}
+		if len(entry) > 0 {
+			yield(begin, entry)
+		}
+	}
+}
+
+// settings takes names and values in turn.
+func settings(nodes []*yaml.Node) (all []Setting, faults []error) {
+	lines := map[string]int{}
+	for i := 0; i+1 < len(nodes); i += 2 {
+		key, value := nodes[i], nodes[i+1]
+		name := strings.TrimSpace(key.Value)
+		if name == "" {
+			faults = append(faults, LineError{key.Line, "has no name before the colon"})
+			continue
+		}
+		if first := lines[name]; first != 0 {
+			faults = append(faults, LineError{key.Line, fmt.Sprintf("%s stands in line %d already; write several values as a list: [A, B]", name, first)})
+			continue
+		}
+		lines[name] = key.Line
+		values, ok := valuesOf(value)
+		if !ok {
+			faults = append(faults, LineError{key.Line, fmt.Sprintf("%s must have one plain value, or a list of them", name)})
+			continue
+		}
+		all = append(all, Setting{Name: name, Values: values, IsList: value.Kind == yaml.SequenceNode, Line: key.Line})
+	}
+	return all, faults
+}
+
+func valuesOf(node *yaml.Node) (values []string, ok bool) {
+	nodes := []*yaml.Node{node}
+	if node.Kind == yaml.SequenceNode {
+		nodes = node.Content
+	}
+	for _, n := range nodes {
+		if n.Kind != yaml.ScalarNode {
+			return nil, false
+		}
+		if !isEmpty(n) {
+			values = append(values, n.Value)
+		}
+	}
+	return values, true
+}
+
+func isEmpty(n *yaml.Node) bool {
+	return n.Kind == yaml.ScalarNode && (n.Tag == "!!null" || strings.TrimSpace(n.Value) == "")
+}
+
+// withoutTabs puts spaces in the place of tabs before the text of a line, where YAML refuses
+// them.
+func withoutTabs(text []byte) []byte {
+	lines := bytes.SplitAfter(text, []byte("\n"))
+	for i, line := range lines {
+		rest := bytes.TrimLeft(line, " \t-")
+		indent := line[:len(line)-len(rest)]
+		lines[i] = append(bytes.ReplaceAll(indent, []byte("\t"), []byte("  ")), rest...)
+	}
+	return bytes.Join(lines, nil)
+}

@@ -1,0 +1,197 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package alert
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// Kind says why a person is needed. Values are stored: append only.
+type Kind uint8
+
+// The kinds, each with the meaning of [Key.Number].
+const (
+	Question   Kind = iota + 1 // the first version that asks
+	Message                    // the number of a question in an inbox
+	Hang                       // the newest version of a run
+	NoWorker                   // the newest version of a run
+	Quarantine                 // the first version of the supervisor's record that says so
+	Token                      // the token's end in unix nanoseconds
+	kindCount                  // ends the kinds of [table.Level3]
+)
+
+// The kinds of [table.Level4].
+const (
+	UnknownEffect = kindCount + iota // the revision at which the effect began
+	ServiceWait                      // the epoch of the owner's claim
+	kindEnd
+)
+
+// Level returns the feature level that introduced the kind.
+func (k Kind) Level() uint32 {
+	if k >= kindCount {
+		return table.Level4
+	}
+	return table.Level3
+}
+
+// names are those of the doctor's findings. Events store them, so they are frozen at the level of their kind.
+var names = [kindEnd]string{
+	Question: "agent-waits", Message: "agent-waits", Hang: "run-stalled", NoWorker: "worker-missing", Quarantine: "agent-quarantined", Token: "token-ends",
+	UnknownEffect: "effect-unknown", ServiceWait: "service-unavailable",
+}
+
+// String returns the name that people see. Questions and messages have the same name.
+func (k Kind) String() string {
+	if k >= kindEnd {
+		return "unknown"
+	}
+	return names[k]
+}
+
+// Cluster stands in the place of the agent in the signals of tokens.
+var Cluster = hawser.AgentID{Namespace: hawser.DefaultNamespace}
+
+// Key identifies a signal.
+type Key struct {
+	Agent  hawser.AgentID
+	Kind   Kind
+	Number uint64
+}
+
+// minKey is the fewest bytes that an encoded Key takes.
+const minKey = 4
+
+// Fields implements [table.Record].
+func (k *Key) Fields(f *table.Fields) {
+	f.Agent(&k.Agent)
+	f.Byte((*byte)(&k.Kind))
+	f.Uint(&k.Number)
+}
+
+func (k *Key) isValid() bool {
+	return k.Kind > 0 && k.Kind < kindEnd && (table.ValidAgent(k.Agent) || k.Agent == Cluster)
+}
+
+// A signal is stored in one of two families: unsent until the webhook has taken it, and then sent.
+const unsent, sent = 'n', 's'
+
+func agentKey(family byte, id hawser.AgentID) []byte {
+	return append(table.AgentKey([]byte{table.PrefixSignal}, family, id), 0)
+}
+
+func (k *Key) in(family byte) []byte {
+	return binary.BigEndian.AppendUint64(append(agentKey(family, k.Agent), byte(k.Kind)), k.Number)
+}
+
+// Signal is something that needs a person.
+type Signal struct {
+	Key
+	// Text says what has happened, in at most [MaxText] bytes.
+	Text string
+	// Serial counts the signals of a generation, and Since is the cluster's clock when the signal
+	// began. [Set] fills in both.
+	Serial uint64
+	Since  int64
+}
+
+// Fields implements [table.Record].
+func (s *Signal) Fields(f *table.Fields) {
+	f.Format()
+	s.Key.Fields(f)
+	f.String(&s.Text)
+	f.Uint(&s.Serial)
+	f.Int63(&s.Since)
+}
+
+// Counts sums up the signals by their kinds.
+type Counts struct {
+	Open, Begun [kindEnd]uint64
+	// Unsent is how many open signals the webhook has not taken.
+	Unsent uint64
+	serial uint64
+}
+
+// Fields implements [table.Record].
+func (c *Counts) Fields(f *table.Fields) {
+	f.Format()
+	f.Uint(&c.Unsent, &c.serial)
+	for k := Question; k < kindCount; k++ {
+		f.Uint(&c.Open[k], &c.Begun[k])
+	}
+	// The record keeps its form of level 3 until a signal of level 4 has begun.
+	hasLevel4 := func() bool { return c.Begun[UnknownEffect]+c.Begun[ServiceWait] > 0 }
+	if f.More(hasLevel4()) {
+		f.Uint(&c.Open[UnknownEffect], &c.Begun[UnknownEffect], &c.Open[ServiceWait], &c.Begun[ServiceWait])
+		f.Check(hasLevel4())
+	}
+}
+
+func countsKey() []byte { return []byte{table.PrefixSignal} }
+
+// Count returns the counts of all signals.
+func Count(tx *table.Tx) (*Counts, error) {
+	value, err := tx.Get(countsKey())
+	if err != nil || value == nil {
+		return &Counts{}, err
+	}
+	counts, err := table.Parse[Counts](value)
+	if err != nil {
+		return nil, table.Damaged("counts of signals", err)
+	}
+	return counts, nil
+}
+
+// Of returns the open signals of an agent.
+func Of(tx *table.Tx, id hawser.AgentID) (open []Signal, err error) {
+	for _, family := range []byte{unsent, sent} {
+		lower := agentKey(family, id)
+		if _, err := scan(tx, lower, table.KeyAfter(lower), func(s *Signal) bool { open = append(open, *s); return true }); err != nil {
+			return nil, err
+		}
+	}
+	return open, nil
+}
+
+// Unsent returns at most limit open signals that the webhook has not taken, in the order of their agents.
+func Unsent(tx *table.Tx, limit int) (found []Signal, err error) {
+	lower := []byte{table.PrefixSignal, unsent}
+	_, err = scan(tx, lower, table.KeyAfter(lower), func(s *Signal) bool {
+		found = append(found, *s)
+		return len(found) < limit
+	})
+	return found, err
+}
+
+// Agents returns the agents of at most limit open signals. The first call begins at nil, and the next
+// call at next, which is nil at the end.
+func Agents(tx *table.Tx, from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
+	if from == nil {
+		from = []byte{table.PrefixSignal, unsent}
+	}
+	next, err = scan(tx, from, table.KeyAfter(countsKey()), func(s *Signal) bool {
+		found = append(found, s.Agent)
+		return len(found) < limit
+	})
+	return found, next, err
+}
+
+// scan calls yield with signals. If yield ends the scan, next is the key at which to resume.
+func scan(tx *table.Tx, lower, upper []byte, yield func(*Signal) bool) (next []byte, err error) {
+	err = tx.Scan(lower, upper, func(key, value []byte) (bool, error) {
+		s, err := table.Parse[Signal](value)
+		if err != nil || !s.isValid() {
+			return false, table.Damaged("signal", table.ErrMalformed)
+		}
+		if !yield(s) {
+			next = append(bytes.Clone(key), 0)
+		}
+		return next == nil, nil
+	})
+	return next, err
+}

@@ -1,0 +1,226 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package alert
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/effect"
+	"github.com/hawserdb/hawser/fsm/inbox"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+const (
+	// Poll is the time between two looks at an agent whose signals can change without a notice to the leader.
+	Poll = 30 * time.Second
+	// mostBetween is how many versions are read to tell a question from the one before.
+	mostBetween = 100
+	// So many messages of an inbox, with so many bytes, are searched for questions.
+	inboxMessages, inboxBytes = 1000, 1 << 20
+	// maxUnknownEffects is the max number of signals for the effects of one agent.
+	maxUnknownEffects = 10
+	// unquoted stands in the place of a question's text.
+	unquoted = "a question waits for an answer"
+)
+
+// Found is the result of a look at an agent.
+type Found struct {
+	// Open are the signals that the agent has, and Due those that it should have.
+	Open, Due []Signal
+	// Lock is the lock that no worker holds, if a signal of kind [NoWorker] is due.
+	Lock string
+	// Owner holds the agent's claim, and is nil if no process does.
+	Owner *claim.Holder
+	// Again is when the agent needs another look, zero for never.
+	Again time.Time
+}
+
+// Find looks at an agent at a time of the cluster's clock.
+func Find(tx *table.Tx, id hawser.AgentID, now time.Time) (found Found, err error) {
+	f := finder{claims: claim.Claims{Tx: tx}, id: id, now: now}
+	if f.Open, err = Of(tx, id); err != nil {
+		return Found{}, err
+	}
+	a, head, err := f.read(id)
+	if err != nil {
+		return Found{}, err
+	}
+	owner, err := f.claims.Owner(a)
+	if err != nil {
+		return Found{}, err
+	}
+	f.Owner = owner
+	for _, look := range []func(*table.VersionRecord, *claim.Holder) error{f.question, f.messages, f.run, f.quarantine, f.effects} {
+		if err := look(head, owner); err != nil {
+			return Found{}, err
+		}
+	}
+	return f.Found, nil
+}
+
+type finder struct {
+	Found
+	claims claim.Claims
+	id     hawser.AgentID
+	now    time.Time
+}
+
+// read returns an agent and its newest version, which is empty if there is none.
+func (f *finder) read(id hawser.AgentID) (*table.Agent, *table.VersionRecord, error) {
+	a, err := f.claims.Agent(id)
+	if err != nil || a.Live == 0 {
+		return a, &table.VersionRecord{}, err
+	}
+	head, err := f.claims.Record(id, a.Live)
+	if err == nil && head == nil {
+		err = table.DamagedKey("record", id, a.Live)
+	}
+	return a, head, err
+}
+
+func (f *finder) add(kind Kind, number uint64, text string) {
+	f.Due = append(f.Due, Signal{Key: Key{f.id, kind, number}, Text: clip(text)})
+}
+
+func (f *finder) lookAgain(at time.Time) {
+	if f.Again.IsZero() || at.Before(f.Again) {
+		f.Again = at
+	}
+}
+
+// open returns an open signal of a kind, nil for none.
+func (f *finder) open(kind Kind) *Signal {
+	if at := slices.IndexFunc(f.Open, func(s Signal) bool { return s.Kind == kind }); at >= 0 {
+		return &f.Open[at]
+	}
+	return nil
+}
+
+// lasting adds the signal that text finds in the newest version of an agent. An open signal lasts if the
+// versions since then have its text too. Otherwise a person has answered in between, and a new signal begins.
+func (f *finder) lasting(kind Kind, id hawser.AgentID, head *table.VersionRecord, text func(Labels) string) error {
+	due := clip(text(head.Labels))
+	if due == "" {
+		return nil
+	}
+	number := head.Number
+	if open := f.open(kind); open != nil && open.Text == due {
+		number = open.Number
+	}
+	for n := max(number, head.Number-min(head.Number, mostBetween)) + 1; n < head.Number; n++ {
+		v, err := f.claims.Record(id, n)
+		if err != nil {
+			return err
+		}
+		if v != nil && (v.Kind == hawser.RequestDelete || v.State != hawser.VersionGone && clip(text(v.Labels)) != due) {
+			number = head.Number
+		}
+	}
+	f.add(kind, number, due)
+	return nil
+}
+
+func (f *finder) question(head *table.VersionRecord, _ *claim.Holder) error {
+	if _, asks := head.Labels[hawser.LabelAsks]; asks {
+		f.lookAgain(f.now.Add(Poll)) // the answer is an ordinary save
+	}
+	return f.lasting(Question, f.id, head, func(l Labels) string {
+		if text, asks := l.Question(f.id.Name); asks {
+			return cmp.Or(text, unquoted)
+		}
+		return ""
+	})
+}
+
+func (f *finder) quarantine(*table.VersionRecord, *claim.Holder) error {
+	record := hawser.AgentID{Namespace: f.id.Namespace, Name: Records + f.id.Name}
+	_, head, err := f.read(record)
+	if err != nil {
+		return err
+	}
+	return f.lasting(Quarantine, record, head, func(l Labels) string {
+		if l.IsQuarantine() {
+			return "the agent is in quarantine"
+		}
+		return ""
+	})
+}
+
+// messages finds the questions in the inbox of an agent without an owner. Their signals last while
+// somebody owns the agent, because a person claims it to answer.
+func (f *finder) messages(_ *table.VersionRecord, owner *claim.Holder) error {
+	if owner != nil && f.open(Message) == nil {
+		return nil
+	}
+	page, err := inbox.Inboxes{Tx: f.claims.Tx}.List(f.id, 0, inboxMessages, inboxBytes)
+	for _, m := range page.Messages {
+		asker := m.Labels[hawser.LabelAnswerTo]
+		if asker == "" {
+			continue
+		}
+		f.lookAgain(f.now.Add(Poll))
+		if owner == nil || slices.ContainsFunc(f.Open, func(s Signal) bool { return s.Kind == Message && s.Number == m.Number }) {
+			f.add(Message, m.Number, strings.TrimSuffix(asker+" asks: "+FirstLine(m.Payload), ": "))
+		}
+	}
+	return err
+}
+
+// effects finds the effects with an unknown outcome. The text omits their descriptions, because events outlast a purge.
+func (f *finder) effects(_ *table.VersionRecord, owner *claim.Holder) error {
+	if f.claims.State.Level < UnknownEffect.Level() {
+		return nil
+	}
+	unknown, next, err := effect.Journals{Claims: f.claims}.Unknown(f.id, owner, f.now, maxUnknownEffects)
+	if !next.IsZero() {
+		f.lookAgain(next)
+	}
+	for _, e := range unknown {
+		f.lookAgain(f.now.Add(Poll)) // the leader does not follow the commands that finish effects
+		f.add(UnknownEffect, uint64(e.Revision), fmt.Sprintf("effect %q has an unknown outcome, and must be resolved", e.ID))
+	}
+	return err
+}
+
+// run finds a durable run that hangs, or that has no worker.
+func (f *finder) run(head *table.VersionRecord, owner *claim.Holder) error {
+	labels := Labels(head.Labels)
+	due, isDue := labels.Due()
+	switch {
+	case !isDue || !strings.HasPrefix(f.id.Name, Runs):
+	case owner != nil:
+		if labels.MayHang() {
+			f.hang(head, owner)
+		}
+	case f.now.Before(due):
+		f.lookAgain(due)
+	case labels.WorkersLock() != "":
+		f.lookAgain(f.now.Add(Poll))
+		lock := hawser.AgentID{Namespace: f.id.Namespace, Name: labels.WorkersLock()}
+		if _, isHeld, err := f.claims.Holding(hawser.Resource{Kind: hawser.ResourceLock, Name: lock}); err != nil || isHeld {
+			return err
+		}
+		f.Lock = lock.String()
+		f.add(NoWorker, head.Number, fmt.Sprintf("no worker knows the workflow %q, so its runs wait", labels.Workflow()))
+	}
+	return nil
+}
+
+func (f *finder) hang(head *table.VersionRecord, owner *claim.Holder) {
+	if at := table.Unix(max(head.Created, owner.Since)).Add(HangAfter); f.now.Before(at) {
+		f.lookAgain(at)
+		return
+	}
+	text := fmt.Sprintf("its worker %s has recorded nothing for %.0f minutes", owner.Instance, HangAfter.Minutes())
+	if step := head.Labels["step"]; step != "" {
+		text = fmt.Sprintf("step %q has not ended, and %s", step, text)
+	}
+	f.add(Hang, head.Number, text)
+}

@@ -1,0 +1,109 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package alert
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/hawserdb/hawser"
+)
+
+const (
+	// Runs begins the names of durable runs.
+	Runs = "runs/"
+	// Workers begins the names of the locks that workers hold, one for each workflow that they know.
+	Workers = Runs + "workflows/"
+	// Records begins the names under which supervisors keep their records of agents.
+	Records = "recovery/"
+	// HangAfter is how long the worker of a run may record nothing until the run counts as hung.
+	HangAfter = 10 * time.Minute
+	// lineLength is how much of a message is shown, and lockLength how much of a workflow's name is in its lock.
+	lineLength, lockLength = 200, 400
+)
+
+// Labels are the labels of an agent's newest version. The Python package sets those of runs.
+type Labels map[string]string
+
+// Question reports whether the agent asks a person, and returns the question if the labels have it.
+func (l Labels) Question(name string) (text string, asks bool) {
+	if text, asks = l[hawser.LabelAsks]; asks || !strings.HasPrefix(name, Runs) || l["run"] != "waiting" {
+		return text, asks
+	}
+	return l["question"], true
+}
+
+// IsQuarantine reports whether the labels of a supervisor's record put its agent in quarantine.
+func (l Labels) IsQuarantine() bool { return l["action"] == "quarantine" }
+
+// IsOpen reports whether a run has not ended, and waits for no person and no time.
+func (l Labels) IsOpen() bool { return l["run"] == "open" }
+
+// MayHang reports whether a run is open, and no timeouts of its own limit its running steps.
+func (l Labels) MayHang() bool { return l.IsOpen() && l["timed"] == "" }
+
+// Due returns when a run needs a worker: the zero time for now. It returns false if the run never does by itself.
+func (l Labels) Due() (time.Time, bool) {
+	if state := l["run"]; state != "sleeping" && state != "waiting" {
+		return time.Time{}, l.IsOpen()
+	}
+	seconds, err := strconv.ParseFloat(l["wake"], 64)
+	if err != nil || !(seconds >= 0 && seconds < 1<<40) {
+		return time.Time{}, false
+	}
+	return time.Unix(int64(math.Ceil(seconds)), 0), true
+}
+
+// formatPrefix matches the version of a run's format at the start of the label "workflow".
+var formatPrefix = regexp.MustCompile(`^v[0-9]+:`)
+
+// Workflow returns the name of a run's workflow for display: MODULE:FUNCTION, without a prefix such as "v3:".
+func (l Labels) Workflow() string {
+	name := l["workflow"]
+	if rest := name[len(formatPrefix.FindString(name)):]; strings.Contains(rest, ":") {
+		name = rest
+	}
+	return strings.TrimPrefix(name, ":")
+}
+
+// WorkersLock returns the name of the lock that all workers of a run's workflow share. It returns ""
+// for a run of 0.1.0, whose workers hold no such lock.
+func (l Labels) WorkersLock() string {
+	workflow := l["workflow"]
+	if !strings.Contains(workflow, ":") {
+		return ""
+	}
+	var name []byte
+	for _, c := range []byte(workflow) {
+		if c <= ' ' || c > '~' || c == '/' {
+			name = fmt.Appendf(name, "%%%02X", c)
+		} else {
+			name = append(name, c)
+		}
+	}
+	return Workers + string(name[:min(len(name), lockLength)])
+}
+
+// FirstLine returns the beginning of a text, and "" for other bytes.
+func FirstLine(payload []byte) string {
+	if !utf8.Valid(payload) {
+		return ""
+	}
+	line, _, _ := strings.Cut(clip(string(payload[:min(len(payload), lineLength)])), "\n")
+	return line
+}
+
+// clip cuts a text to [MaxText] bytes, and drops a character that was cut.
+func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxText)], "") }
+
+// Subject returns the agent that a supervisor's record is about, and any other agent itself.
+func Subject(id hawser.AgentID) hawser.AgentID {
+	id.Name = strings.TrimPrefix(id.Name, Records)
+	return id
+}

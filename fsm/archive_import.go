@@ -1,0 +1,117 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package fsm
+
+import (
+	"fmt"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/cut"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/fsm/twophase"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// ImportWork is [history.ImportItems] for the work of agents, which follows all of them in an
+// archive.
+type ImportWork struct {
+	Archive hawser.Hash
+	// Sequence counts the items before the first one here, those of agents included.
+	Sequence uint64
+	Items    [][]byte
+}
+
+// Fields implements [table.Record].
+func (i *ImportWork) Fields(f *table.Fields) {
+	f.Raw(i.Archive[:])
+	f.Uint(&i.Sequence)
+	for n := range table.Items(f, 1, &i.Items) {
+		f.Bytes(&i.Items[n])
+	}
+}
+
+// Traits implements fsm.Treated.
+func (i *ImportWork) Traits() table.Traits { return (*history.ImportItems)(i).Traits() }
+
+// Apply implements [Command].
+func (i *ImportWork) Apply(tx *table.Tx) (table.Result, error) {
+	m := importer{cut.Cuts{Txns: twophase.Of(tx)}}
+	return m.ImportWork(i.Archive, i.Sequence, i.Items, m.take)
+}
+
+type importer struct{ cut.Cuts }
+
+// take applies an item, or says why it cannot be.
+func (m importer) take(item snapshot.Item, w *history.Work) (refusal, err error) {
+	if newest := newestRevision(item); newest > w.Revision {
+		return fmt.Errorf("a %T has revision %d, the archive %d", item, newest, w.Revision), nil
+	}
+	switch item := item.(type) {
+	case *snapshot.Inbox:
+		if refusal, err = m.Inboxes.ImportInbox(item); refusal == nil && err == nil && item.ID.Name != "" {
+			refusal, err = m.keep(item.ID)
+		}
+	case *snapshot.Message:
+		if refusal, err = m.Inboxes.ImportMessage(item); refusal == nil && err == nil {
+			refusal, err = m.keep(item.Agent)
+		}
+	case *snapshot.Session:
+		refusal, err = m.Inboxes.ImportSession(item)
+	case *snapshot.Journal:
+		if w.Journal, refusal, err = m.Journals.ImportJournal(item, w.Journal); refusal == nil && err == nil && !item.Owner.IsZero() {
+			refusal, err = m.keep(item.Owner)
+		}
+	case *snapshot.Effect:
+		refusal, err = m.Journals.ImportEffect(item)
+	case *snapshot.Transaction:
+		if refusal, err = m.Txns.Import(item, w.Revision); refusal != nil || err != nil || item.Past {
+			return refusal, err
+		}
+		for _, p := range item.Participants {
+			if refusal, err = m.keep(hawser.AgentID{Namespace: item.ID.Namespace, Name: p.Name}); refusal != nil || err != nil {
+				return refusal, err
+			}
+		}
+	case *snapshot.Cut:
+		refusal, err = m.Import(item)
+	default:
+		refusal = fmt.Errorf("a %T is no work of agents", item)
+	}
+	return refusal, err
+}
+
+// newestRevision returns the highest revision that an item names.
+func newestRevision(item snapshot.Item) uint64 {
+	switch item := item.(type) {
+	case *snapshot.Message:
+		return uint64(item.Revision)
+	case *snapshot.Session:
+		return item.Revision
+	case *snapshot.Effect:
+		return uint64(item.Revision)
+	case *snapshot.Transaction:
+		return max(item.BegunAt, item.DecidedAt)
+	case *snapshot.Cut:
+		newest := item.Revision
+		for i := range item.Rollbacks {
+			newest = max(newest, item.Rollbacks[i].Revision)
+		}
+		return newest
+	}
+	return 0
+}
+
+// keep has an agent that was only ever claimed wait for its next owner as long as one that was
+// deleted: an archive has no claims, and nothing else of such an agent.
+func (m importer) keep(id hawser.AgentID) (refusal, err error) {
+	if !history.Canonical(id) {
+		return fmt.Errorf("no agent can be named %q", id), nil
+	}
+	a, err := m.Agent(id)
+	if err == nil && a.Live == 0 && a.Deleted == 0 {
+		a.Deleted, a.Changed = m.State.Time, true
+	}
+	return nil, err
+}

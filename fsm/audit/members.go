@@ -1,0 +1,67 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package audit
+
+import (
+	"slices"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// Member is a node of the cluster.
+type Member struct {
+	Node  string
+	Voter bool
+}
+
+// members are the nodes of which the machine was told last.
+type members []Member
+
+// Fields implements [table.Record].
+func (m *members) Fields(f *table.Fields) {
+	f.Format()
+	m.fields(f)
+}
+
+func (m *members) fields(f *table.Fields) {
+	for i := range table.Items(f, 2, (*[]Member)(m)) {
+		f.String(&(*m)[i].Node)
+		f.Bool(&(*m)[i].Voter)
+	}
+}
+
+// compare notes the nodes of the cluster, and returns what has changed since the last time. The first
+// time there is nothing to compare them with.
+func (m members) compare(tx *table.Tx) (facts []Fact, err error) {
+	key := append(bookKey(), 'm')
+	value, err := tx.Get(key)
+	if err != nil {
+		return nil, err
+	}
+	tx.Put(key, table.Encode(nil, &m))
+	if value == nil {
+		return nil, nil
+	}
+	before, err := table.Parse[members](value)
+	if err != nil {
+		return nil, table.Damaged("members in the history of the cluster", err)
+	}
+	for _, now := range m {
+		switch i := slices.IndexFunc(*before, now.is); {
+		case i < 0:
+			facts = append(facts, Fact{Kind: hawser.MomentNodeJoined, Node: now.Node})
+		case now.Voter && !(*before)[i].Voter:
+			facts = append(facts, Fact{Kind: hawser.MomentNodePromoted, Node: now.Node})
+		}
+	}
+	for _, was := range *before {
+		if !slices.ContainsFunc(m, was.is) {
+			facts = append(facts, Fact{Kind: hawser.MomentNodeRemoved, Node: was.Node})
+		}
+	}
+	return facts, nil
+}
+
+func (m Member) is(other Member) bool { return m.Node == other.Node }

@@ -1,0 +1,122 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package audit
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// maxNotes is the most notes, facts and members of one [Record]. It is frozen at [table.Level2].
+const maxNotes = 256
+
+// minFact is the fewest bytes that a fact takes.
+const minFact = 11
+
+// Record adds what came without a command: notes of changes of nodes, refusals and reads, and
+// facts that nodes have seen. Without anything it only removes entries that are too old; Result.More
+// says that there are others.
+type Record struct {
+	Notes []Note
+	Facts []Fact
+	// Members are all nodes of the cluster, if the leader has looked at them. The machine tells
+	// what has changed.
+	Members []Member
+}
+
+// Fields implements [table.Record].
+func (r *Record) Fields(f *table.Fields) {
+	for i := range table.Items(f, 12, &r.Notes) {
+		r.Notes[i].Fields(f)
+	}
+	if f.More(len(r.Facts)+len(r.Members) > 0) {
+		for i := range table.Items(f, minFact, &r.Facts) {
+			r.Facts[i].Fields(f)
+		}
+		(*members)(&r.Members).fields(f)
+		f.Check(len(r.Facts)+len(r.Members) > 0)
+	}
+}
+
+// Traits implements fsm.Treated.
+func (r *Record) Traits() table.Traits { return table.Traits{DuringImport: true} }
+
+// Apply adds entries and moments. They are no change of the state, so there is no revision.
+func (r *Record) Apply(tx *table.Tx) (table.Result, error) {
+	if max(len(r.Notes), len(r.Facts), len(r.Members)) > maxNotes {
+		return tx.Refuse(table.Invalid("record", fmt.Sprintf("more than %d notes, facts or members", maxNotes)))
+	}
+	for i := range r.Facts {
+		if r.Facts[i].Kind.IsOfAgent() {
+			return tx.Refuse(table.Invalid("record", "only the machine tells of agents"))
+		}
+	}
+	if len(r.Notes)+len(r.Facts)+len(r.Members) == 0 {
+		return r.trim(tx)
+	}
+	facts := r.Facts
+	if r.Members != nil {
+		changed, err := members(r.Members).compare(tx)
+		if err != nil {
+			return table.Result{}, err
+		}
+		facts = append(slices.Clip(facts), changed...)
+	}
+	if err := Tell(tx, facts...); err != nil {
+		return table.Result{}, err
+	}
+	if len(r.Notes) == 0 {
+		return tx.Result(), nil
+	}
+	entries := make([]*Entry, len(r.Notes))
+	for i := range r.Notes {
+		entries[i] = &Entry{Note: r.Notes[i]}
+	}
+	return tx.Result(), write(tx, entries...)
+}
+
+func (r *Record) trim(tx *table.Tx) (table.Result, error) {
+	b, err := read(tx.Get).book()
+	if err != nil {
+		return table.Result{}, err
+	}
+	res := tx.Result()
+	if res.More, err = b.trim(tx, maxTrimmed); err != nil {
+		return table.Result{}, err
+	}
+	tx.Put(bookKey(), table.Encode(nil, b))
+	return res, nil
+}
+
+// SetTrail changes what is kept. What is no longer kept goes with the next entries.
+type SetTrail struct{ Settings }
+
+// Apply implements the command.
+func (s *SetTrail) Apply(tx *table.Tx) (table.Result, error) {
+	if s.MaxAge < time.Hour || s.MaxBytes < minBytes {
+		return tx.Refuse(table.Invalid("audit", "keep entries for an hour or more, in 1 MiB or more"))
+	}
+	b, err := read(tx.Get).book()
+	if err != nil {
+		return table.Result{}, err
+	}
+	b.Settings = s.Settings
+	tx.Put(bookKey(), table.Encode(nil, b))
+	return tx.Result(), nil
+}
+
+// Traits implements fsm.Treated.
+func (s *SetTrail) Traits() table.Traits { return table.Traits{DuringImport: true} }
+
+// Note implements [Noted].
+func (s *SetTrail) Note() *Note {
+	reads := "without reads"
+	if s.Reads {
+		reads = "with reads"
+	}
+	return &Note{Action: "set audit", Detail: fmt.Sprintf("keep %s in %d bytes, %s", s.MaxAge, s.MaxBytes, reads)}
+}

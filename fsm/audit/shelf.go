@@ -1,0 +1,240 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package audit
+
+import (
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// Rules frozen at [table.Level2].
+const (
+	defaultAge   = 90 * 24 * time.Hour
+	defaultBytes = 64 << 20
+	// minBytes leaves room for the longest entries.
+	minBytes = 1 << 20
+	// maxTrimmed is the most entries that go with one that comes.
+	maxTrimmed = 64
+	// overhead is what an entry takes beside its value, about.
+	overhead = 32
+	// nodeBytes and agentBytes are the sizes of the shelves of moments.
+	nodeBytes, agentBytes = 8 << 20, 32 << 20
+)
+
+// The shelves. The first two hold entries, the others moments.
+const (
+	changes = iota
+	aside
+	ofNodes
+	ofAgents
+	shelfCount
+)
+
+// Settings say what is kept.
+type Settings struct {
+	// MaxAge is the age at which entries and moments go, MaxBytes the size of both shelves of
+	// entries.
+	MaxAge   time.Duration
+	MaxBytes uint64
+	// Reads has the nodes note who restores states.
+	Reads bool
+}
+
+// Fields implements [table.Record].
+func (s *Settings) Fields(f *table.Fields) {
+	f.Int63((*int64)(&s.MaxAge))
+	f.Uint(&s.MaxBytes)
+	f.Bool(&s.Reads)
+}
+
+// shelf is a queue of entries: numbers first to next-1 are there.
+type shelf struct{ first, next, bytes uint64 }
+
+// book is the stored form of what is known of the trail as a whole.
+type book struct {
+	Settings
+	// sequence is that of the newest entry or moment.
+	sequence uint64
+	shelves  [shelfCount]shelf
+}
+
+// Fields implements [table.Record].
+func (b *book) Fields(f *table.Fields) {
+	f.Format()
+	b.Settings.Fields(f)
+	f.Uint(&b.sequence)
+	fields := func(shelves []shelf) {
+		for i := range shelves {
+			s := &shelves[i]
+			f.Uint(&s.first, &s.next, &s.bytes)
+			f.Check(s.first <= s.next)
+		}
+	}
+	fields(b.shelves[:ofNodes])
+	hasMoments := func() bool { return b.shelves[ofNodes].next+b.shelves[ofAgents].next > 0 }
+	if f.More(hasMoments()) {
+		fields(b.shelves[ofNodes:])
+		f.Check(hasMoments())
+	}
+}
+
+// room is what a shelf may take.
+func (b *book) room(shelf int) uint64 {
+	return [...]uint64{changes: b.MaxBytes / 2, aside: b.MaxBytes / 2, ofNodes: nodeBytes, ofAgents: agentBytes}[shelf]
+}
+
+func bookKey() []byte { return []byte("mtrail") }
+
+func entryKey(shelf int, number uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(bookKey(), byte(shelf)), number)
+}
+
+// read returns a stored value, nil for none.
+type read func(key []byte) ([]byte, error)
+
+func (r read) book() (*book, error) {
+	value, err := r(bookKey())
+	if err != nil {
+		return nil, err
+	}
+	if value == nil {
+		return &book{Settings: Settings{MaxAge: defaultAge, MaxBytes: defaultBytes}}, nil
+	}
+	b, err := table.Parse[book](value)
+	if err != nil {
+		err = table.Damaged("audit trail", err)
+	}
+	return b, err
+}
+
+// stamp is how the entries and moments of all shelves begin.
+type stamp struct {
+	// Sequence orders the entries and moments, from 1. Some may be gone.
+	Sequence uint64
+	// Time is the cluster's clock in unix nanoseconds, Revision the state after it.
+	Time     int64
+	Revision uint64
+}
+
+func (s *stamp) fields(f *table.Fields) {
+	f.Format()
+	f.Uint(&s.Sequence)
+	f.Int63(&s.Time)
+	f.Uint(&s.Revision)
+}
+
+// stamped returns what must be on a shelf, and its stamp.
+func (r read) stamped(shelf int, number uint64) (value []byte, s stamp, err error) {
+	if value, err = r(entryKey(shelf, number)); err != nil {
+		return nil, s, err
+	}
+	f := table.Decoder(value)
+	if s.fields(&f); f.Bad() {
+		err = table.Damaged(fmt.Sprintf("entry %d of shelf %d of the audit trail", number, shelf), table.ErrMalformed)
+	}
+	return value, s, err
+}
+
+// add puts an entry or a moment on a shelf, and returns its number there.
+func (b *book) add(tx *table.Tx, shelf int, r table.Record) (number uint64) {
+	value := table.Encode(nil, r)
+	s := &b.shelves[shelf]
+	number = s.next
+	tx.Put(entryKey(shelf, number), value)
+	s.next++
+	s.bytes += uint64(len(value)) + overhead
+	return number
+}
+
+// next returns the stamp of the next entry or moment.
+func (b *book) next(tx *table.Tx) stamp {
+	b.sequence++
+	return stamp{b.sequence, tx.State.Time, tx.State.Revision}
+}
+
+// Add keeps what became of a command with its note. A command that was executed before,
+// and is only repeated, has its entry.
+func Add(tx *table.Tx, n *Note, res *table.Result) error {
+	if res.Repeated {
+		return nil
+	}
+	e := Entry{Note: *n, Number: res.Number}
+	if e.Code = hawser.CodeOf(res.Err); e.Code != hawser.CodeOK {
+		e.Aside = true
+	}
+	if removed := removedBy(res, n.Subject); removed != nil {
+		e.Versions = removed
+	}
+	return write(tx, &e)
+}
+
+// removedBy returns the versions of an agent that a command has removed one by one.
+func removedBy(res *table.Result, agent hawser.AgentID) (removed []Range) {
+	for _, e := range res.Events {
+		if e.Kind == hawser.EventVersionPruned && e.Name == agent {
+			removed = append(removed, Range{e.Number, e.Last})
+		}
+	}
+	return removed
+}
+
+// write adds entries, and removes old ones.
+func write(tx *table.Tx, entries ...*Entry) error {
+	from := read(tx.Get)
+	b, err := from.book()
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		shelf := changes
+		if e.Aside {
+			shelf = aside
+		}
+		e.stamp = b.next(tx)
+		b.add(tx, shelf, e)
+	}
+	if _, err := b.trim(tx, maxTrimmed); err != nil {
+		return err
+	}
+	tx.Put(bookKey(), table.Encode(nil, b))
+	return nil
+}
+
+// trim removes the oldest of each shelf that are too many or too old, so many at most, and
+// reports whether there are more.
+func (b *book) trim(tx *table.Tx, most int) (more bool, err error) {
+	from := read(tx.Get)
+	for i := range b.shelves {
+		s := &b.shelves[i]
+		for n := 0; s.first < s.next; n++ {
+			value, at, err := from.stamped(i, s.first)
+			if err != nil {
+				return false, err
+			}
+			if s.bytes <= b.room(i) && !b.expired(at, tx.State.Time) {
+				break
+			}
+			if n == most {
+				more = true
+				break
+			}
+			if i == ofAgents {
+				if err := forget(tx, s.first, value); err != nil {
+					return false, err
+				}
+			}
+			tx.Drop(entryKey(i, s.first))
+			s.first++
+			s.bytes -= min(uint64(len(value))+overhead, s.bytes)
+		}
+	}
+	return more, nil
+}
+
+// expired reports whether something is too old.
+func (b *book) expired(s stamp, now int64) bool { return now-s.Time > int64(b.MaxAge) }

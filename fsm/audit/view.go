@@ -1,0 +1,203 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package audit
+
+import (
+	"sort"
+	"strings"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// maxScan is how many entries one [Log.Read] looks at.
+const maxScan = 10_000
+
+// Log is the trail of one moment.
+type Log struct {
+	from read
+	book *book
+}
+
+// Of returns what src has of the trail. An error stops the node.
+func Of(src table.Source) (*Log, error) {
+	from := read(func(key []byte) ([]byte, error) {
+		value, _, err := src.Get(key)
+		return value, err
+	})
+	b, err := from.book()
+	return &Log{from: from, book: b}, err
+}
+
+// Settings says what is kept.
+func (l *Log) Settings() Settings { return l.book.Settings }
+
+// Stale reports whether there are entries or moments that are too old at a time of the cluster's clock.
+func (l *Log) Stale(now int64) (bool, error) {
+	for i, s := range l.book.shelves {
+		if s.first == s.next {
+			continue
+		}
+		if _, at, err := l.from.stamped(i, s.first); err != nil || l.book.expired(at, now) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// Query selects entries; zero fields select all.
+type Query struct {
+	// After is the sequence after which to begin. Since and Before bound the time, in unix
+	// nanoseconds.
+	After         uint64
+	Since, Before int64
+	Identity      string
+	// Subject selects what concerns a namespace, or an agent in it. A name that ends with a
+	// slash selects all below it.
+	Subject hawser.AgentID
+	// Version selects what concerns a version of the agent.
+	Version uint64
+	// Refused selects calls that were refused.
+	Refused bool
+}
+
+func (q *Query) wants(e *Entry) bool {
+	switch {
+	case q.Identity != "" && e.Identity != q.Identity,
+		q.Refused && e.Code == hawser.CodeOK,
+		q.Version != 0 && !e.concerns(q.Version):
+		return false
+	}
+	return concerns(q.Subject, e.Subject)
+}
+
+// concerns reports whether a name is the one wanted: all of a namespace without a name in it, and
+// with a slash at its end all below it.
+func concerns(wanted, id hawser.AgentID) bool {
+	switch {
+	case wanted.Namespace != "" && id.Namespace != wanted.Namespace:
+		return false
+	case strings.HasSuffix(wanted.Name, "/"):
+		return strings.HasPrefix(id.Name+"/", wanted.Name)
+	}
+	return wanted.Name == "" || id.Name == wanted.Name
+}
+
+// Read returns entries in their order, limit at most. It stops after 10,000 that it has looked
+// at. The next call goes on after last; more says whether that makes sense.
+func (l *Log) Read(q Query, limit int) (entries []*Entry, last uint64, more bool, err error) {
+	last, more, err = l.merge(changes, span{q.After, q.Since, q.Before}, limit, func(value []byte) (bool, error) {
+		e, err := table.Parse[Entry](value)
+		if err != nil || !q.wants(e) {
+			return false, err
+		}
+		entries = append(entries, e)
+		return true, nil
+	})
+	return entries, last, more, err
+}
+
+// MomentQuery selects moments; zero fields select all.
+type MomentQuery struct {
+	// After, Since and Before are as in [Query].
+	After         uint64
+	Since, Before int64
+	// Agent selects what concerns an agent, or all below a name that ends with a slash, or a
+	// namespace.
+	Agent hawser.AgentID
+	// Sees reports whether the caller may hear of an agent; the zero id stands for the conditions of
+	// nodes. Nil for a caller who may hear of everything.
+	Sees func(hawser.AgentID) bool
+}
+
+func (q *MomentQuery) wants(m *Moment) bool {
+	if q.Agent.Namespace != "" && !concerns(q.Agent, m.Agent) {
+		return false
+	}
+	isOpen := !m.Kind.IsOfAgent() && m.Kind != hawser.MomentConditionBegan && m.Kind != hawser.MomentConditionEnded
+	return q.Sees == nil || isOpen || q.Sees(m.Agent)
+}
+
+// Moments is [Log.Read] for moments.
+func (l *Log) Moments(q MomentQuery, limit int) (moments []*Moment, last uint64, more bool, err error) {
+	last, more, err = l.merge(ofNodes, span{q.After, q.Since, q.Before}, limit, func(value []byte) (bool, error) {
+		m, err := table.Parse[Moment](value)
+		if err != nil || !q.wants(m) {
+			return false, err
+		}
+		moments = append(moments, m)
+		return true, nil
+	})
+	return moments, last, more, err
+}
+
+// span is where a reading begins and ends.
+type span struct {
+	after         uint64
+	since, before int64
+}
+
+// merge calls take with what a shelf and the next one hold, in the order of its sequences, until it
+// has taken as much as the limit.
+func (l *Log) merge(shelf int, in span, limit int, take func(value []byte) (bool, error)) (last uint64, more bool, err error) {
+	last = in.after
+	var at [2]uint64
+	var values [2][]byte
+	var stamps [2]stamp
+	step := func(i int) (err error) {
+		values[i] = nil
+		if at[i] < l.book.shelves[shelf+i].next {
+			values[i], stamps[i], err = l.from.stamped(shelf+i, at[i])
+		}
+		at[i]++
+		return err
+	}
+	for i := range at {
+		if at[i], err = l.find(shelf+i, in); err == nil {
+			err = step(i)
+		}
+		if err != nil {
+			return 0, false, err
+		}
+	}
+	for taken, scanned := 0, 0; values[0] != nil || values[1] != nil; scanned++ {
+		i := 0
+		if values[0] == nil || values[1] != nil && stamps[1].Sequence < stamps[0].Sequence {
+			i = 1
+		}
+		switch {
+		case in.before != 0 && stamps[i].Time >= in.before:
+			return last, false, nil
+		case taken == limit || scanned == maxScan:
+			return last, true, nil
+		}
+		last = stamps[i].Sequence
+		is, err := take(values[i])
+		if err != nil {
+			return 0, false, table.Damaged("audit trail", err)
+		}
+		if is {
+			taken++
+		}
+		if err := step(i); err != nil {
+			return 0, false, err
+		}
+	}
+	return last, false, nil
+}
+
+// find returns the number of the first entry or moment of a shelf that is late enough.
+func (l *Log) find(shelf int, in span) (uint64, error) {
+	s := l.book.shelves[shelf]
+	var failed error
+	n := sort.Search(int(s.next-s.first), func(n int) bool {
+		_, at, err := l.from.stamped(shelf, s.first+uint64(n))
+		if err != nil {
+			failed = err
+			return true
+		}
+		return at.Sequence > in.after && at.Time >= in.since
+	})
+	return s.first + uint64(n), failed
+}

@@ -1,0 +1,173 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package twophase
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/snapshot"
+	"github.com/hawserdb/hawser/txn"
+)
+
+const (
+	// reasonRestored is that of the transactions which an import aborts.
+	reasonRestored = "the cluster was restored from an archive that was made before the decision"
+	// restoredTime is for how long at least they can be asked about. It is frozen at [table.Level2].
+	restoredTime = int64(10 * time.Minute)
+)
+
+// Export yields the transactions of a namespace, of all for "": those that are not over, then those
+// that are remembered, in the order in which they were over. Yield must not keep the items.
+func (c Txns) Export(namespace string, yield func(snapshot.Item) error) error {
+	s := table.Selection{Namespace: namespace}
+	if err := s.Within(table.PrefixTxn, func(lower, upper []byte) error {
+		return c.Scan(lower, upper, func(key, value []byte) (bool, error) {
+			id, ok := table.SplitTxnKey(key)
+			rec, err := table.ParseTxn(value)
+			if err != nil || !ok || rec.ID != id {
+				return false, table.Damaged("transaction "+id.String(), table.ErrMalformed)
+			}
+			return true, yield(itemOf(&rec, false))
+		})
+	}); err != nil {
+		return err
+	}
+	if namespace != "" {
+		t, err := c.tallied(namespace)
+		if err != nil {
+			return err
+		}
+		return c.exportPast(namespace, t.past, yield)
+	}
+	return c.Scan([]byte{table.PrefixTally}, []byte{table.PrefixTally + 1}, func(key, value []byte) (bool, error) {
+		t, err := table.Parse[tallyRecord](value)
+		if err != nil {
+			return false, table.Damaged("counters of transactions", err)
+		}
+		return true, c.exportPast(string(key[1:]), t.past, yield)
+	})
+}
+
+// exportPast yields the transactions that are remembered, of past that ever were.
+func (c Txns) exportPast(namespace string, past uint64, yield func(snapshot.Item) error) error {
+	for n := past - min(past, maxPast); n < past; n++ {
+		place, err := c.Get(placeKey(namespace, uint32(n%maxPast)))
+		if err != nil {
+			return err
+		}
+		decided, id, err := splitPlace(namespace, place)
+		if err != nil {
+			return err
+		}
+		rec, ok, err := table.ReadTxn(c.Source, pastKey(id), id)
+		if err != nil {
+			return err
+		}
+		if !ok || rec.DecidedRev != decided { // another one of the same id has a place of its own
+			continue
+		}
+		if err := yield(itemOf(&rec, true)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func itemOf(t *table.TxnRecord, past bool) *snapshot.Transaction {
+	item := &snapshot.Transaction{
+		ID: t.ID, Past: past, Manual: t.Manual, State: t.State, Digest: t.Digest, Begun: t.Begun, Deadline: t.Deadline, Decided: t.Decided,
+		BegunAt: t.BegunRev, DecidedAt: t.DecidedRev, Reason: t.Reason, Participants: make([]snapshot.Participant, len(t.Participants)),
+	}
+	for i := range t.Participants {
+		p := &t.Participants[i]
+		item.Participants[i] = snapshot.Participant{
+			Name: p.Agent.Name, Vote: p.Vote, Epoch: p.Epoch, Digest: p.Digest, Reason: p.Reason, Quiet: p.Quiet,
+			Acknowledged: p.Acknowledged, Resolved: p.Resolved, Version: t.Versions[i],
+		}
+	}
+	return item
+}
+
+func recordOf(item *snapshot.Transaction) table.TxnRecord {
+	t := table.TxnRecord{
+		Txn: txn.Txn{
+			ID: item.ID, Manual: item.Manual, Begun: item.Begun, Deadline: item.Deadline, State: item.State, Decided: item.Decided, Reason: item.Reason,
+		},
+		Digest: item.Digest, BegunRev: item.BegunAt, DecidedRev: item.DecidedAt,
+	}
+	for _, p := range item.Participants {
+		t.Versions = append(t.Versions, p.Version)
+		t.Participants = append(t.Participants, txn.Participant{
+			Agent: hawser.AgentID{Namespace: item.ID.Namespace, Name: p.Name}, Vote: p.Vote, Epoch: p.Epoch, Digest: p.Digest, Reason: p.Reason,
+			Quiet: p.Quiet, Acknowledged: p.Acknowledged, Resolved: p.Resolved,
+		})
+	}
+	return t
+}
+
+// Import restores a transaction from an archive; revision is that of the archive. It aborts an
+// undecided transaction, because archives have no staged states. Participants that have voted yes
+// learn of the abort as they learn of any decision.
+func (c Txns) Import(item *snapshot.Transaction, revision uint64) (refusal, err error) {
+	rec := recordOf(item)
+	if !validTxn(rec.ID) || rec.Check() != nil || rec.State.Decided() && rec.DecidedRev <= rec.BegunRev {
+		return fmt.Errorf("transaction %q is impossible", rec.ID), nil
+	}
+	for i := range rec.Participants {
+		if made := rec.State == hawser.TxnCommitted && rec.Participants[i].Digest != (hawser.Hash{}); made != (rec.Versions[i] != 0) {
+			return fmt.Errorf("transaction %q has made another version than was voted for", rec.ID), nil
+		}
+	}
+	if !rec.State.Decided() {
+		rec.Begun, rec.Deadline, rec.DecidedRev = c.State.Time, c.State.Time+restoredTime, revision+1
+		if rec.Txn, _, refusal = txn.Step(rec.Txn, txn.Decide{Reason: reasonRestored}, c.State.Time); refusal != nil {
+			return refusal, nil
+		}
+	}
+	if item.Past {
+		if !rec.Done() || rec.State != hawser.TxnCommitted {
+			return fmt.Errorf("transaction %q is not over", rec.ID), nil
+		}
+		return nil, c.remember(&table.Txn{TxnRecord: rec})
+	}
+	t, err := table.Txns.Get(c.Tx, rec.ID)
+	if err != nil {
+		return nil, err
+	}
+	if t.IsThere() {
+		return fmt.Errorf("transaction %q comes twice", rec.ID), nil
+	}
+	t.TxnRecord, t.Changed = rec, true
+	if t.Done() {
+		if !t.Kept() {
+			c.Put(dueKey(t.Deadline, t.ID), []byte{table.StoredFormat})
+		}
+		return nil, nil
+	}
+	return c.importOpen(t)
+}
+
+// importOpen notes who has to acknowledge the decision.
+func (c Txns) importOpen(t *table.Txn) (refusal, err error) {
+	for i := range t.Participants {
+		p := &t.Participants[i]
+		if p.Acknowledged {
+			continue
+		}
+		there, err := c.Get(openKey(p.Agent, t.DecidedRev))
+		if err != nil {
+			return nil, err
+		}
+		if there != nil {
+			return fmt.Errorf("two transactions of agent %q were decided at revision %d", p.Agent, t.DecidedRev), nil
+		}
+		if err := c.openDecision(p.Agent, t, 1); err != nil {
+			return nil, err
+		}
+	}
+	return nil, c.tally(t.ID.Namespace, 1, 0)
+}

@@ -1,0 +1,294 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package twophase
+
+import (
+	"fmt"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/txn"
+)
+
+// maxSweep is the most transactions of one [SweepTxns], maxSwept the most
+// participants of all of them that it has to do with: each makes two events at
+// most. They are frozen at [table.Level1].
+const (
+	maxSweep = 256
+	maxSwept = 256
+)
+
+// DecideTxn is the decision of the initiator of a manual transaction, or an
+// abort by whoever has a reason, before the decision.
+type DecideTxn struct {
+	ID     hawser.TxnID
+	Commit bool
+	// Reason of an abort.
+	Reason     string
+	Generation uint64
+}
+
+// AcknowledgeTxn says that a participant has done what the decision says.
+// Result.Released is false when that was known.
+type AcknowledgeTxn struct {
+	ID    hawser.TxnID
+	Agent hawser.AgentID
+	// Committed says what it has done.
+	Committed bool
+	// Fence is as in [history.Save].
+	Fence      uint64
+	Generation uint64
+}
+
+// ResolveTxn says that in the place of a participant that nobody owns now.
+type ResolveTxn struct {
+	ID         hawser.TxnID
+	Agent      hawser.AgentID
+	Reason     string
+	Generation uint64
+}
+
+// ForgetTxn removes a transaction that was kept for somebody to look at.
+type ForgetTxn struct {
+	ID         hawser.TxnID
+	Generation uint64
+}
+
+// SweepTxns aborts transactions that are past their deadline and removes those
+// that are done and past it. Result.Pruned counts both, Result.More says that
+// it did not come to all of them.
+type SweepTxns struct {
+	IDs []hawser.TxnID
+}
+
+// Fields implements [table.Record].
+func (d *DecideTxn) Fields(f *table.Fields) {
+	f.Txn(&d.ID)
+	f.Bool(&d.Commit)
+	f.String(&d.Reason)
+	f.Uint(&d.Generation)
+}
+
+// Traits implements fsm.Treated.
+func (d *DecideTxn) Traits() table.Traits { return table.Traits{Decides: &d.ID} }
+
+// Fields implements [table.Record].
+func (a *AcknowledgeTxn) Fields(f *table.Fields) {
+	f.Txn(&a.ID)
+	f.Agent(&a.Agent)
+	f.Bool(&a.Committed)
+	f.Uint(&a.Fence, &a.Generation)
+}
+
+// Traits implements fsm.Treated.
+func (a *AcknowledgeTxn) Traits() table.Traits { return table.Traits{Joins: &a.ID} }
+
+// Fields implements [table.Record].
+func (q *ResolveTxn) Fields(f *table.Fields) {
+	f.Txn(&q.ID)
+	f.Agent(&q.Agent)
+	f.String(&q.Reason)
+	f.Uint(&q.Generation)
+}
+
+// Traits implements fsm.Treated.
+func (q *ResolveTxn) Traits() table.Traits { return table.Traits{Joins: &q.ID} }
+
+// Note implements [audit.Noted].
+func (q *ResolveTxn) Note() *audit.Note {
+	return &audit.Note{Action: "resolve transaction", Subject: q.Agent, Detail: audit.Because(q.ID.ID, q.Reason)}
+}
+
+// Fields implements [table.Record].
+func (q *ForgetTxn) Fields(f *table.Fields) {
+	f.Txn(&q.ID)
+	f.Uint(&q.Generation)
+}
+
+// Traits implements fsm.Treated.
+func (q *ForgetTxn) Traits() table.Traits { return table.Traits{Decides: &q.ID} }
+
+// Fields implements [table.Record].
+func (s *SweepTxns) Fields(f *table.Fields) {
+	for i := range table.Items(f, 2, &s.IDs) {
+		f.Txn(&s.IDs[i])
+	}
+}
+
+// knownTxn returns a transaction that is there, or why not. Past its deadline it
+// is decided: whatever is done to it then finds it so.
+func (c Txns) knownTxn(op string, id hawser.TxnID, generation uint64) (t *table.Txn, refusal, err error) {
+	if !validTxn(id) {
+		return nil, table.Invalid(op, "the transaction's id is not valid"), nil
+	}
+	if generation != 0 && generation != c.State.Generation {
+		return nil, table.OtherGeneration(op, id.String(), generation, c.State.Generation), nil
+	}
+	t, err = c.Txn(id)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case t == nil:
+		return nil, unknownTxn(op, id), nil
+	}
+	if !t.State.Decided() && c.State.Time >= t.Deadline {
+		_, err = c.Step(t, txn.Expire{})
+	}
+	return t, nil, err
+}
+
+// Apply decides. It checks, in this order: form, generation, that there is the transaction,
+// deadline, that it is not decided otherwise.
+func (d *DecideTxn) Apply(tx *table.Tx) (table.Result, error) {
+	c := Of(tx)
+	t, refusal, err := c.knownTxn("decide", d.ID, d.Generation)
+	if err == nil && refusal == nil {
+		refusal, err = c.Step(t, txn.Decide{Commit: d.Commit, Reason: d.Reason})
+	}
+	return c.answer(t, refusal, err)
+}
+
+// answer is the result of a command that may have been refused.
+func (c Txns) answer(t *table.Txn, refusal, err error) (table.Result, error) {
+	switch {
+	case err != nil:
+		return table.Result{}, err
+	case t == nil:
+		return c.Refuse(refusal)
+	}
+	return c.refuseTxn(t, refusal, nil)
+}
+
+// Apply acknowledges. It checks, in this order: form, generation, that there is the transaction,
+// deadline, repeat, fence, that there is a decision.
+func (a *AcknowledgeTxn) Apply(tx *table.Tx) (table.Result, error) {
+	c := Of(tx)
+	if !table.ValidAgent(a.Agent) {
+		return c.Refuse(table.Invalid("acknowledge", "the agent's name is not valid"))
+	}
+	t, refusal, err := c.knownTxn("acknowledge", a.ID, a.Generation)
+	if err != nil || refusal != nil {
+		return c.answer(t, refusal, err)
+	}
+	if i := t.Participant(a.Agent); i >= 0 && t.Participants[i].Acknowledged {
+		return c.answer(t, nil, nil)
+	}
+	owner, err := c.Agent(a.Agent)
+	if err != nil {
+		return table.Result{}, err
+	}
+	if _, refusal, err = c.Authorise("acknowledge", owner, claim.Authority{Fence: a.Fence}); err != nil || refusal != nil {
+		return c.answer(t, refusal, err)
+	}
+	if refusal, err = c.Step(t, txn.Acknowledge{Agent: a.Agent, Committed: a.Committed}); err != nil || refusal != nil {
+		return c.answer(t, refusal, err)
+	}
+	res := c.txnResult(t)
+	res.Released = true
+	return res, c.openDecision(a.Agent, t, -1)
+}
+
+// Apply acknowledges in the place of somebody who cannot. It checks, in this order: form,
+// generation, that there is the transaction, deadline, repeat, that nobody owns the agent, that
+// there is a decision.
+func (q *ResolveTxn) Apply(tx *table.Tx) (table.Result, error) {
+	c := Of(tx)
+	if !table.ValidAgent(q.Agent) {
+		return c.Refuse(table.Invalid("resolve", "the agent's name is not valid"))
+	}
+	t, refusal, err := c.knownTxn("resolve", q.ID, q.Generation)
+	if err != nil || refusal != nil {
+		return c.answer(t, refusal, err)
+	}
+	if i := t.Participant(q.Agent); i >= 0 && t.Participants[i].Acknowledged {
+		return c.answer(t, nil, nil)
+	}
+	a, err := c.Agent(q.Agent)
+	if err != nil {
+		return table.Result{}, err
+	}
+	live, err := c.Owner(a)
+	if err != nil {
+		return table.Result{}, err
+	}
+	if live != nil {
+		return c.answer(t, txnError(hawser.CodeRefused, "resolve", q.ID, "%q owns agent %q and can acknowledge it itself; end its claim first", live.Instance, q.Agent), nil)
+	}
+	if refusal, err = c.Step(t, txn.Resolve{Agent: q.Agent, Reason: q.Reason}); err != nil || refusal != nil {
+		return c.answer(t, refusal, err)
+	}
+	c.Emit(hawser.Event{Kind: hawser.EventTxnResolved, Name: q.Agent, Txn: t.ID.ID, Reason: q.Reason})
+	res := c.txnResult(t)
+	res.Released = true
+	return res, c.openDecision(q.Agent, t, -1)
+}
+
+// Apply forgets. It checks, in this order: form, generation, that there is the transaction, that it
+// is done and past its deadline.
+func (q *ForgetTxn) Apply(tx *table.Tx) (table.Result, error) {
+	c := Of(tx)
+	t, refusal, err := c.knownTxn("forget", q.ID, q.Generation)
+	if err != nil || refusal != nil {
+		return c.answer(t, refusal, err)
+	}
+	switch {
+	case !t.Done():
+		refusal = txnError(hawser.CodeRefused, "forget", q.ID, "it is %s and not done", t.State)
+	case c.State.Time < t.Deadline:
+		refusal = txnError(hawser.CodeRefused, "forget", q.ID, "its beginning could still be repeated, until %s", table.Unix(t.Deadline).Format("15:04:05Z"))
+	}
+	if refusal != nil {
+		return c.answer(t, refusal, nil)
+	}
+	c.Revise()
+	res := c.txnResult(t)
+	res.Revision = hawser.Revision(c.State.Revision)
+	return res, c.remove(t)
+}
+
+// Apply does what is due. It never refuses what is not, but leaves it.
+func (s *SweepTxns) Apply(tx *table.Tx) (table.Result, error) {
+	c := Of(tx)
+	if len(s.IDs) > maxSweep {
+		return c.Refuse(table.Invalid("sweep", fmt.Sprintf("more than %d transactions", maxSweep)))
+	}
+	for _, id := range s.IDs {
+		if !validTxn(id) {
+			return c.Refuse(table.Invalid("sweep", "a transaction's id is not valid"))
+		}
+	}
+	var pruned uint64
+	more, left := false, maxSwept
+	for _, id := range s.IDs {
+		t, err := c.Txn(id)
+		if err != nil {
+			return table.Result{}, err
+		}
+		if t == nil || c.State.Time < t.Deadline {
+			continue
+		}
+		if more = left < len(t.Participants); more {
+			break
+		}
+		switch {
+		case !t.State.Decided():
+			left -= len(t.Participants)
+			if _, err := c.Step(t, txn.Expire{}); err != nil {
+				return table.Result{}, err
+			}
+		case t.Done() && !t.Kept():
+			if err := c.remove(t); err != nil {
+				return table.Result{}, err
+			}
+		default:
+			continue
+		}
+		pruned++
+	}
+	res := c.Result()
+	res.Pruned, res.More = pruned, more
+	return res, nil
+}

@@ -1,0 +1,300 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package twophase
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/txn"
+)
+
+// Rules of transactions that are frozen at [table.Level1].
+const (
+	maxTxnID      = 64
+	maxTxnPayload = 128 << 10
+	maxOpenTxns   = 10_000
+	maxQueued     = 1_000
+	maxVotes      = 1 << 30
+)
+
+// Txns are the transactions, as a batch has left them so far or as a view shows them.
+type Txns struct{ history.Histories }
+
+// Of returns the transactions that a command or a view reads.
+func Of(tx *table.Tx) Txns { return Txns{history.Of(tx)} }
+
+// Step takes an input, not a vote, into a transaction and does what follows from
+// it.
+func (c Txns) Step(t *table.Txn, in txn.Input) (refusal, err error) {
+	next, actions, refusal, err := c.tryStep(t, in)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.carryOut(t, next, actions, nil); err != nil {
+		return nil, err
+	}
+	return refusal, nil
+}
+
+// tryStep is txn.Step, whose errors are refusals but for a broken invariant.
+func (c Txns) tryStep(t *table.Txn, in txn.Input) (next txn.Txn, actions []txn.Action, refusal, err error) {
+	next, actions, refusal = txn.Step(t.Txn, in, c.State.Time)
+	if _, ok := errors.AsType[*hawser.Error](refusal); refusal != nil && !ok {
+		return next, nil, nil, halt.Wrap(halt.Damaged, "transaction", refusal)
+	}
+	return next, actions, refusal, nil
+}
+
+// carryOut makes next of a transaction. A yes brings a vote, which is else nil.
+func (c Txns) carryOut(t *table.Txn, next txn.Txn, actions []txn.Action, vote *table.StagedVote) error {
+	changed := len(actions) > 0
+	for i := range next.Participants {
+		changed = changed || next.Participants[i] != t.Participants[i]
+	}
+	if !changed {
+		return nil
+	}
+	wasDecided := t.State.Decided()
+	c.Revise()
+	t.Txn, t.Changed = next, true
+	if t.State.Decided() && !wasDecided {
+		t.DecidedRev = c.State.Revision
+	}
+	for _, action := range actions {
+		if err := c.act(t, action, vote); err != nil {
+			return err
+		}
+	}
+	// Due at its deadline: what is not decided, and what is over.
+	decided, over := t.State.Decided() && !wasDecided, t.Done() && !t.Kept()
+	switch {
+	case decided && !over:
+		c.Drop(dueKey(t.Deadline, t.ID))
+	case over && !decided:
+		c.PutListed(dueKey(t.Deadline, t.ID), []byte{table.StoredFormat})
+	}
+	if decided {
+		for i := range t.Participants {
+			if p := &t.Participants[i]; !p.Acknowledged {
+				if err := c.openDecision(p.Agent, t, 1); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// openDecision notes that an agent has to acknowledge a decision (1), or has
+// (-1).
+func (c Txns) openDecision(id hawser.AgentID, t *table.Txn, by int64) error {
+	a, err := c.Agent(id)
+	if err != nil {
+		return err
+	}
+	a.Open, a.Changed = a.Open+uint64(by), true
+	if key := openKey(id, t.DecidedRev); by > 0 {
+		c.PutListed(key, []byte(t.ID.ID))
+	} else {
+		c.Drop(key)
+	}
+	return nil
+}
+
+func (c Txns) act(t *table.Txn, action txn.Action, vote *table.StagedVote) error {
+	switch action.Kind {
+	case txn.Lock:
+		return c.lock(t, action.Agent, vote)
+	case txn.Publish:
+		return c.publish(t, action.Agent)
+	case txn.Discard:
+		return c.discard(t, action.Agent)
+	case txn.Leave:
+		return c.leaveQueue(t, action.Agent)
+	case txn.Announce:
+		c.announce(t)
+	case txn.Finish:
+		return c.tally(t.ID.Namespace, -1, 0)
+	}
+	return nil
+}
+
+// leaveQueue makes it the next transaction's turn, if it was this one's.
+func (c Txns) leaveQueue(t *table.Txn, id hawser.AgentID) error {
+	a, err := c.Agent(id)
+	if err != nil {
+		return err
+	}
+	if a.Queued == 0 {
+		return table.DamagedKey("queue of transactions", id, 0)
+	}
+	a.Queued, a.Changed = a.Queued-1, true
+	c.Drop(queueKey(id, t.BegunRev))
+	if a.Turn != t.BegunRev {
+		return nil
+	}
+	a.Turn = 0
+	if a.Queued == 0 {
+		return nil
+	}
+	lower := queueKey(id, t.BegunRev+1)
+	err = c.Scan(lower, table.KeyAfter(lower[:len(lower)-8]), func(key, _ []byte) (bool, error) {
+		a.Turn = binary.BigEndian.Uint64(key[len(key)-8:])
+		return false, nil
+	})
+	if err == nil && a.Turn == 0 {
+		err = table.DamagedKey("queue of transactions", id, 0)
+	}
+	return err
+}
+
+// announce tells every participant of the state, or of a state that only the
+// initiator waits for the first of them.
+func (c Txns) announce(t *table.Txn) {
+	kind := hawser.EventTxnCommitted
+	switch t.State {
+	case hawser.TxnPrepared:
+		c.Emit(hawser.Event{Kind: hawser.EventTxnPrepared, Name: t.Participants[0].Agent, Txn: t.ID.ID})
+		return
+	case hawser.TxnAborted:
+		kind = hawser.EventTxnAborted
+	case hawser.TxnPending, hawser.TxnCommitted:
+	}
+	for i := range t.Participants {
+		p := &t.Participants[i]
+		e := hawser.Event{Kind: kind, Name: p.Agent, Txn: t.ID.ID, Number: t.Versions[i], Reason: t.Reason}
+		if p.Epoch != 0 {
+			e.Token = c.Token(p.Epoch)
+		}
+		c.Emit(e)
+	}
+}
+
+// turnOf returns the transaction whose turn it is at an agent that has some in
+// its queue.
+func (c Txns) turnOf(a *table.Agent) (*table.Txn, error) {
+	value, err := c.Get(queueKey(a.ID, a.Turn))
+	if err != nil {
+		return nil, err
+	}
+	t, err := c.Txn(hawser.TxnID{Namespace: a.ID.Namespace, ID: string(value)})
+	if err == nil && t == nil {
+		err = table.DamagedKey("queue of transactions", a.ID, 0)
+	}
+	return t, err
+}
+
+// tallyRecord counts a namespace's transactions that are not done, the bytes that votes have
+// staged there, and, from [table.Level2] on, the transactions that were remembered when they were over.
+type tallyRecord struct{ open, staged, past uint64 }
+
+// Fields implements [table.Record].
+func (t *tallyRecord) Fields(f *table.Fields) {
+	f.Format()
+	f.Uint(&t.open, &t.staged)
+	if f.More(t.past > 0) {
+		f.Uint(&t.past)
+		f.Check(t.past > 0)
+	}
+}
+
+// tally is the counters of a namespace while a batch is applied.
+type tally struct {
+	table.Row
+	namespace string
+	tallyRecord
+}
+
+var tallies = table.Family[string, *tally]{
+	Prefix: table.PrefixTally, What: "counters of namespace", New: func(namespace string) *tally { return &tally{namespace: namespace} }, Recent: true,
+}
+
+// AppendKey implements [table.Keyed].
+func (t *tally) AppendKey(dst []byte) []byte {
+	return append(append(dst, table.PrefixTally), t.namespace...)
+}
+
+// IsThere implements [table.Keyed]. Counters stay when they are zero: a key that is deleted and set
+// by turns is slow to read, since the engine passes over all that it was.
+func (t *tally) IsThere() bool { return true }
+
+func (c Txns) tallied(namespace string) (*tally, error) { return tallies.Get(c.Tx, namespace) }
+
+// tally changes the counters of a namespace.
+func (c Txns) tally(namespace string, open, staged int64) error {
+	t, err := c.tallied(namespace)
+	if err != nil {
+		return err
+	}
+	t.open, t.staged, t.Changed = t.open+uint64(open), t.staged+uint64(staged), true
+	return nil
+}
+
+// remove removes a transaction that is over.
+func (c Txns) remove(t *table.Txn) error {
+	if err := c.remember(t); err != nil {
+		return err
+	}
+	c.Drop(dueKey(t.Deadline, t.ID))
+	for i := range t.Participants {
+		c.Key = payloadKey(c.Key[:0], t.ID, uint32(i))
+		c.Delete(c.Key)
+	}
+	t.BegunRev, t.Changed = 0, true
+	return nil
+}
+
+func payloadKey(dst []byte, id hawser.TxnID, index uint32) []byte {
+	dst = table.AgentKey(dst, table.PrefixPayload, hawser.AgentID{Namespace: id.Namespace, Name: id.ID})
+	return binary.BigEndian.AppendUint32(append(dst, 0), index)
+}
+
+func queueKey(agent hawser.AgentID, begun uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(table.AgentKey(nil, table.PrefixQueue, agent), 0), begun)
+}
+
+func dueKey(at int64, id hawser.TxnID) []byte {
+	dst := binary.BigEndian.AppendUint64([]byte{table.PrefixDue}, uint64(at))
+	return append(append(append(dst, id.Namespace...), 0), id.ID...)
+}
+
+// splitDueKey is the reverse of dueKey.
+func splitDueKey(key []byte) (id hawser.TxnID, ok bool) {
+	if len(key) < 9 {
+		return id, false
+	}
+	return table.SplitTxnKey(key[8:]) // the last byte of the time stands where a prefix would
+}
+
+// openKey is unique: of what is decided at one revision an agent has promised
+// something in one transaction at most.
+func openKey(agent hawser.AgentID, decided uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(table.AgentKey(nil, table.PrefixOpen, agent), 0), decided)
+}
+
+func validTxn(id hawser.TxnID) bool {
+	return table.ValidPart(id.Namespace) && table.ValidPart(id.ID) && len(id.ID) <= maxTxnID
+}
+
+// Unknown is the answer to a question about a transaction that is not there.
+func Unknown(id hawser.TxnID) error { return unknownTxn("transaction", id) }
+
+// IsUnknown reports whether a refusal of any call says that its transaction is not there.
+func IsUnknown(refusal *hawser.Error) bool { return refusal.Msg == noSuchTxn }
+
+const noSuchTxn = "there is no such transaction, or not any more: it was never begun, or is over"
+
+func unknownTxn(op string, id hawser.TxnID) error {
+	return &hawser.Error{Code: hawser.CodeNotFound, Op: op, Key: id.String(), Msg: noSuchTxn}
+}
+
+func txnError(code hawser.Code, op string, id hawser.TxnID, format string, args ...any) error {
+	return &hawser.Error{Code: code, Op: op, Key: id.String(), Msg: fmt.Sprintf(format, args...)}
+}

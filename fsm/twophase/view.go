@@ -1,0 +1,215 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package twophase
+
+import (
+	"bytes"
+	"errors"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/table"
+)
+
+// txnInfo describes a transaction, without the transactions that its participants wait for.
+func txnInfo(t *table.TxnRecord) hawser.TxnInfo {
+	info := hawser.TxnInfo{
+		ID: t.ID, State: t.State, Done: t.Done(), Manual: t.Manual, BegunAt: table.Unix(t.Begun), DeadlineAt: table.Unix(t.Deadline),
+		Reason: t.Reason, Revision: hawser.Revision(t.DecidedRev), Kept: t.Kept(), Participants: make([]hawser.TxnParticipant, len(t.Participants)),
+	}
+	if t.Decided != 0 {
+		info.DecidedAt = table.Unix(t.Decided)
+	}
+	for i := range t.Participants {
+		p := &t.Participants[i]
+		info.Participants[i] = hawser.TxnParticipant{
+			Agent: p.Agent, Vote: p.Vote, Reason: p.Reason, Epoch: p.Epoch, Version: t.Versions[i], Acknowledged: p.Acknowledged, Resolved: p.Resolved,
+		}
+	}
+	return info
+}
+
+// asked returns a transaction for a caller that may ask for anything.
+func (c Txns) asked(id hawser.TxnID) (*table.Txn, error) {
+	switch {
+	case !validTxn(id):
+		return nil, table.Invalid("transaction", "its id is not valid")
+	case c.State.Importing:
+		return nil, table.ErrImporting()
+	}
+	t, err := c.Txn(id)
+	if err == nil && t == nil {
+		err = unknownTxn("transaction", id)
+	}
+	return t, err
+}
+
+// Info describes a transaction. The error matches hawser.ErrNotFound if it was never begun, or is
+// over.
+func (c Txns) Info(id hawser.TxnID) (hawser.TxnInfo, error) {
+	t, err := c.asked(id)
+	if err != nil {
+		return hawser.TxnInfo{}, err
+	}
+	return c.explain(&t.TxnRecord)
+}
+
+// Begun describes the transaction of a beginning that was applied before. The error matches
+// hawser.ErrNotFound if there is none.
+func (c Txns) Begun(b *BeginTxn) (hawser.TxnInfo, error) {
+	t, err := c.asked(b.ID)
+	switch {
+	case err != nil:
+		return hawser.TxnInfo{}, err
+	case t.Digest != b.digest(), b.Generation != 0 && b.Generation != c.State.Generation:
+		return hawser.TxnInfo{}, unknownTxn("transaction", b.ID)
+	}
+	return txnInfo(&t.TxnRecord), nil
+}
+
+// explain adds whom the participants wait for.
+func (c Txns) explain(rec *table.TxnRecord) (hawser.TxnInfo, error) {
+	info := txnInfo(rec)
+	for i := range info.Participants {
+		p := &info.Participants[i]
+		if rec.State != hawser.TxnPending || p.Vote != hawser.VoteNone {
+			continue
+		}
+		a, err := c.Agent(p.Agent)
+		if err != nil {
+			return hawser.TxnInfo{}, err
+		}
+		if a.Turn == 0 || a.Turn == rec.BegunRev {
+			continue
+		}
+		first, err := c.turnOf(a)
+		if err != nil {
+			return hawser.TxnInfo{}, err
+		}
+		p.Waiting = first.ID
+	}
+	return info, nil
+}
+
+// List lists the transactions of a namespace in the order of their ids: those
+// after one, and at most limit of them (0 for hawser.DefaultPage, never more than
+// hawser.MaxPage).
+func (c Txns) List(namespace, after string, limit int) ([]hawser.TxnInfo, error) {
+	if !table.ValidPart(namespace) || after != "" && !table.ValidPart(after) {
+		return nil, table.Invalid("transactions", "a name is not valid")
+	}
+	limit = table.Page(limit)
+	lower := table.TxnKey(nil, hawser.TxnID{Namespace: namespace})
+	upper := table.KeyAfter(append(append([]byte{table.PrefixTxn}, namespace...), 0))
+	if after != "" {
+		lower = append(table.TxnKey(nil, hawser.TxnID{Namespace: namespace, ID: after}), 0)
+	}
+	var infos []hawser.TxnInfo
+	err := c.Scan(lower, upper, func(key, value []byte) (bool, error) {
+		id, ok := table.SplitTxnKey(key)
+		rec, err := table.ParseTxn(value)
+		if !ok || err != nil || rec.ID != id {
+			return false, table.Damaged("transaction "+id.String(), table.ErrMalformed)
+		}
+		info, err := c.explain(&rec)
+		infos = append(infos, info)
+		return len(infos) < limit, err
+	})
+	return infos, err
+}
+
+// Due lists transactions that [SweepTxns] has to do with at a moment of the
+// cluster's clock, at most 256, of those whose deadline is not before from. One that its
+// deadline has aborted stays a while: whoever began it may have lost the connection, and asks
+// again what became of it.
+func (c Txns) Due(from, now time.Time) ([]hawser.TxnID, error) {
+	const askedAgain = 5 * time.Second
+	var ids []hawser.TxnID
+	lower, upper := []byte{table.PrefixDue}, dueKey(now.UnixNano(), hawser.TxnID{})[:9]
+	if !from.IsZero() {
+		lower = dueKey(from.UnixNano(), hawser.TxnID{})[:9]
+	}
+	recent := dueKey(now.Add(-askedAgain).UnixNano(), hawser.TxnID{})
+	err := c.Scan(lower, table.KeyAfter(upper), func(key, _ []byte) (bool, error) {
+		id, ok := splitDueKey(key)
+		if !ok {
+			return false, table.Damaged("time of a transaction", table.ErrMalformed)
+		}
+		if bytes.Compare(key, recent) > 0 {
+			if t, err := c.asked(id); err != nil || t.Decided >= t.Deadline {
+				return true, err
+			}
+		}
+		ids = append(ids, id)
+		return len(ids) < maxSweep, nil
+	})
+	return ids, err
+}
+
+// Work lists the tasks of an agent's owner in transactions.
+type Work struct {
+	// Open are decisions that it has not acknowledged, in the order in which
+	// they were made, 100 at most.
+	Open []hawser.TxnInfo
+	// Turn is the undecided transaction whose turn it is at the agent, nil for
+	// none, and Payload what it asks for. The agent may have voted.
+	Turn    *hawser.TxnInfo
+	Payload []byte
+	// Head is the agent's newest version, nil for none.
+	Head *hawser.Version
+}
+
+const maxListedDecisions = 100
+
+// Work returns the tasks of an agent's owner in transactions.
+func (c Txns) Work(agent hawser.AgentID) (Work, error) {
+	switch {
+	case !table.ValidAgent(agent):
+		return Work{}, table.Invalid("transactions", "the agent's name is not valid")
+	case c.State.Importing:
+		return Work{}, table.ErrImporting()
+	}
+	a, err := c.Agent(agent)
+	if err != nil {
+		return Work{}, err
+	}
+	work := Work{}
+	if work.Head, err = c.HeadOf(a); err == nil && a.Open > 0 {
+		work.Open, err = c.openDecisions(agent)
+	}
+	if err != nil || a.Queued == 0 {
+		return work, err
+	}
+	t, err := c.turnOf(a)
+	if err != nil {
+		return Work{}, err
+	}
+	info := txnInfo(&t.TxnRecord)
+	work.Turn = &info
+	work.Payload, err = c.Get(payloadKey(nil, t.ID, uint32(max(t.Participant(agent), 0))))
+	return work, err
+}
+
+// Voted reports whether a vote was taken.
+func (c Txns) Voted(vote *VoteTxn) (bool, error) {
+	t, err := c.asked(vote.ID)
+	if errors.Is(err, hawser.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil && t.Repeats(vote.ballot()), err
+}
+
+// openDecisions are the first that an agent has not acknowledged.
+func (c Txns) openDecisions(agent hawser.AgentID) (open []hawser.TxnInfo, err error) {
+	lower := append(table.AgentKey(nil, table.PrefixOpen, agent), 0)
+	err = c.Scan(lower, table.KeyAfter(lower), func(_, value []byte) (bool, error) {
+		t, err := c.asked(hawser.TxnID{Namespace: agent.Namespace, ID: string(value)})
+		if err != nil {
+			return false, err
+		}
+		open = append(open, txnInfo(&t.TxnRecord))
+		return len(open) < maxListedDecisions, nil
+	})
+	return open, err
+}

@@ -1,0 +1,248 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package twophase
+
+import (
+	"fmt"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/claim"
+	"github.com/hawserdb/hawser/fsm/history"
+	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/txn"
+)
+
+// VoteTxn is the vote of a participant. The last yes commits the transaction,
+// unless it is manual; a no aborts it.
+type VoteTxn struct {
+	ID    hawser.TxnID
+	Agent hawser.AgentID
+	Yes   bool
+	// Fence is the token of the claim under which it votes, 0 for none.
+	Fence uint64
+	// Reason explains a no.
+	Reason string
+	// Quiet: it has nothing to do after the decision, and acknowledges it with
+	// the vote.
+	Quiet bool
+	// State becomes the agent's next version if the transaction commits; nil
+	// leaves the agent as it is. Agent, Fence, Force and most of Request mean
+	// nothing in it; Expect is the head that it was made from.
+	State      *history.Save
+	Generation uint64
+}
+
+// Fields implements [table.Record].
+func (v *VoteTxn) Fields(f *table.Fields) {
+	f.Txn(&v.ID)
+	f.Agent(&v.Agent)
+	f.Bool(&v.Yes)
+	f.Uint(&v.Fence)
+	f.String(&v.Reason)
+	f.Bool(&v.Quiet)
+	f.Uint(&v.Generation)
+	if table.Some(f, &v.State) {
+		v.State.Fields(f)
+	}
+}
+
+// Traits implements fsm.Treated.
+func (v *VoteTxn) Traits() table.Traits {
+	t := table.Traits{Write: "vote", Joins: &v.ID}
+	if v.State != nil { // a no, and a yes that stages nothing, help to decide
+		t.Bytes, t.Grows = len(v.State.Content.Data), true
+	}
+	return t
+}
+
+func (v *VoteTxn) check() error {
+	switch {
+	case !validTxn(v.ID) || !table.ValidAgent(v.Agent):
+		return table.Invalid("vote", "the transaction's id or the agent's name is not valid")
+	case !v.Yes && v.State != nil:
+		return table.Invalid("vote", "a no with a state")
+	case v.State == nil:
+		return nil
+	case len(v.State.Effects) > 0:
+		return table.Invalid("vote", "ends of effects are recorded with a save, not with a vote")
+	case v.State.Agent != v.Agent || v.State.Expect == nil:
+		return table.Invalid("vote", "the state is another agent's, or does not say from which head it was made")
+	case len(v.State.Consume) > 0 || len(v.State.Emit) > 0:
+		return table.Invalid("vote", "a vote consumes and sends no messages")
+	}
+	return v.State.Check()
+}
+
+func (v *VoteTxn) ballot() txn.Ballot {
+	_, epoch := hawser.SplitToken(v.Fence)
+	b := txn.Ballot{Agent: v.Agent, Yes: v.Yes, Epoch: epoch, Reason: v.Reason, Quiet: v.Quiet}
+	if v.State != nil {
+		b.Digest = v.State.SHA256
+	}
+	return b
+}
+
+// Apply takes a vote. It checks, in this order: form, generation, that there is the transaction,
+// deadline, repeat, fence, turn, condition, that it is still open, limits, parts, base and chain.
+func (v *VoteTxn) Apply(tx *table.Tx) (table.Result, error) {
+	c := Of(tx)
+	if err := v.check(); err != nil {
+		return c.Refuse(err)
+	}
+	t, refusal, err := c.knownTxn("vote", v.ID, v.Generation)
+	if err != nil || refusal != nil {
+		return c.answer(t, refusal, err)
+	}
+	ballot := v.ballot()
+	if t.Repeats(ballot) {
+		res := c.txnResult(t)
+		res.Repeated = true
+		return res, nil
+	}
+	a, err := c.Agent(v.Agent)
+	if err != nil {
+		return table.Result{}, err
+	}
+	if refusal, err := c.checkVote(v, t, a); err != nil || refusal != nil {
+		return c.refuseTxn(t, refusal, err)
+	}
+	// The deadline was looked at above, so a refusal comes without actions.
+	next, actions, refusal, err := c.tryStep(t, ballot)
+	if err != nil || refusal != nil {
+		return c.refuseTxn(t, refusal, err)
+	}
+	staged := &table.StagedVote{Txn: v.ID.ID}
+	if v.State != nil {
+		if staged.Version, refusal, err = c.stage(a, v, ballot.Epoch); err != nil || refusal != nil {
+			return c.refuseTxn(t, refusal, err)
+		}
+	}
+	if err := c.carryOut(t, next, actions, staged); err != nil {
+		return table.Result{}, err
+	}
+	res := c.txnResult(t)
+	if staged.Version != nil {
+		res.Chain, err = c.ChainOf(staged.Version)
+	}
+	return res, err
+}
+
+// refuseTxn is a refusal that says how the transaction stands.
+func (c Txns) refuseTxn(t *table.Txn, refusal, err error) (table.Result, error) {
+	if err != nil {
+		return table.Result{}, err
+	}
+	res := c.txnResult(t)
+	res.Err = refusal
+	return res, nil
+}
+
+// checkVote refuses a vote: it checks the claim, then whose turn it is, then the head.
+func (c Txns) checkVote(v *VoteTxn, t *table.Txn, a *table.Agent) (refusal, err error) {
+	if t.Participant(v.Agent) < 0 {
+		return txnError(hawser.CodeInvalid, "vote", v.ID, "agent %q takes no part", v.Agent), nil
+	}
+	if _, refusal, err = c.Authorise("vote", a, claim.Authority{Fence: v.Fence}); err != nil || refusal != nil {
+		return refusal, err
+	}
+	if t.State != hawser.TxnPending {
+		return nil, nil // Step says so
+	}
+	switch {
+	case a.Turn != t.BegunRev && v.Yes: // a no waits for nobody
+		first, err := c.turnOf(a)
+		if err != nil {
+			return nil, err
+		}
+		return &hawser.TxnLockedError{Agent: v.Agent, Txn: first.ID, Deadline: table.Unix(first.Deadline)}, nil
+	case v.State != nil && *v.State.Expect != a.Live:
+		res, err := c.Conflict(a, v.State.Expect)
+		return res.Err, err
+	}
+	return nil, nil
+}
+
+// stage stores the state that came with a vote. Nothing refers to it but the
+// vote.
+func (c Txns) stage(a *table.Agent, v *VoteTxn, epoch uint64) (rec *table.VersionRecord, refusal, err error) {
+	tally, err := c.tallied(v.ID.Namespace)
+	if err != nil {
+		return nil, nil, err
+	}
+	content, refusal, err := c.Staged(v.State.Content)
+	if err != nil || refusal != nil {
+		return nil, refusal, err
+	}
+	if tally.staged+content.Bytes > maxVotes {
+		return nil, txnError(hawser.CodeOverloaded, "vote", v.ID, "votes of the namespace have staged %d bytes; repeat after a while", tally.staged), nil
+	}
+	if rec, refusal, err = v.State.Keep(c.Histories, a, content); err != nil || refusal != nil {
+		return nil, refusal, err
+	}
+	rec.Kind, rec.Epoch, rec.Txn = hawser.RequestTxn, epoch, v.ID.ID
+	rec.Number, rec.State, rec.Parent = a.Head+1, hawser.VersionLive, a.Live
+	return rec, nil, nil
+}
+
+// lock keeps what came with a yes and closes the agent.
+func (c Txns) lock(t *table.Txn, id hawser.AgentID, vote *table.StagedVote) error {
+	a, err := c.Agent(id)
+	if err != nil {
+		return err
+	}
+	if a.Locked || vote == nil {
+		return table.DamagedKey("lock", id, 0)
+	}
+	a.Locked, a.Changed = true, true
+	c.Put(table.StagedKey(id), table.Encode(nil, vote))
+	if vote.Version == nil {
+		return nil
+	}
+	return c.tally(t.ID.Namespace, 0, int64(vote.Version.Stored))
+}
+
+// unlock opens an agent and returns what it had staged.
+func (c Txns) unlock(t *table.Txn, id hawser.AgentID) (*table.Agent, *table.VersionRecord, error) {
+	a, err := c.Agent(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	staged, err := c.StagedBy(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !a.Locked || staged.Txn != t.ID.ID {
+		return nil, nil, table.DamagedKey("lock", id, 0)
+	}
+	a.Locked, a.Changed = false, true
+	c.Drop(table.StagedKey(id))
+	if staged.Version != nil {
+		err = c.tally(t.ID.Namespace, 0, -int64(staged.Version.Stored))
+	}
+	return a, staged.Version, err
+}
+
+// publish makes what an agent has staged its next version.
+func (c Txns) publish(t *table.Txn, id hawser.AgentID) error {
+	a, rec, err := c.unlock(t, id)
+	if err != nil || rec == nil {
+		return err
+	}
+	if rec.Number != a.Head+1 || rec.Parent != a.Live {
+		return table.Damaged(fmt.Sprintf("version that agent %q has staged", id), table.ErrMalformed)
+	}
+	a.Under = rec.Epoch
+	t.Versions[t.Participant(id)] = rec.Number
+	_, err = c.AddVersion(a, rec, false)
+	return err
+}
+
+// discard forgets what an agent has staged.
+func (c Txns) discard(t *table.Txn, id hawser.AgentID) error {
+	_, rec, err := c.unlock(t, id)
+	if err != nil || rec == nil {
+		return err
+	}
+	return c.Release(rec)
+}

@@ -1,0 +1,194 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { after, before, test } from "node:test";
+import type { Browser } from "playwright-core";
+import { type Server, startServer } from "../../../sdk/typescript/src/testing";
+import { openBrowser, openConsole } from "./browser";
+
+let browser: Browser;
+let hawser: Server;
+
+before(async () => {
+  browser = await openBrowser();
+  hawser = await startServer();
+});
+after(async () => {
+  await browser?.close();
+  await hawser?.stop();
+});
+
+// Claim: the first screen says in a sentence how things are, and follows them.
+test("the first screen counts nodes and agents", async () => {
+  const { page, faults } = await openConsole(browser, hawser.url);
+  await page.getByRole("heading", { level: 1, name: "One node works; if it fails, agents wait." }).waitFor();
+  await hawser.agent("crew/writer").save({ step: 1 });
+  await page.getByRole("heading", { level: 1, name: "One agent." }).waitFor();
+  await page.getByRole("rowheader").first().waitFor();
+  assert.deepEqual(faults, []);
+});
+
+// Claim: an odd metric shows on the first screen and on that of its agent.
+test("odd metrics are shown", async () => {
+  const agent = hawser.agent("crew/writer");
+  for (let n = 0; n < 50; n++) await agent.observe({ latency: 200 + (n % 9) });
+  await agent.observe({ latency: 4000 });
+  const { page, faults } = await openConsole(browser, hawser.url);
+  await page.getByRole("region", { name: "Looks odd" }).getByRole("link", { name: "crew/writer" }).click();
+  await page.getByRole("heading", { level: 1, name: "crew/writer" }).waitFor();
+  await page.getByText("latency is 4000, its median 204").waitFor();
+  assert.deepEqual(faults, []);
+});
+
+// Claim: the charts have the node's saves, and tell the numbers of a step to who points at it.
+test("the last day has charts", async () => {
+  await hawser.agent("charted").save(1);
+  const { page, faults } = await openConsole(browser, hawser.url);
+  const chart = (title: string) =>
+    page.getByRole("region", { name: "The last day" }).getByRole("figure").filter({ hasText: title });
+  await chart("Saves")
+    .getByText(/^[1-9]\d* in all$/)
+    .waitFor();
+  await chart("Latency")
+    .getByText(/\d m?s at worst$/)
+    .waitFor();
+  await chart("Disk")
+    .getByText(/B, .*B free$/)
+    .waitFor();
+  assert.equal(
+    await chart("Saves")
+      .locator("path")
+      .evaluate((bars: SVGPathElement) => bars.getBBox().height),
+    48,
+  );
+  await chart("Saves").locator("svg").hover();
+  await chart("Saves")
+    .getByText(/^\d\d:\d\d: \d+ in 5 min$/)
+    .waitFor();
+  assert.deepEqual(faults, []);
+});
+
+// Claim: the namespace that stores most is named in every other namespace, and leads to its largest agents.
+test("the namespace that fills the disk is seen", async () => {
+  await hawser.call("PUT", "state/crawler", { query: { namespace: "research" }, body: Uint8Array.from(randomBytes(300_000)) });
+  const { page, faults } = await openConsole(browser, hawser.url);
+  const first = page.getByRole("region", { name: "Namespaces store" }).getByRole("listitem").first();
+  await first.filter({ hasText: /research1 agent, 30\d kB/ }).waitFor();
+  await page.getByRole("link", { name: "Agents", exact: true }).click();
+  await page.getByText("The largest namespace is").getByRole("link", { name: "research" }).click();
+  await page.getByRole("row", { name: "crawler" }).waitFor();
+  assert.deepEqual(faults, []);
+});
+
+// Claim: an unknown effect of an agent without a version shows on the agent's screen, which leads to its form.
+test("an effect in the first step is seen", async () => {
+  const lease = randomBytes(16).toString("hex");
+  await hawser.call("PUT", `leases/${lease}`, { query: { namespace: undefined, ttl_ms: "60000", instance: "host-3" } });
+  const { fence } = (await hawser.call("POST", "claims/first/buyer", { query: { lease } })).json() as { fence: string };
+  await hawser.call("POST", "effects/first/buyer", { query: { id: "pay", policy: "ask" }, headers: { "Hawser-Fence": fence } });
+  await hawser.call("DELETE", `leases/${lease}`, { query: { namespace: undefined } });
+  const { page } = await openConsole(browser, hawser.url, "#/agent/first/buyer");
+  await page.getByRole("link", { name: "One thing waits for your answer" }).click();
+  await page.getByRole("heading", { name: "Nobody knows whether first/buyer did pay" }).waitFor();
+  await call("POST", "resolve/first/buyer", { id: "pay", state: "done", reason: "paid" });
+  await page.getByRole("heading", { name: "Nothing waits for you." }).waitFor();
+});
+
+// Claim: the first screen names an agent that waits for a service, and claims nothing while a node has not reported.
+test("a wait for a service and a silent node are not healthy", async () => {
+  const { page } = await openConsole(browser, hawser.url);
+  const calm = page.getByText("Nothing needs you.");
+  await calm.waitFor();
+  await page.route(/\/v1\/cluster$/, async (route) => {
+    const json = await (await route.fetch()).json();
+    await route.fulfill({
+      json: { ...json, notes: ["n2 did not report its status to this node, so its conditions are unknown"] },
+    });
+  });
+  await calm.waitFor({ state: "detached" });
+  const owner = {
+    agent: "support",
+    role: "owner",
+    state: "degrading",
+    reasons: ["service-unavailable since"],
+    waits_for: "no credit",
+  };
+  await page.route(/\/v1\/health\?/, (route) => route.fulfill({ json: { instances: [owner], owners: {} } }));
+  await page.reload();
+  await page.getByRole("heading", { name: "support waits for a service: no credit" }).waitFor();
+});
+
+// Claim: on a phone nothing is wider than the screen.
+test("the first screen fits a phone", async () => {
+  const { page } = await openConsole(browser, hawser.url, "", { viewport: { width: 360, height: 740 }, colorScheme: "dark" });
+  await page.getByRole("table").waitFor();
+  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360);
+});
+
+// Claim: where access control is on, the console asks for a token, keeps it for the tab, and shows
+// nothing without it. It shows what the role allows, and offers no more. Who has no role learns how to get one.
+test("a token signs in", async () => {
+  const alice = await (await call("POST", "access/tokens", { identity: "alice", ttl_ms: 0, admin: true })).json();
+  await call("PUT", "access/enforced", { enforced: true }, alice.token);
+  try {
+    const { page, faults } = await openConsole(browser, hawser.url);
+    await page.locator("input:focus").waitFor(); // one can type at once
+    await page.keyboard.type("hawser-wrong");
+    await page.getByRole("button", { name: "Sign in" }).click();
+    await page.getByRole("alert").waitFor();
+    await page.getByLabel("Your token").fill(alice.token);
+    await page.keyboard.press("Enter");
+    await page.getByRole("table").waitFor();
+
+    const bob = await (await call("POST", "access/tokens", { identity: "bob", ttl_ms: 0, admin: false }, alice.token)).json();
+    await call("PUT", "access/rules", { identity: "bob", role: "read", namespace: "default", prefix: "crew" }, alice.token);
+    const restricted = await openConsole(browser, hawser.url, "#/agents");
+    const asked: string[] = [];
+    restricted.page.on("request", (request) => asked.push(new URL(request.url()).pathname));
+    await restricted.page.getByLabel("Your token").fill(bob.token);
+    await restricted.page.keyboard.press("Enter");
+    await restricted.page.getByRole("link", { name: "Hawser" }).click(); // the first screen knows only a part
+    await restricted.page.getByRole("alert").first().waitFor();
+    assert.equal(await restricted.page.getByText("Nothing needs you").count(), 0);
+    await restricted.page.getByRole("link", { name: "Agents", exact: true }).click();
+    await restricted.page.getByRole("link", { name: "crew/writer" }).waitFor(); // the list has the part that he may read
+    await restricted.page.getByRole("alert").first().getByRole("link", { name: "crew" }).click();
+    const judged = restricted.page.waitForResponse(/action=fork/);
+    await restricted.page.getByRole("link", { name: "crew/writer" }).click();
+    await restricted.page.getByRole("heading", { name: "Version 1" }).waitFor();
+    await restricted.page.getByText("step").first().waitFor();
+    assert.equal((await (await judged).json()).allowed, false);
+    assert.equal(await restricted.page.getByRole("button", { name: /Fork|Pin/ }).count(), 0);
+    assert.equal(
+      asked.includes("/v1/audit") || asked.includes("/v1/cluster/trend"),
+      false,
+      "a refused question would be noted in the audit trail",
+    );
+
+    const eve = await (await call("POST", "access/tokens", { identity: "eve", ttl_ms: 0, admin: false }, alice.token)).json();
+    const stranger = await openConsole(browser, hawser.url, "#/agents");
+    await stranger.page.getByLabel("Your token").fill(eve.token);
+    await stranger.page.keyboard.press("Enter");
+    await stranger.page.getByText("hawser access grant eve read --everywhere").waitFor();
+
+    await page.reload();
+    await page.getByText("alice").waitFor();
+    await page.getByRole("button", { name: "Sign out" }).click();
+    await page.getByLabel("Your token").waitFor();
+    assert.deepEqual(faults, []);
+  } finally {
+    await call("PUT", "access/enforced", { enforced: false }, alice.token);
+  }
+});
+
+async function call(method: string, route: string, body: unknown, token = ""): Promise<Response> {
+  const answer = await fetch(`${hawser.url}/v1/${route}`, {
+    method,
+    body: JSON.stringify(body),
+    headers: token ? { Authorization: `Bearer ${token}` } : {},
+  });
+  assert.ok(answer.ok, `${method} ${route}: ${answer.status}`);
+  return answer;
+}

@@ -1,0 +1,212 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import type { Browser } from "playwright-core";
+import { type Server, startServer } from "../../../sdk/typescript/src/testing";
+import { openBrowser, openConsole } from "./browser";
+
+let browser: Browser;
+let hawser: Server;
+
+before(async () => {
+  browser = await openBrowser();
+  hawser = await startServer();
+});
+after(async () => {
+  await browser?.close();
+  await hawser?.stop();
+});
+
+const markup = "<img src=x onerror=alert(1)>";
+const link = "[x](javascript:alert(2)) <a href=http://evil.example/>";
+
+// Claim: names, labels and states of strangers are text on every screen: no markup, no link, no request.
+test("hostile agents stay text", async () => {
+  const name = `crew/${markup}`;
+  const state = {
+    [markup]: link,
+    messages: [
+      { role: markup, content: link },
+      { role: "user", content: `${markup}\n<script>alert(3)</script>` },
+    ],
+  };
+  const agent = hawser.agent(name);
+  await agent.save({ ...state, messages: [] });
+  await agent.save(state, { labels: { [markup]: link } });
+  await agent.send(markup);
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agents");
+  await page.getByRole("link", { name: markup }).click();
+  const conversation = page.locator(".conversation");
+  await conversation.getByText("<script>alert(3)</script>").waitFor();
+  await page.getByText(link).first().waitFor();
+  await page.getByRole("link", { name: "What changed" }).click();
+  await page.locator(".changes").getByText(markup).first().waitFor();
+  await page.getByRole("link", { name: "State", exact: true }).click();
+  await page.locator(".fields").getByText(markup).first().waitFor();
+  assert.equal(
+    await page
+      .locator("img:not([src='icon.svg']), script:not([src='console.js']), a[href*='evil'], a[href^='javascript']")
+      .count(),
+    0,
+  );
+  assert.deepEqual(faults, []);
+});
+
+// Claim: a list shows what was saved without being loaded again, and finds names by a part of them.
+test("the list of agents is live", async () => {
+  await hawser.agent("live/first").save(1);
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agents/live");
+  const row = (name: string) => page.getByRole("row", { name });
+  await row("live/first").getByText("#1").waitFor();
+  await hawser.agent("live/second").save(1);
+  await row("live/second").waitFor();
+  await hawser.agent("live/second").send("hello");
+  await row("live/second").getByRole("cell").last().getByText("1").waitFor();
+  await page.getByLabel("Find").fill("FIR");
+  await row("live/second").waitFor({ state: "detached" });
+  assert.match(page.url(), /find=FIR/);
+  assert.deepEqual(faults, []);
+});
+
+// Claim: the keyboard reaches every version and stretches what is compared, and the address tells both.
+test("versions by keyboard", async () => {
+  const agent = hawser.agent("steps");
+  for (let step = 1; step <= 5; step++) await agent.save({ step });
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agent/steps?show=changes");
+  await page.getByRole("button", { name: "Version 5," }).focus();
+  await page.keyboard.press("ArrowLeft");
+  await page.getByRole("heading", { name: "Version 4" }).waitFor();
+  await page.getByText("One change since version 3").waitFor();
+  await page.keyboard.press("Shift+Home");
+  await page.getByText("One change since version 4").waitFor();
+  assert.match(page.url(), /at=1&from=4|from=4&at=1/);
+  await agent.save({ step: 6 });
+  await page.getByRole("button", { name: "Version 6," }).waitFor();
+  assert.deepEqual(faults, []);
+});
+
+// Claim: a message that was taken from the inbox stays in the lane, with the agent that sent it. The node keeps no more.
+test("old messages stay in their lane", async () => {
+  const level = async () =>
+    ((await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as { feature_level: number })
+      .feature_level;
+  for (let i = 0; i < 300 && (await level()) < 2; i++) await new Promise((resolve) => setTimeout(resolve, 100)); // a new cluster learns it
+  const reader = hawser.agent("mail/reader");
+  await reader.save(1);
+  await hawser.agent("mail/writer").save(1, { send: [["mail/reader", "hello"]] });
+  await reader.send("by a program");
+  for (const step of [2, 3]) {
+    await reader.save(step, { consume: [await reader.receive()] });
+  }
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agent/mail/reader");
+  await page.getByTitle("Version 2 took or sent messages, from mail/writer@1").waitFor();
+  await page.getByTitle("Version 3 took or sent messages", { exact: true }).waitFor();
+  assert.deepEqual(faults, []);
+});
+
+// Claim: an action says what it will do and which command does the same, then does it once.
+test("rolling back", async () => {
+  const agent = hawser.agent("undo me");
+  for (const word of ["good", "bad"]) await agent.save({ word });
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agent/undo%20me?at=1");
+  await page.getByRole("button", { name: "Roll back to this" }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByText("hawser state rollback 'undo me' 1").waitFor();
+  await dialog.getByRole("button", { name: "Roll back to this" }).click();
+  await page.getByRole("heading", { name: "Version 3" }).waitFor();
+  assert.deepEqual(await hawser.agent("undo me").load(), { word: "good" });
+  assert.deepEqual(faults, []);
+});
+
+// Claim: by keyboard alone a crew goes back to what it was at a time, whoever owns it. Younger agents stay, and can be
+// deleted. Each agent says who did it.
+test("a crew goes back to a time", async () => {
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agents/team");
+  const crew = ["team/a", "team/b"].map((name) => hawser.agent(name));
+  for (const agent of crew) await agent.save("good");
+  const { created_at } = ((await hawser.call("GET", "agents/team/b")).json() as { version: { created_at: string } }).version;
+  const time = 1000 * Math.ceil(Date.parse(created_at) / 1000); // people enter whole seconds
+  while (Date.now() <= time) await new Promise((resolve) => setTimeout(resolve, time + 1 - Date.now()));
+  for (const agent of [...crew, hawser.agent("team/young")]) await agent.save("bad");
+
+  await page.getByRole("button", { name: "Roll back to a time" }).press("Enter");
+  const dialog = page.getByRole("dialog");
+  const zone = 60_000 * new Date(time).getTimezoneOffset();
+  await dialog.getByLabel("What team was at").fill(new Date(time - zone).toISOString().slice(0, 19));
+  await dialog.getByText("hawser state rollback --force team/a 1").waitFor();
+  await dialog.getByText("began later, and stays").waitFor();
+  await dialog.getByRole("button", { name: "Roll back to a time" }).press("Enter");
+  await page.getByText("Two agents are as at").waitFor();
+  await page.locator("button:focus", { hasText: "Roll back to a time" }).waitFor();
+  const states = ["team/a", "team/b", "team/young"].map((name) => hawser.agent(name).load());
+  assert.deepEqual(await Promise.all(states), ["good", "good", "bad"]);
+  await page.getByRole("button", { name: "Delete" }).press("Enter");
+  await dialog.getByText("hawser agent delete --expect-version 1 team/young").waitFor();
+  await dialog.getByRole("button", { name: "Delete" }).press("Enter");
+  await page.getByText("One agent began later").waitFor({ state: "detached" });
+  await page.getByRole("link", { name: "team/young" }).waitFor({ state: "detached" });
+  await page.getByRole("table").getByRole("link", { name: "team/a" }).press("Enter");
+  await page.getByText("Somebody at the console rolled the agent back to version 1.").waitFor();
+  assert.deepEqual(faults, []);
+});
+
+// Claim: the first screen names an agent that nobody runs any more, and its own screen says why it stopped.
+test("why an agent stopped", async () => {
+  const agent = hawser.agent("stopped");
+  await agent.save(1);
+  const lease = crypto.randomUUID().replaceAll("-", "");
+  await hawser.call("PUT", `leases/${lease}`, { query: { namespace: undefined, ttl_ms: "600000", instance: "host-7" } });
+  await hawser.call("POST", "claims/stopped", { query: { lease } });
+  const body = new TextEncoder().encode(JSON.stringify({ version: 1, force: true }));
+  await hawser.call("POST", "rollback/stopped", { body });
+  const { page, faults } = await openConsole(browser, hawser.url);
+  const item = page.getByRole("listitem").filter({ hasText: "since host-7 lost it" });
+  await item.getByRole("link", { name: "What happened then" }).press("Enter");
+  await page.locator('[aria-current="true"]').getByText("host-7 lost stopped").waitFor();
+  await page.goBack();
+  await item.getByRole("link", { name: "stopped" }).press("Enter");
+  await page.locator(".screen:focus").waitFor();
+  await page.getByText("host-7 lost stopped: rollback by force").waitFor();
+  assert.deepEqual(faults, []);
+});
+
+// Claim: the messages of a LangGraph checkpoint are drawn, although the checkpoint is no JSON.
+test("a LangGraph checkpoint is a conversation", async () => {
+  const message = (kind: string, content: string) =>
+    extension(5, pack(["langchain_core.messages", kind, { type: kind, content }]));
+  const messages = Buffer.concat([Buffer.of(0x92), message("human", "Who sails?"), message("ai", "The crew.")]);
+  const parts = [
+    ["checkpoint", "json", 2],
+    ["channel", "messages", "1", "msgpack", messages.length],
+  ];
+  const state = Buffer.concat([Buffer.from(`${JSON.stringify({ format: 1, parts })}\n{}`), messages]);
+  await hawser.agent("langgraph/t1").save(new Uint8Array(state), { contentType: "application/vnd.langgraph.checkpoint" });
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agent/langgraph/t1");
+  await page.getByRole("listitem").filter({ hasText: "Person" }).getByText("Who sails?").waitFor();
+  await page.getByRole("listitem").filter({ hasText: "Agent" }).getByText("The crew.").waitFor();
+  assert.deepEqual(faults, []);
+});
+
+/** Packs short values as MessagePack. */
+function pack(value: unknown): Buffer {
+  if (typeof value === "string") return Buffer.concat([Buffer.of(0xa0 + value.length), Buffer.from(value)]);
+  if (Array.isArray(value)) return Buffer.concat([Buffer.of(0x90 + value.length), ...value.map(pack)]);
+  const entries = Object.entries(value as object);
+  return Buffer.concat([Buffer.of(0x80 + entries.length), ...entries.flat().map(pack)]);
+}
+
+function extension(code: number, data: Buffer): Buffer {
+  return Buffer.concat([Buffer.of(0xc7, data.length, code), data]);
+}
+
+// Claim: a state that is longer than what is shown is not loaded whole.
+test("long states are loaded in pieces", async () => {
+  await hawser.agent("long").save("0123456789".repeat(300_000), { contentType: "text/plain" });
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agent/long?show=state");
+  await page.getByText("256 kB of 3.0 MB are shown.").waitFor();
+  await page.getByRole("button", { name: "Show more" }).click();
+  await page.getByText("1.0 MB of 3.0 MB are shown.").waitFor();
+  assert.deepEqual(faults, []);
+});

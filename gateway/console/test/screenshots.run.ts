@@ -1,0 +1,78 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Takes the pictures of docs/console.md: make screenshots.
+
+import { randomBytes } from "node:crypto";
+import { mkdir } from "node:fs/promises";
+import { startServer } from "../../../sdk/typescript/src/testing";
+import type { Cluster } from "../src/api";
+import { openBrowser, openConsole } from "./browser";
+import { makeCrew, makeWaiting } from "./crew";
+
+/** Returns a day for the charts, since the cluster of the pictures is a minute old. */
+function madeUpDay() {
+  const step = 300_000;
+  const points = Array.from({ length: 288 }, (_, i) => {
+    const load = 1.2 + Math.sin(i / 46 - 1) + 0.15 * Math.sin(i * i);
+    return {
+      time: new Date((Math.floor(Date.now() / step) - 287 + i) * step).toISOString(),
+      saves: Math.round(400 * load),
+      save_p99_ms: i === 201 ? 41 : 6 + 3 * load,
+      used_bytes: 300_000 + 2000 * i,
+      free_bytes: 66e9,
+    };
+  });
+  return { step_ms: step, points, missing: [] };
+}
+
+const folder = process.argv[2] ?? "../../docs/console";
+await mkdir(folder, { recursive: true });
+const browser = await openBrowser();
+const hawser = await startServer({ nodes: 3 });
+try {
+  await makeCrew(hawser);
+  await makeWaiting(hawser);
+  const archive = new TextEncoder().encode(randomBytes(200_000).toString("hex"));
+  await hawser.call("PUT", "state/crawler", { query: { namespace: "research" }, body: archive });
+  const { members } = (await hawser.call("GET", "cluster", { query: { namespace: undefined } })).json() as Cluster;
+  const url = `http://${members.find(({ leader }) => !leader)?.http_address}`;
+  const shots = [
+    { name: "now", address: "", ready: ".charts", viewport: { width: 1180, height: 1180 } },
+    { name: "agents", address: "#/agents", ready: ".agents tbody th" },
+    { name: "agent", address: "#/agent/crew/writer?at=14", ready: ".conversation .new", viewport: { width: 1180, height: 940 } },
+    {
+      name: "agent-dark",
+      address: "#/agent/crew/buyer?at=12&from=9&show=changes",
+      ready: ".changes dt",
+      colorScheme: "dark" as const,
+    },
+    { name: "run", address: "#/agent/runs/order-17", ready: ".steps td", viewport: { width: 1180, height: 920 } },
+    { name: "phone", address: "#/agents/crew", ready: ".agents tbody th", viewport: { width: 390, height: 780 } },
+    { name: "waiting", address: "#/waiting", ready: ".deed label", viewport: { width: 1180, height: 1090 } },
+    // After all others: the leader is killed for it.
+    {
+      name: "history",
+      address: "#/history?last=hour",
+      ready: ".moments li:has-text('in place of n')",
+      viewport: { width: 1180, height: 1140 },
+    },
+  ];
+  for (const { name, address, ready, viewport = { width: 1180, height: 760 }, colorScheme = "light" as const } of shots) {
+    if (name === "history") await hawser.killLeader();
+    const { page, faults } = await openConsole(browser, url, address, { viewport, colorScheme, reducedMotion: "reduce" });
+    if (name === "now") {
+      await page.route("**/v1/cluster/trend", (route) => route.fulfill({ json: madeUpDay() }));
+      await page.reload();
+    }
+    await page.locator(ready).first().waitFor();
+    await page.waitForLoadState("load");
+    await page.evaluate(() => document.fonts.ready);
+    await page.screenshot({ path: `${folder}/${name}.png` });
+    if (faults.length > 0) throw new Error(`${name}: ${faults.join("\n")}`);
+    await page.context().close();
+  }
+} finally {
+  await browser.close();
+  await hawser.stop();
+}

@@ -1,0 +1,102 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backupstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+	"github.com/hawserdb/hawser/snapshot"
+)
+
+// Write makes an archive in a place: fill writes it. The first secret encrypts it, if there is
+// one. After an error nothing is left.
+func Write(ctx context.Context, p Place, name string, secrets encryption.Secrets, fill func(io.Writer) error) error {
+	if _, ok := NewFile(name, 0); !ok {
+		return fmt.Errorf("%q is not the name of an archive", name)
+	}
+	up, err := p.Create(ctx, name)
+	if err != nil {
+		return err
+	}
+	if err := Encrypt(up, secrets, fill); err != nil {
+		return errors.Join(err, up.Discard())
+	}
+	return up.Commit()
+}
+
+// Encrypt has fill write an archive to up, encrypted with the first secret, if there is one.
+func Encrypt(up io.Writer, secrets encryption.Secrets, fill func(io.Writer) error) error {
+	if len(secrets) == 0 {
+		return fill(up)
+	}
+	sealed, err := encryption.NewArchive(&sequence{out: up}, secrets[0])
+	if err != nil {
+		return err
+	}
+	if err := fill(sealed); err != nil {
+		return err
+	}
+	return sealed.Close()
+}
+
+// sequence writes at consecutive places, as archives are written.
+type sequence struct {
+	out io.Writer
+	at  int64
+}
+
+// WriteAt implements io.WriterAt.
+func (s *sequence) WriteAt(p []byte, off int64) (int, error) {
+	if off != s.at {
+		return 0, fmt.Errorf("an archive is written at %d, not at %d", off, s.at)
+	}
+	n, err := s.out.Write(p)
+	s.at += int64(n)
+	return n, err
+}
+
+// Open opens an archive, encrypted or not, which the returned function closes.
+func Open(ctx context.Context, p Place, name string, secrets encryption.Secrets) (*snapshot.Archive, func() error, error) {
+	f, err := p.Open(ctx, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	a, err := Read(f, f.Size(), secrets)
+	if err != nil {
+		return nil, nil, errors.Join(fmt.Errorf("%s: %w", name, err), f.Close())
+	}
+	return a, f.Close, nil
+}
+
+// Read reads an archive, encrypted or not, of size bytes.
+func Read(in io.ReaderAt, size int64, secrets encryption.Secrets) (*snapshot.Archive, error) {
+	content, length, _, err := encryption.OpenArchive(in, size, secrets)
+	if err != nil {
+		return nil, err
+	}
+	return snapshot.Open(content, length)
+}
+
+// Verify reads all of an archive and rebuilds its versions. Rest is as in [Purge].
+func Verify(ctx context.Context, a *snapshot.Archive, rest func(context.Context, int64) error) error {
+	before := int64(0)
+	report, err := a.Verify(ctx, func(done, _ int64) {
+		_ = rest(ctx, done-before) // that ctx has ended Verify sees itself
+		before = done
+	})
+	if err != nil {
+		return err
+	}
+	return report.Err()
+}
+
+// HasKey reports whether an archive is encrypted as [Write] would encrypt it with these secrets.
+func HasKey(f Content, secrets encryption.Secrets) bool {
+	_, _, key, err := encryption.OpenArchive(f, f.Size(), secrets)
+	return err == nil && (len(secrets) == 0 || key == secrets[0].ID())
+}

@@ -1,0 +1,135 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package backupstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/hawserdb/hawser/internal/storage/atomicfile"
+)
+
+// partial stands in the names of unfinished files between the later name and some digits.
+const partial = ".partial-"
+
+// Directory is a [Place] on a file system. It must exist: a folder that is made because
+// nothing is mounted there would take archives that nobody finds again.
+type Directory string
+
+// String implements Place.
+func (d Directory) String() string { return string(d) }
+
+// List implements Place.
+func (d Directory) List(context.Context) ([]File, error) {
+	entries, err := os.ReadDir(string(d))
+	if err != nil {
+		return nil, fmt.Errorf("list archives: %w", err)
+	}
+	var files []File
+	for _, e := range entries {
+		name, _, unfinished := strings.Cut(e.Name(), partial)
+		f, ok := NewFile(name, 0)
+		if !ok {
+			continue
+		}
+		info, err := e.Info()
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // removed, or renamed
+		}
+		if err != nil {
+			return nil, fmt.Errorf("list archives: %w", err)
+		}
+		if !info.Mode().IsRegular() {
+			continue
+		}
+		f.Size = info.Size()
+		if unfinished {
+			f.Unfinished, f.Changed = e.Name(), info.ModTime()
+		}
+		files = append(files, f)
+	}
+	return files, nil
+}
+
+// Create implements Place.
+func (d Directory) Create(_ context.Context, name string) (Upload, error) {
+	u := &directoryUpload{path: filepath.Join(string(d), name)}
+	if err := u.checkFree(); err != nil {
+		return nil, err
+	}
+	var err error
+	if u.File, err = os.CreateTemp(string(d), name+partial+"*"); err != nil {
+		return nil, fmt.Errorf("write an archive: %w", err)
+	}
+	return u, nil
+}
+
+// Open implements Place.
+func (d Directory) Open(_ context.Context, name string) (Content, error) {
+	f, err := os.Open(filepath.Join(string(d), name))
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return directoryContent{f, info.Size()}, nil
+}
+
+// Remove implements Place.
+func (d Directory) Remove(_ context.Context, f File) error {
+	name := f.Name
+	if f.Unfinished != "" {
+		name = f.Unfinished
+	}
+	if err := os.Remove(filepath.Join(string(d), name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return atomicfile.SyncDir(string(d))
+}
+
+type directoryContent struct {
+	*os.File
+	size int64
+}
+
+// Size implements Content.
+func (c directoryContent) Size() int64 { return c.size }
+
+// directoryUpload is readable by its owner alone.
+type directoryUpload struct {
+	*os.File
+	path string
+}
+
+func (u *directoryUpload) checkFree() error {
+	if _, err := os.Lstat(u.path); !errors.Is(err, fs.ErrNotExist) {
+		return errors.Join(fmt.Errorf("write %s: %w", u.path, fs.ErrExist), err)
+	}
+	return nil
+}
+
+// Commit implements Upload.
+func (u *directoryUpload) Commit() error {
+	err := u.Sync()
+	if err = errors.Join(err, u.Close()); err == nil {
+		err = u.checkFree() // somebody else may have made one meanwhile
+	}
+	if err == nil {
+		err = os.Rename(u.Name(), u.path)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("write %s: %w", u.path, err), os.Remove(u.Name()))
+	}
+	return atomicfile.SyncDir(filepath.Dir(u.path))
+}
+
+// Discard implements Upload.
+func (u *directoryUpload) Discard() error { return errors.Join(u.Close(), os.Remove(u.Name())) }

@@ -1,0 +1,105 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package s3
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hawserdb/hawser/internal/config"
+)
+
+// Scheme begins the addresses of buckets.
+const Scheme = "s3://"
+
+// address is what an address and the environment say.
+type address struct {
+	bucket string
+	// prefix is "" or ends with a slash.
+	prefix string
+	// endpoint is the URL of the storage, "" for Amazon's.
+	endpoint, region string
+	// pathStyle puts the bucket into the path of a request, and not before the endpoint's host.
+	pathStyle bool
+	keys      keySource
+}
+
+// hostedDomains are of vendors that refuse path style: Alibaba, Tencent and Huawei.
+var hostedDomains = []string{".aliyuncs.com", ".myqcloud.com", ".myhuaweicloud.com"}
+
+// usesPathStyle returns the style for an endpoint, "" for Amazon's, unless the address has chosen one.
+// Path style is the default, because it needs no DNS name for each bucket.
+func usesPathStyle(endpoint *url.URL, chosen string) (bool, error) {
+	if chosen != "" {
+		pathStyle, err := strconv.ParseBool(chosen)
+		if err != nil {
+			return false, errors.New("path-style in the address of a bucket is true or false")
+		}
+		return pathStyle, nil
+	}
+	host := strings.ToLower(endpoint.Hostname())
+	return host != "" && !slices.ContainsFunc(hostedDomains, func(domain string) bool { return strings.HasSuffix(host, domain) }), nil
+}
+
+// parseAddress reads s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL.
+// What it does not say comes from the variables that AWS' own tools read. Errors do not repeat the address:
+// somebody may have written a key into it.
+func parseAddress(text string, getenv func(string) string) (address, error) {
+	variable := func(name string) string { return cleanKey(getenv(name)) }
+	u, err := url.Parse(strings.TrimSpace(text))
+	if err != nil || u.Scheme+"://" != Scheme || u.Host == "" {
+		return address{}, errors.New("an address of a bucket is s3://BUCKET/PREFIX")
+	}
+	if u.User != nil {
+		return address{}, errors.New("an address of a bucket holds no credentials: put them into a file, and name that by ?credentials=FILE")
+	}
+	query, err := url.ParseQuery(u.RawQuery)
+	if err != nil {
+		return address{}, errors.New("the part after the ? of the bucket's address cannot be read")
+	}
+	for name, values := range query {
+		if !slices.Contains([]string{"endpoint", "region", "credentials", "path-style"}, name) || len(values) != 1 {
+			return address{}, errors.New("an address of a bucket takes endpoint, region, credentials and path-style after its ?, each once")
+		}
+	}
+	a := address{
+		bucket:   u.Host,
+		endpoint: cmp.Or(query.Get("endpoint"), variable("AWS_ENDPOINT_URL_S3"), variable("AWS_ENDPOINT_URL")),
+		region:   cmp.Or(query.Get("region"), variable("AWS_REGION"), variable("AWS_DEFAULT_REGION"), "us-east-1"),
+	}
+	if prefix := strings.Trim(u.Path, "/"); prefix != "" {
+		a.prefix = prefix + "/"
+	}
+	e, err := url.Parse(a.endpoint)
+	if a.endpoint != "" && (err != nil || e.Host == "" || e.Scheme != "http" && e.Scheme != "https" || e.User != nil) {
+		return address{}, errors.New("the endpoint of a bucket is a URL such as https://storage.example.com:9000, without credentials")
+	}
+	if a.pathStyle, err = usesPathStyle(e, query.Get("path-style")); err != nil {
+		return address{}, err
+	}
+	a.keys = keySource{file: query.Get("credentials"), profile: cmp.Or(variable("AWS_PROFILE"), "default")}
+	if a.keys.file == "" {
+		own := keys{variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")}
+		if own.id != "" && own.secret != "" {
+			a.keys.own = &own
+		}
+		a.keys.file = config.Text(getenv("AWS_SHARED_CREDENTIALS_FILE"))
+	}
+	if home, err := os.UserHomeDir(); a.keys.file == "" && err == nil {
+		a.keys.file = filepath.Join(home, ".aws", "credentials")
+	}
+	return a, nil
+}
+
+// String returns the address without what stands after the ?.
+func (a address) String() string {
+	return strings.TrimSuffix(fmt.Sprintf("%s%s/%s", Scheme, a.bucket, a.prefix), "/")
+}

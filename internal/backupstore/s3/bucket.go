@@ -1,0 +1,171 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/aws/smithy-go"
+
+	"github.com/hawserdb/hawser/internal/backupstore"
+)
+
+const (
+	// callTimeout bounds a call that moves little, moveTimeout one that sends or reads a part.
+	callTimeout = time.Minute
+	moveTimeout = 10 * time.Minute
+	// keysGood is how long keys are used until they are read again.
+	keysGood = time.Minute
+)
+
+// Bucket is a backupstore.Place. Make one with [New].
+type Bucket struct {
+	address
+	client *s3.Client
+}
+
+var _ backupstore.Place = (*Bucket)(nil)
+
+// New returns the bucket with an address, s3://BUCKET/PREFIX?endpoint=URL&region=REGION&credentials=FILE&path-style=BOOL,
+// of which all after the ? may be missing. It calls nobody.
+func New(text string, getenv func(string) string) (*Bucket, error) {
+	a, err := parseAddress(text, getenv)
+	if err != nil {
+		return nil, err
+	}
+	return a.open(transport()), nil
+}
+
+func (a address) open(by http.RoundTripper) *Bucket {
+	options := s3.Options{
+		Region: a.region, HTTPClient: &http.Client{Transport: by}, UsePathStyle: a.pathStyle, Retryer: newRetryer(),
+		HTTPSignerV4: signer{v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })},
+		Credentials: aws.NewCredentialsCache(aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
+			k, err := a.keys.read()
+			return aws.Credentials{
+				AccessKeyID: k.id, SecretAccessKey: k.secret, SessionToken: k.session, CanExpire: true, Expires: time.Now().Add(keysGood),
+			}, err
+		})),
+		// Not all storages know the newer checksums. Archives have their own.
+		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
+		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
+	}
+	if a.endpoint != "" {
+		options.BaseEndpoint = aws.String(a.endpoint)
+	}
+	return &Bucket{a, s3.New(options)}
+}
+
+// signer leaves Accept-Encoding out of the signature. Google Cloud Storage and some proxies change
+// that header before they check the signature.
+type signer struct{ *v4.Signer }
+
+// SignHTTP implements s3.HTTPSignerV4.
+func (s signer) SignHTTP(
+	ctx context.Context, keys aws.Credentials, r *http.Request, payload, service, region string, at time.Time, options ...func(*v4.SignerOptions),
+) error {
+	const name = "Accept-Encoding"
+	if values, ok := r.Header[name]; ok {
+		delete(r.Header, name)
+		defer func() { r.Header[name] = values }()
+	}
+	return s.Signer.SignHTTP(ctx, keys, r, payload, service, region, at, options...)
+}
+
+func transport() http.RoundTripper {
+	t, ok := http.DefaultTransport.(*http.Transport)
+	if !ok {
+		return http.DefaultTransport
+	}
+	t = t.Clone()
+	t.ResponseHeaderTimeout = callTimeout
+	return t
+}
+
+// key returns the key of a file, nil for none.
+func (b *Bucket) key(name string) *string { return aws.String(b.prefix + name) }
+
+func (b *Bucket) fault(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	switch codeOf(err) {
+	case "NoSuchKey", "NotFound":
+		err = errors.Join(fs.ErrNotExist, err)
+	case "SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired":
+		err = fmt.Errorf("%w; add path-style=false to the address", err)
+	}
+	return fmt.Errorf("%s: %s: %w", b, what, err)
+}
+
+// List implements backupstore.Place.
+func (b *Bucket) List(ctx context.Context) ([]backupstore.File, error) {
+	var files []backupstore.File
+	pages := s3.NewListObjectsV2Paginator(b.client, &s3.ListObjectsV2Input{Bucket: &b.bucket, Prefix: &b.prefix, Delimiter: aws.String("/")})
+	for pages.HasMorePages() {
+		page, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.ListObjectsV2Output, error) { return pages.NextPage(ctx) })
+		if err != nil {
+			return nil, b.fault("list archives", err)
+		}
+		for _, o := range page.Contents {
+			if f, ok := backupstore.NewFile(strings.TrimPrefix(aws.ToString(o.Key), b.prefix), aws.ToInt64(o.Size)); ok {
+				files = append(files, f)
+			}
+		}
+	}
+	unfinished, err := b.unfinished(ctx)
+	return append(files, unfinished...), err
+}
+
+// Remove implements backupstore.Place.
+func (b *Bucket) Remove(ctx context.Context, f backupstore.File) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if f.Unfinished != "" {
+		return b.abort(ctx, f.Name, f.Unfinished)
+	}
+	_, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.bucket, Key: b.key(f.Name)})
+	return b.fault("remove "+f.Name, err)
+}
+
+func (b *Bucket) abort(ctx context.Context, name, upload string) error {
+	_, err := b.client.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &b.bucket, Key: b.key(name), UploadId: &upload})
+	if isGone(err) {
+		return nil
+	}
+	return b.fault("remove the unfinished "+name, err)
+}
+
+// codeOf returns the code with which the storage has refused a call, "" for other errors.
+func codeOf(err error) string {
+	if e, ok := errors.AsType[smithy.APIError](err); ok {
+		return e.ErrorCode()
+	}
+	return ""
+}
+
+// isGone reports whether a call was about an upload that is not there.
+func isGone(err error) bool { return codeOf(err) == "NoSuchUpload" }
+
+// within calls f with a context that ends after d.
+func within[T any](ctx context.Context, d time.Duration, f func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	return f(ctx)
+}
+
+// part returns what names a part that was sent.
+func part(number int32, etag *string) types.CompletedPart {
+	return types.CompletedPart{PartNumber: &number, ETag: etag}
+}

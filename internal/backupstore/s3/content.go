@@ -1,0 +1,125 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/hawserdb/hawser/internal/backupstore"
+)
+
+const (
+	// leastAhead is read at least, mostAhead at most, by each call. It doubles while the reader
+	// goes on where it was.
+	leastAhead = 256 << 10
+	mostAhead  = 8 << 20
+	// keptRuns is how many results of calls are kept: an archive is read at a few places.
+	keptRuns = 4
+)
+
+// content reads an archive.
+type content struct {
+	ctx    context.Context //nolint:containedctx // an io.ReaderAt takes none
+	bucket *Bucket
+	name   string
+	size   int64
+	etag   *string
+
+	mu   sync.Mutex
+	runs []run // the one that was used last is the last
+}
+
+// run is some consecutive bytes.
+type run struct {
+	at   int64
+	data []byte
+}
+
+func (r run) end() int64 { return r.at + int64(len(r.data)) }
+
+func (b *Bucket) stat(ctx context.Context, name string) (*s3.HeadObjectOutput, error) {
+	head, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.HeadObjectOutput, error) {
+		return b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.bucket, Key: b.key(name)})
+	})
+	return head, b.fault("open "+name, err)
+}
+
+// Open implements backupstore.Place.
+func (b *Bucket) Open(ctx context.Context, name string) (backupstore.Content, error) {
+	head, err := b.stat(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return &content{ctx: ctx, bucket: b, name: name, size: aws.ToInt64(head.ContentLength), etag: head.ETag}, nil
+}
+
+// Size implements backupstore.Content.
+func (c *content) Size() int64 { return c.size }
+
+// Close implements backupstore.Content.
+func (c *content) Close() error { return nil }
+
+// ReadAt implements io.ReaderAt.
+func (c *content) ReadAt(p []byte, off int64) (n int, err error) {
+	if off < 0 {
+		return 0, errors.New("offset is negative")
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for n < len(p) && off < c.size {
+		r, err := c.findLocked(off)
+		if err != nil {
+			return n, err
+		}
+		k := copy(p[n:], r.data[off-r.at:])
+		n, off = n+k, off+int64(k)
+	}
+	if n < len(p) {
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+// findLocked returns a run with the byte at an offset.
+func (c *content) findLocked(off int64) (run, error) {
+	ahead := int64(leastAhead)
+	for i, r := range c.runs {
+		if off >= r.at && off < r.end() {
+			c.runs = append(append(c.runs[:i:i], c.runs[i+1:]...), r)
+			return r, nil
+		}
+		if off == r.end() {
+			ahead = min(2*int64(len(r.data)), mostAhead)
+		}
+	}
+	r, err := c.fetch(off, min(ahead, c.size-off))
+	if err != nil {
+		return run{}, c.bucket.fault("read "+c.name, err)
+	}
+	if c.runs = append(c.runs, r); len(c.runs) > keptRuns {
+		c.runs = c.runs[1:]
+	}
+	return r, nil
+}
+
+func (c *content) fetch(off, length int64) (run, error) {
+	return within(c.ctx, moveTimeout, func(ctx context.Context) (run, error) {
+		got, err := c.bucket.client.GetObject(ctx, &s3.GetObjectInput{
+			Bucket: &c.bucket.bucket, Key: c.bucket.key(c.name), IfMatch: c.etag, Range: aws.String(fmt.Sprintf("bytes=%d-%d", off, off+length-1)),
+		})
+		if err != nil {
+			return run{}, err
+		}
+		r := run{off, make([]byte, length)}
+		_, err = io.ReadFull(got.Body, r.data)
+		return r, errors.Join(err, got.Body.Close())
+	})
+}

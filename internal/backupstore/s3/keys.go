@@ -1,0 +1,112 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package s3
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"unicode"
+
+	"github.com/hawserdb/hawser/internal/config"
+)
+
+// maxCredentialsFile is the max size of a credentials file, in bytes.
+const maxCredentialsFile = 4 << 20
+
+var (
+	sectionLine = regexp.MustCompile(`^\[\s*(?:profile\s+)?([^\]]*)\]`)
+	settingLine = regexp.MustCompile(`^(\w+)\s*[=:](.*)`)
+)
+
+// keys are what proves who calls.
+type keys struct{ id, secret, session string }
+
+// String keeps them out of logs.
+func (keys) String() string { return "(credentials)" }
+
+// GoString is String.
+func (k keys) GoString() string { return k.String() }
+
+// keySource says where keys are: here, or in a file as AWS' tools have it. The file is read each
+// time, so that new keys count without a restart.
+type keySource struct {
+	own           *keys // a pointer, since fmt shows what is in fields
+	file, profile string
+}
+
+// read returns the keys. Errors hold nothing of the file but its name.
+func (s keySource) read() (keys, error) {
+	if s.own != nil {
+		return *s.own, s.own.check()
+	}
+	if err := config.CheckPath(s.file); err != nil {
+		return keys{}, fmt.Errorf("credentials file: %w", err)
+	}
+	f, err := os.Open(config.InHome(s.file))
+	if err != nil {
+		return keys{}, fmt.Errorf("no credentials for the bucket: neither AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are set, nor is there a file: %w", err)
+	}
+	defer func() { _ = f.Close() }()
+	text, err := io.ReadAll(io.LimitReader(f, maxCredentialsFile+1))
+	if err != nil {
+		return keys{}, fmt.Errorf("credentials file: %w", err)
+	}
+	if len(text) > maxCredentialsFile {
+		return keys{}, fmt.Errorf("credentials file %s: is larger than %d bytes", s.file, maxCredentialsFile)
+	}
+	found := parseCredentials(text, s.profile)
+	if found.id == "" || found.secret == "" {
+		return keys{}, fmt.Errorf("credentials file %s: has no aws_access_key_id and aws_secret_access_key in the section [%s]", s.file, s.profile)
+	}
+	return found, found.check()
+}
+
+// parseCredentials returns the keys of a profile in the text of a credentials file.
+func parseCredentials(text []byte, profile string) keys {
+	plain := strings.ReplaceAll(string(config.PlainText(text)), "\x00", "") // UTF-16 without a byte order mark leaves NUL bytes
+	var found keys
+	section := ""
+	for line := range strings.FieldsFuncSeq(plain, func(r rune) bool { return r == '\r' || r == '\n' }) {
+		line = strings.TrimFunc(line, func(r rune) bool { return r == '\ufeff' || unicode.IsSpace(r) })
+		if match := sectionLine.FindStringSubmatch(line); match != nil {
+			section = config.Clean(match[1])
+		}
+		match := settingLine.FindStringSubmatch(line)
+		if match == nil || section != profile {
+			continue
+		}
+		switch value := cleanKey(match[2]); strings.ToLower(match[1]) {
+		case "aws_access_key_id":
+			found.id = value
+		case "aws_secret_access_key":
+			found.secret = value
+		case "aws_session_token":
+			found.session = value
+		}
+	}
+	return found
+}
+
+// cleanKey is [config.Clean], except that a single word that begins with # or ; is a value and not a
+// comment: some storage servers accept any password as a key.
+func cleanKey(text string) string {
+	word := ""
+	if words := strings.Fields(text); len(words) == 1 && strings.ContainsAny(words[0][:1], "#;") {
+		word = words[0]
+	}
+	return cmp.Or(word, config.Clean(text))
+}
+
+// check returns an error if a key cannot be part of a request.
+func (k keys) check() error {
+	if strings.ContainsFunc(k.id+k.secret+k.session, unicode.IsControl) {
+		return errors.New("a key of the bucket contains several lines or a control character; give each key alone")
+	}
+	return nil
+}

@@ -1,0 +1,71 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package servertest
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/backupstore"
+)
+
+// An agent that is deleted for good vanishes from the archives that are in a bucket already.
+func TestBucket_Purge(t *testing.T) {
+	b := open(t, "backups/hawser", serve(t))
+	c := hawsertest.StartCluster(t, 1, hawsertest.WithConfig(func(cfg *cluster.Config) {
+		cfg.Backup = cluster.Backup{To: b, Every: 3 * time.Second}
+	}))
+	c.Eventually("a new cluster has the newest feature level", func() error {
+		status, err := c.Client().Cluster().Status(t.Context())
+		if err == nil && status.FeatureLevel < 2 {
+			err = errors.New("not yet")
+		}
+		return err
+	})
+	agent := c.Client().Agent("purged")
+	for _, a := range []*client.Agent{agent, c.Client().Agent("other")} {
+		if _, err := a.Save(t.Context(), []byte("x")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// holding returns how many archives there are, and how many have the agent.
+	holding := func() (all, have int, err error) {
+		complete, _, err := backupstore.List(t.Context(), b, "")
+		for _, f := range complete {
+			a, done, openErr := backupstore.Open(t.Context(), b, f.Name, nil)
+			if openErr != nil {
+				return all, have, openErr // it was written anew since
+			}
+			if e, err := a.Agent(agent.ID()); err == nil && e.Live != 0 {
+				have++
+			}
+			all++
+			err = errors.Join(err, done())
+		}
+		return all, have, err
+	}
+	c.Eventually("two archives have the agent", func() error {
+		_, have, err := holding()
+		if err == nil && have < 2 {
+			_, err = c.Client().Agent("other").Save(t.Context(), []byte(time.Now().String()), client.Overwrite()) // only a change makes another
+			err = errors.Join(fmt.Errorf("%d have it", have), err)
+		}
+		return err
+	})
+	if err := agent.Delete(t.Context(), client.Purge()); err != nil {
+		t.Fatal(err)
+	}
+	c.Eventually("no archive has the agent, and none is lost", func() error {
+		all, have, err := holding()
+		if err == nil && (have > 0 || all < 3) {
+			err = fmt.Errorf("%d of %d have it", have, all)
+		}
+		return err
+	})
+}

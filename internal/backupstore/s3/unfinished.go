@@ -1,0 +1,88 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package s3
+
+import (
+	"context"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/hawserdb/hawser/internal/backupstore"
+)
+
+// maxUploadPages bounds a list of uploads, which may be that of all users of the bucket. A page has 1,000.
+const maxUploadPages = 10
+
+// unfinished returns the archives that are being sent, or were when their writer died.
+func (b *Bucket) unfinished(ctx context.Context) ([]backupstore.File, error) {
+	files, err := b.uploads(ctx, b.prefix)
+	if err == nil && len(files) == 0 && b.prefix != "" && b.endpoint != "" {
+		files, err = b.uploads(ctx, "") // MinIO takes a prefix for a whole key, and finds nothing
+	}
+	if err != nil {
+		return nil, b.fault("list unfinished archives", err)
+	}
+	var open []backupstore.File
+	for _, f := range files {
+		// No error of one upload fails the list: a leftover would stop all archives.
+		if err := b.measure(ctx, &f); !isGone(err) {
+			f.Unmeasured = err
+			open = append(open, f)
+		}
+	}
+	return open, ctx.Err()
+}
+
+// uploads lists the uploads of archives among the keys with a prefix. It finds none if the storage
+// does not show them: archives can be written without that.
+func (b *Bucket) uploads(ctx context.Context, prefix string) (files []backupstore.File, err error) {
+	in := &s3.ListMultipartUploadsInput{Bucket: &b.bucket}
+	if prefix != "" {
+		in.Prefix = &prefix
+	}
+	for range maxUploadPages {
+		page, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.ListMultipartUploadsOutput, error) {
+			return b.client.ListMultipartUploads(ctx, in)
+		})
+		// Some servers say "gone" of a bucket without uploads.
+		if code := codeOf(err); isGone(err) || code == "AccessDenied" || code == "NotImplemented" {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, u := range page.Uploads {
+			name, isOurs := strings.CutPrefix(aws.ToString(u.Key), b.prefix)
+			if f, ok := backupstore.NewFile(name, 0); ok && isOurs {
+				f.Unfinished, f.Changed = aws.ToString(u.UploadId), aws.ToTime(u.Initiated)
+				files = append(files, f)
+			}
+		}
+		if !aws.ToBool(page.IsTruncated) {
+			break
+		}
+		in.KeyMarker, in.UploadIdMarker = page.NextKeyMarker, page.NextUploadIdMarker
+	}
+	return files, nil
+}
+
+// measure finds out how long an unfinished archive is, and when it grew last.
+func (b *Bucket) measure(ctx context.Context, f *backupstore.File) error {
+	parts := s3.NewListPartsPaginator(b.client, &s3.ListPartsInput{Bucket: &b.bucket, Key: b.key(f.Name), UploadId: &f.Unfinished})
+	for parts.HasMorePages() {
+		page, err := within(ctx, callTimeout, func(ctx context.Context) (*s3.ListPartsOutput, error) { return parts.NextPage(ctx) })
+		if err != nil {
+			return b.fault("list parts of "+f.Name+", which needs the right s3:ListMultipartUploadParts", err)
+		}
+		for _, part := range page.Parts {
+			f.Size += aws.ToInt64(part.Size)
+			if at := aws.ToTime(part.LastModified); at.After(f.Changed) {
+				f.Changed = at
+			}
+		}
+	}
+	return nil
+}

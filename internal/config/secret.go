@@ -1,0 +1,85 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package config
+
+import (
+	"errors"
+	"os"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+// Hidden replaces a secret in a text.
+const Hidden = "[hidden]"
+
+// The Python and TypeScript packages implement the same rules. All three test against settingtest/cases.json.
+var (
+	quotedLine = regexp.MustCompile(`^("[^"]*"|'[^']*')\s*([#;].*)?$`)
+	comment    = regexp.MustCompile(`(^|\s)[#;].*`)
+	tokenForm  = regexp.MustCompile(`^[!#-&(-~]*$`) // visible ASCII except quotes
+	secretForm = regexp.MustCompile(`hwt_\w{16}|hawser-secret-1:|PRIVATE KEY-----`)
+	// randomKey matches a key in hexadecimal or base64, and also some file names.
+	randomKey = regexp.MustCompile(`^([[:xdigit:]]{32,}|[[:alnum:]+/_-]{43,}=+)\s*$`)
+)
+
+// Clean returns the value in the text of a variable or a small file. It decodes UTF-16, and removes a
+// byte order mark, comments, blank lines, and surrounding quotes and white space. A comment begins
+// with # or ; at the start of a line or after white space. Use [Text] for paths and commands,
+// which may contain these characters.
+func Clean(text string) string {
+	if strings.Contains(text, "\x00") {
+		text = strings.ReplaceAll(string(FromUTF16([]byte(text))), "\x00", "")
+	}
+	var lines []string
+	for line := range strings.FieldsFuncSeq(trimMark(text), func(r rune) bool { return r == '\r' || r == '\n' }) {
+		line = strings.TrimSpace(line)
+		if match := quotedLine.FindStringSubmatch(line); match != nil {
+			line = match[1]
+		} else {
+			line = strings.TrimSpace(comment.ReplaceAllString(line, ""))
+		}
+		if line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return strings.TrimSpace(unquote(strings.Join(lines, "\n")))
+}
+
+// trimMark removes a byte order mark, including that of UTF-16, which remains after "$(cat FILE)" has dropped the NUL bytes.
+func trimMark(text string) string {
+	return strings.TrimLeftFunc(text, func(r rune) bool { return r == '\ufeff' || r == utf8.RuneError })
+}
+
+// Token returns the token in text, or "" if text has none. Its error does not quote text.
+func Token(text string) (string, error) {
+	token := Clean(text)
+	if !tokenForm.MatchString(token) {
+		return "", errors.New("does not hold one token alone: it contains spaces, several lines, a stray quote or characters outside ASCII")
+	}
+	return token, nil
+}
+
+// CheckPath returns an error if path is a secret instead of the name of a file. Call it before
+// opening a file of secrets, because errors of the file system quote the path.
+func CheckPath(path string) error {
+	if !secretForm.MatchString(path) && !randomKey.MatchString(path) {
+		return nil
+	}
+	if _, err := os.Lstat(path); err == nil {
+		return nil
+	}
+	return errors.New("the file name looks like a secret, and no such file exists; write the secret to a file, and give the name of that file")
+}
+
+// secretInText matches a token, a generated secret, a private key, and the user and password of a URL.
+var secretInText = regexp.MustCompile(`hwt_\w{16,}|hawser-secret-1:[\w-]+|(?s:-----BEGIN [A-Z ]*PRIVATE KEY-----.*)|(://)[^\s/@]+(@)`)
+
+// Redact returns text with every recognizable secret replaced by [Hidden].
+func Redact(text string) string { return secretInText.ReplaceAllString(text, "${1}"+Hidden+"${2}") }
+
+// MayHoldSecret reports whether an address contains a user, a query or a token, so that no error may quote it.
+func MayHoldSecret(address string) bool {
+	return strings.ContainsAny(address, "@?") || secretForm.MatchString(address)
+}

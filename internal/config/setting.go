@@ -1,0 +1,113 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/hawserdb/hawser"
+)
+
+// Text returns what a variable of the environment says. Those who set it from a file, such as
+// docker --env-file, leave quotes and the end of the line in it. If there is a file of exactly
+// that name, that is meant.
+func Text(value string) string {
+	tidied := tidy(value)
+	if tidied != value {
+		if _, err := os.Lstat(value); err == nil {
+			return value
+		}
+	}
+	return tidied
+}
+
+// Truth is [Text] for true and false, which some write as yes and no.
+func Truth(value string) string {
+	tidied := tidy(value)
+	switch strings.ToLower(tidied) {
+	case "yes", "on":
+		return "true"
+	case "no", "off":
+		return "false"
+	}
+	return tidied
+}
+
+// InHome returns a path that begins with ~/ as a shell does. Shells do not where it follows an
+// equals sign, as in --data-dir=~/data, and neither does who reads variables from a file. If
+// there is a directory of the name ~, that is meant.
+func InHome(path string) string {
+	rest, isShort := strings.CutPrefix(path, "~/")
+	home, err := os.UserHomeDir()
+	if !isShort || err != nil {
+		return path
+	}
+	if _, err := os.Lstat("~"); err == nil {
+		return path
+	}
+	return filepath.Join(home, rest)
+}
+
+// quoteThenComment matches the end of a quoted value that a comment follows.
+var quoteThenComment = regexp.MustCompile(`["']\s+[#;]`)
+
+func tidy(value string) string {
+	value = strings.TrimSpace(strings.TrimPrefix(value, "\ufeff"))
+	if quoteThenComment.MatchString(value) { // the last quote is part of the comment
+		return value
+	}
+	return unquote(value)
+}
+
+func unquote(value string) string {
+	if n := len(value); n >= 2 && (value[0] == '"' || value[0] == '\'') && value[n-1] == value[0] {
+		return value[1 : n-1]
+	}
+	return value
+}
+
+// Split splits lists at commas and spaces, after [Clean]. It also removes quotes around single items.
+func Split(lists ...string) []string {
+	var items []string
+	for _, list := range lists {
+		for item := range strings.FieldsFuncSeq(Clean(list), func(r rune) bool { return r == ',' || r == '\ufeff' || unicode.IsSpace(r) }) {
+			if item = strings.Trim(item, `"'`); item != "" {
+				items = append(items, item)
+			}
+		}
+	}
+	return items
+}
+
+// hostAndPort matches an address that has no other parts.
+var hostAndPort = regexp.MustCompile(`^([\w.-]+|\[[[:xdigit:]:.]+\])(:\d{1,5})?$`)
+
+// Addresses splits lists of addresses as [Split] does, and drops repeated ones. Of a URL, as
+// Kubernetes and many configurations write addresses, it takes the host and port. An invalid
+// address that may contain a secret is replaced by [Hidden], so that errors can quote the result.
+func Addresses(lists ...string) []string {
+	var addresses []string
+	items := Split(lists...)
+	mayHoldSecret := slices.ContainsFunc(items, MayHoldSecret)
+	for _, a := range items {
+		if _, place, isURL := strings.Cut(a, "://"); isURL {
+			a = strings.TrimSuffix(place, "/")
+		}
+		if a = a[strings.LastIndex(a, "@")+1:]; mayHoldSecret && (MayHoldSecret(a) || !hostAndPort.MatchString(a)) {
+			a = Hidden
+		}
+		if !slices.Contains(addresses, a) {
+			addresses = append(addresses, a)
+		}
+	}
+	return addresses
+}
+
+// ShellQuote returns a word as a shell reads it. A whole command comes from [hawser.Suggest].
+func ShellQuote(word string) string { return string(hawser.Suggest("", nil, word)) }

@@ -1,0 +1,152 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package strictjson decodes JSON that people and their scripts write. It takes a byte order mark,
+// and refuses what encoding/json would silently give another meaning:
+//
+//   - text that is not UTF-8, and anything after the value;
+//   - a key that comes twice, also in another case if both spellings fill one field;
+//   - a missing or null value for a field with the tag required;
+//   - half of a surrogate pair in a field with the tag exact. Names have this tag. Other text
+//     gets U+FFFD instead, because JavaScript programs cut text in the middle of an emoji.
+package strictjson
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/hawserdb/hawser/internal/config"
+)
+
+// Unknown says what Decode does with a key for which a struct has no field.
+type Unknown bool
+
+// The ways to treat an unknown key.
+const (
+	RefuseUnknown Unknown = false
+	IgnoreUnknown Unknown = true
+)
+
+// Decode fills the value that into points to. It reports whether the text sets anything: an empty
+// text, null, {} and an object of nulls do not. After an error, into may be partly filled.
+func Decode(text []byte, into any, unknown Unknown) (isSet bool, err error) {
+	text, err = config.UTF8(text)
+	if err != nil {
+		return false, err
+	}
+	if len(bytes.Trim(text, spaces)) == 0 {
+		text = []byte("null")
+	}
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	if unknown == RefuseUnknown {
+		decoder.DisallowUnknownFields()
+	}
+	switch err := decoder.Decode(into); {
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return false, errors.New("the JSON ends too early")
+	case err != nil:
+		return false, errors.New(strings.TrimPrefix(err.Error(), "json: "))
+	}
+	if rest := bytes.Trim(text[decoder.InputOffset():], spaces); len(rest) > 0 {
+		return false, fmt.Errorf("there is more after the value: %.20q", rest)
+	}
+	s, t := scanner{text}, reflect.TypeOf(into).Elem()
+	if s.peek() == 'n' {
+		return false, checkRequired(fieldsOf(t), nil)
+	}
+	return s.value(t, false)
+}
+
+const spaces = " \t\r\n"
+
+// scanner walks JSON that is known to be valid, beside the type that it was decoded into.
+type scanner struct{ rest []byte }
+
+// peek skips spaces and separators, and returns the next byte.
+func (s *scanner) peek() byte {
+	s.rest = bytes.TrimLeft(s.rest, spaces+",:")
+	return s.rest[0]
+}
+
+// value checks the next value, and reports whether it sets anything. The type is nil if it is unknown.
+func (s *scanner) value(t reflect.Type, isExact bool) (isSet bool, err error) {
+	for t != nil && t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	first := s.peek()
+	switch first {
+	case '{':
+		return s.object(t)
+	case '[':
+		for s.rest = s.rest[1:]; err == nil && s.peek() != ']'; {
+			_, err = s.value(elementOf(t), isExact)
+		}
+		if err == nil {
+			s.rest = s.rest[1:]
+		}
+	case '"':
+		if quoted := s.quoted(); isExact && hasHalfPair(quoted) {
+			err = fmt.Errorf("%.80s holds half of a surrogate pair, which UTF-8 cannot express", quoted)
+		}
+	default:
+		s.rest = bytes.TrimLeft(s.rest, "0123456789+-.Eaeflnrstu")
+	}
+	return first != 'n', err
+}
+
+func (s *scanner) object(t reflect.Type) (isSet bool, err error) {
+	fields, seen := fieldsOf(t), map[string]bool{} // seen is false for a key whose value is null
+	for s.rest = s.rest[1:]; s.peek() != '}'; {
+		f := field{name: unquote(s.quoted()), typ: elementOf(t)}
+		for _, known := range fields {
+			if strings.EqualFold(known.name, f.name) {
+				f = known
+			}
+		}
+		if _, isTwice := seen[f.name]; isTwice {
+			return false, fmt.Errorf("the key %.40q comes twice", f.name)
+		}
+		seen[f.name] = s.peek() != 'n'
+		isSet = isSet || seen[f.name]
+		if _, err := s.value(f.typ, f.isExact); err != nil {
+			return false, err
+		}
+	}
+	s.rest = s.rest[1:]
+	return isSet, checkRequired(fields, seen)
+}
+
+// quoted takes the next string, with its quotes.
+func (s *scanner) quoted() []byte {
+	end := 1
+	for ; s.rest[end] != '"'; end++ {
+		if s.rest[end] == '\\' {
+			end++
+		}
+	}
+	quoted := s.rest[:end+1]
+	s.rest = s.rest[end+1:]
+	return quoted
+}
+
+func unquote(quoted []byte) string {
+	if bytes.IndexByte(quoted, '\\') < 0 {
+		return string(quoted[1 : len(quoted)-1])
+	}
+	var text string
+	_ = json.Unmarshal(quoted, &text) // it is valid
+	return text
+}
+
+// hasHalfPair reports whether decoding a string gives a U+FFFD that its writer did not write.
+func hasHalfPair(quoted []byte) bool {
+	const replacement = string(utf8.RuneError)
+	decoded := strings.Count(unquote(quoted), replacement)
+	return decoded > 0 && decoded > bytes.Count(quoted, []byte(replacement))+bytes.Count(bytes.ToLower(quoted), []byte(`\ufffd`))
+}

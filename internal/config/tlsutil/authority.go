@@ -1,0 +1,127 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package tlsutil
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/auth"
+)
+
+// early is how long before now a certificate begins, for clocks that are behind.
+const early = time.Hour
+
+// Made is a certificate with its key, both in PEM form.
+type Made struct {
+	Certificate, Key []byte
+	Ends             time.Time
+}
+
+// Authority signs certificates. It may be used concurrently.
+type Authority struct {
+	certificate *x509.Certificate
+	key         crypto.Signer
+}
+
+// NewAuthority makes an authority that is called name, and valid for the time given.
+func NewAuthority(name string, valid time.Duration) (Made, error) {
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
+		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+	}
+	return sign(template, valid, nil)
+}
+
+// OpenAuthority returns the authority whose certificate and key are in two files.
+func OpenAuthority(certFile, keyFile string) (*Authority, error) {
+	pair, err := KeyPair(certFile, keyFile)
+	if err != nil {
+		return nil, err
+	}
+	key, isSigner := pair.PrivateKey.(crypto.Signer)
+	if !pair.Leaf.IsCA || !isSigner {
+		return nil, fmt.Errorf("the certificate in %s is not that of an authority and can sign no others", certFile)
+	}
+	return &Authority{pair.Leaf, key}, nil
+}
+
+// Node makes the certificate of the node with a name, for the host names and IP addresses by
+// which clients reach it. This machine's own, localhost and so on, are always among them.
+func (a *Authority) Node(name string, hosts []string, valid time.Duration) (Made, error) {
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, URIs: []*url.URL{{Scheme: "hawser", Opaque: "node/" + name}},
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
+	}
+	for _, host := range hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, host)
+		}
+	}
+	return sign(template, valid, a)
+}
+
+// Client makes the certificate by which a client proves that it is name.
+func (a *Authority) Client(name string, valid time.Duration) (Made, error) {
+	if err := auth.CheckIdentity(name); err != nil {
+		return Made{}, err
+	}
+	made, err := sign(&x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, URIs: []*url.URL{{Scheme: "hawser", Opaque: "client/" + name}},
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}, valid, a)
+	if err != nil {
+		return Made{}, err
+	}
+	block, _ := pem.Decode(made.Certificate)
+	if c, err := x509.ParseCertificate(block.Bytes); err != nil || auth.CertificateName(c) != name {
+		return Made{}, fmt.Errorf("%q cannot stand in a certificate; take letters, digits and . _ - @ / alone", name)
+	}
+	return made, nil
+}
+
+// sign makes a key and a certificate of template for it. by is nil for one that signs itself.
+func sign(template *x509.Certificate, valid time.Duration, by *Authority) (Made, error) {
+	now := time.Now()
+	template.NotBefore, template.NotAfter = now.Add(-early), now.Add(valid)
+	if by != nil && template.NotAfter.After(by.certificate.NotAfter) {
+		template.NotAfter = by.certificate.NotAfter
+	}
+	if !template.NotAfter.After(now) {
+		return Made{}, errors.New("the certificate would have ended already; make a new authority first")
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return Made{}, fmt.Errorf("make a key: %w", err)
+	}
+	if by == nil {
+		by = &Authority{template, key}
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, by.certificate, key.Public(), by.key)
+	if err != nil {
+		return Made{}, fmt.Errorf("make a certificate: %w", err)
+	}
+	secret, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return Made{}, fmt.Errorf("make a key: %w", err)
+	}
+	return Made{
+		Certificate: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
+		Key:         pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}),
+		Ends:        template.NotAfter,
+	}, nil
+}

@@ -1,0 +1,122 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package tlsutil
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/hawserdb/hawser/internal/config"
+)
+
+// maxFile is far more than all authorities of a system need.
+const maxFile = 16 << 20
+
+// file is a file's content by kind.
+type file struct {
+	path         string
+	certificates []*pem.Block
+	keys         []*pem.Block
+	// others are the types of all other blocks.
+	others []string
+}
+
+func open(path string) (*file, error) {
+	if err := config.CheckPath(path); err != nil {
+		return nil, err
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	if err == nil && len(text) > maxFile {
+		err = fmt.Errorf("%s has more than %d bytes: it is no list of certificates", path, maxFile)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return parse(path, text), nil
+}
+
+func parse(path string, text []byte) *file {
+	f := &file{path: path}
+	if binary, err := x509.ParseCertificates(text); err == nil { // as Windows exports them
+		for _, c := range binary {
+			f.certificates = append(f.certificates, &pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
+		}
+		return f
+	}
+	for rest := plain(text); ; {
+		var block *pem.Block
+		if block, rest = pem.Decode(rest); block == nil {
+			return f
+		}
+		switch {
+		case block.Type == "CERTIFICATE", block.Type == "X509 CERTIFICATE":
+			f.certificates = append(f.certificates, &pem.Block{Type: "CERTIFICATE", Bytes: block.Bytes})
+		case strings.HasSuffix(block.Type, "PRIVATE KEY"):
+			f.keys = append(f.keys, block)
+		default:
+			f.others = append(f.others, block.Type)
+		}
+	}
+}
+
+// boundary is the first or last line of a block, with the space around it.
+var boundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
+
+// plain returns text with each boundary on a line of its own. Variables of the environment
+// and JSON often bring a file with \n for the ends of its lines, or with spaces.
+func plain(text []byte) []byte {
+	text = config.PlainText(text)
+	for _, end := range []string{`\r`, `\n`} {
+		text = bytes.ReplaceAll(text, []byte(end), []byte("\n"))
+	}
+	return boundary.ReplaceAll(text, []byte("\n$1\n"))
+}
+
+// checkCertificates returns an error that says what f holds if that is no certificate.
+func (f *file) checkCertificates() error {
+	switch {
+	case len(f.certificates) > 0:
+		return nil
+	case len(f.keys) > 0:
+		return fmt.Errorf("%s holds a private key and no certificate", f.path)
+	case len(f.others) > 0 && strings.HasSuffix(f.others[0], "CERTIFICATE REQUEST"):
+		return fmt.Errorf("%s holds a request for a certificate; take the file that the authority has made of it", f.path)
+	}
+	return f.unknown("certificate", "openssl pkcs12 -nodes -in FILE")
+}
+
+// checkKeys returns an error that says what f holds if that is no key that can be used.
+func (f *file) checkKeys() error {
+	for _, key := range f.keys {
+		if key.Type == "ENCRYPTED PRIVATE KEY" || key.Headers["DEK-Info"] != "" {
+			return fmt.Errorf("the key in %s is encrypted, and nobody is asked for its passphrase; write it without one: openssl pkey -in FILE", f.path)
+		}
+	}
+	switch {
+	case len(f.keys) > 0:
+		return nil
+	case len(f.certificates) > 0:
+		return fmt.Errorf("%s holds a certificate and no private key", f.path)
+	}
+	return f.unknown("private key", "openssl pkey -inform der -in FILE")
+}
+
+func (f *file) unknown(what, convert string) error {
+	if len(f.others) > 0 {
+		return fmt.Errorf("%s holds no %s but %s", f.path, what, strings.Join(f.others, ", "))
+	}
+	return errors.New(f.path + " holds no " + what + " in PEM form (-----BEGIN ...); to convert another form: " + convert)
+}

@@ -1,0 +1,106 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package connlimit
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/hawserdb/hawser"
+)
+
+const (
+	// forever is longer than any request.
+	forever = 100 * 365 * 24 * time.Hour
+	// strangerBody is the longest body that is read from a caller who will be refused.
+	strangerBody = 64 << 10
+)
+
+// Caller is who sends a request.
+type Caller struct {
+	// Identity is empty while access control is off.
+	Identity string
+	IsAdmin  bool
+	// Refusal says why the caller is a stranger. It is nil for a caller who has proved an identity, or needs none.
+	Refusal error
+}
+
+type callerKey struct{}
+
+// WithCaller returns a context that tells [Enter] who calls.
+func WithCaller(ctx context.Context, c Caller) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
+}
+
+// CallerOf returns what [WithCaller] was given, or the zero Caller.
+func CallerOf(ctx context.Context) Caller {
+	c, _ := ctx.Value(callerKey{}).(Caller)
+	return c
+}
+
+var (
+	errPlaces error = &hawser.Error{
+		Code: hawser.CodeOverloaded, Op: "request", Msg: "this node works on as many of your requests as it may; repeat the request after a moment, or at another node",
+	}
+	errStreams error = &hawser.Error{
+		Code: hawser.CodeOverloaded, Op: "request",
+		Msg: "this node keeps as many of your streams and waiting requests open as it may; end some, or use another node",
+	}
+)
+
+// Enter gives a request a place until leave is called. A stream is a request that waits for
+// something to happen. The error matches hawser.ErrOverloaded if the caller has used its share.
+//
+// A stranger gets no place, and Enter reads its body first, so that it holds nothing while it sends
+// slowly. If that body is long, the error is the caller's Refusal.
+// A request that did not come through a [Room] always enters.
+func Enter(w http.ResponseWriter, r *http.Request, isStream bool) (leave func(), err error) {
+	c, ok := r.Context().Value(connKey{}).(*conn)
+	who := CallerOf(r.Context())
+	switch {
+	case !ok:
+		return func() {}, nil
+	case who.Refusal != nil:
+		body, err := io.ReadAll(io.LimitReader(r.Body, strangerBody+1))
+		if err != nil || len(body) > strangerBody {
+			_, _ = io.Copy(io.Discard, r.Body) // many clients read no answer before they have sent all
+			return nil, who.Refusal
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		return func() {}, nil
+	}
+	c.keep(forever)
+	release, err := c.room.take(who, isStream)
+	if err != nil {
+		c.keep(grace)
+		w.Header().Set("Connection", "close") // it may occupy the reserve
+		return nil, err
+	}
+	return func() { release(); c.keep(grace) }, nil
+}
+
+// take takes what a request needs. It waits a moment for a place, because most requests are short.
+func (r *Room) take(who Caller, isStream bool) (release func(), err error) {
+	if isStream && !r.streams.Take(who.Identity, 1) {
+		return nil, errStreams
+	}
+	endStream := func() {
+		if isStream {
+			r.streams.Release(who.Identity, 1)
+		}
+	}
+	for began := time.Now(); !r.places.Take(who.Identity, 1); time.Sleep(lookEvery) {
+		if who.IsAdmin && !isStream {
+			return func() {}, nil
+		}
+		if time.Since(began) > grace {
+			endStream()
+			return nil, errPlaces
+		}
+	}
+	return func() { r.places.Release(who.Identity, 1); endStream() }, nil
+}

@@ -1,0 +1,47 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package flowcontrol
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// commit reports commits that take so long each, one after the other, for a while.
+func commit(p *Pacer, took, during time.Duration) {
+	for end := time.Now().Add(during); time.Now().Before(end); {
+		time.Sleep(took)
+		p.Committed(took)
+	}
+}
+
+// Claim: background work rests only beside commits, longer while they are slower than usual,
+// within bounds; what lasts becomes usual.
+func TestPacer_Rest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const piece = 10 * time.Millisecond
+		var p Pacer
+		expect := func(when string, least, most time.Duration) {
+			t.Helper()
+			if rest := p.Rest(piece); rest < least || rest > most {
+				t.Errorf("%s: %s, want %s to %s", when, rest, least, most)
+			}
+		}
+		expect("nothing was committed", 0, 0)
+		commit(&p, time.Millisecond, time.Second)
+		expect("as usual", piece, piece*11/10)
+		commit(&p, 3*time.Millisecond, 500*time.Millisecond)
+		expect("three times as slow", piece*27/10, piece*3)
+		commit(&p, 20*time.Millisecond, time.Second)
+		expect("much slower", maxShare*piece, maxShare*piece)
+		if rest := p.Rest(time.Minute); rest != maxRest {
+			t.Errorf("after a minute of work: %s", rest)
+		}
+		commit(&p, 20*time.Millisecond, 10*time.Minute)
+		expect("slow for long", piece, piece*11/10)
+		time.Sleep(2 * idleAfter)
+		expect("nothing is committed any more", 0, 0)
+	})
+}

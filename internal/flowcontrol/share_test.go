@@ -1,0 +1,26 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package flowcontrol
+
+import "testing"
+
+// Claim: each identity leaves places for the next, the empty identity may take the rest, and released places are free again.
+func TestPlaces(t *testing.T) {
+	p := NewPlaces(64, 3)
+	for _, step := range []struct {
+		identity string
+		want     int
+	}{{"a", 48}, {"b", 12}, {"a", 0}, {"", 4}, {"c", 0}} {
+		got := 0
+		for p.Take(step.identity, 1) {
+			got++
+		}
+		if got != step.want {
+			t.Errorf("%q took %d places, want %d", step.identity, got, step.want)
+		}
+	}
+	if p.Release("a", 1); !p.Take("c", 1) {
+		t.Error("a released place is not free")
+	}
+}

@@ -1,0 +1,117 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package loadgen
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/telemetry/histogram"
+)
+
+// Call makes the nth call of a client. All clients call it at once.
+type Call func(ctx context.Context, client, n int) error
+
+// Tally counts calls. Its Histogram has the times of the calls that succeeded. Its methods may be
+// called from any goroutine. The zero value is empty.
+type Tally struct {
+	histogram.Histogram
+	failed  atomic.Uint64
+	lastErr atomic.Pointer[error]
+}
+
+// Note counts a call that began at the given time and has just returned err.
+func (t *Tally) Note(began time.Time, err error) {
+	if err == nil {
+		t.Add(time.Since(began))
+		return
+	}
+	t.Fail(err)
+}
+
+// Fail counts a call that has failed.
+func (t *Tally) Fail(err error) {
+	t.lastErr.Store(&err)
+	t.failed.Add(1)
+}
+
+// Failed returns how many calls have failed.
+func (t *Tally) Failed() uint64 { return t.failed.Load() }
+
+// Err returns the error of the last call that failed, or nil.
+func (t *Tally) Err() error {
+	if err := t.lastErr.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Run has each client make one call after another. After warmUp, Run calls during, and counts the
+// calls until during returns or ctx ends. Run cancels the calls that are then under way, and does not
+// count them. It returns for how long it counted.
+func (t *Tally) Run(ctx context.Context, clients int, call Call, warmUp time.Duration, during func()) time.Duration {
+	ctx, cancel := context.WithCancel(ctx)
+	var group sync.WaitGroup
+	defer group.Wait()
+	defer cancel()
+	begin := time.Now().Add(warmUp)
+	for client := range clients {
+		group.Go(func() {
+			for n := 0; ctx.Err() == nil; n++ {
+				began := time.Now()
+				if err := call(ctx, client, n); ctx.Err() == nil && !began.Before(begin) {
+					t.Note(began, err)
+				}
+			}
+		})
+	}
+	if async.Sleep(ctx, warmUp) {
+		during()
+	}
+	return max(0, time.Since(begin))
+}
+
+// Times are the times of calls in milliseconds. The JSON keys are stable: add, never rename.
+type Times struct {
+	P50 float64 `json:"p50_ms"`
+	P99 float64 `json:"p99_ms"`
+	Max float64 `json:"max_ms"`
+}
+
+// Times returns the times of the calls that succeeded.
+func (t *Tally) Times() Times {
+	return Times{P50: Millis(t.Quantile(0.5)), P99: Millis(t.Quantile(0.99)), Max: Millis(t.Max())}
+}
+
+// Each calls f with each number below n, and runs at most atOnce calls at a time. It begins no
+// further call after an error or the end of ctx, and returns the first error.
+func Each(ctx context.Context, n, atOnce int, f func(i int) error) error {
+	group, going := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	for i := 0; i < n && going.Err() == nil; i++ {
+		group.Go(func() error { return f(i) })
+	}
+	return cmp.Or(group.Wait(), ctx.Err())
+}
+
+// Round rounds to three decimals.
+func Round(x float64) float64 { return math.Round(x*1000) / 1000 }
+
+// Millis returns d in milliseconds, rounded.
+func Millis(d time.Duration) float64 { return Round(float64(d) / float64(time.Millisecond)) }
+
+// PerSecond returns the rate of n things in the time d, rounded. It returns 0 if no time has passed.
+func PerSecond[N int | uint64](n N, d time.Duration) float64 {
+	if d <= 0 {
+		return 0
+	}
+	return Round(float64(n) / d.Seconds())
+}

@@ -1,0 +1,26 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package fdlimit
+
+import "testing"
+
+// Whatever the limit, clients never get what the node needs itself, and some
+// always get in.
+func TestClients_LeaveTheNodeItsFiles(t *testing.T) {
+	for limit := 64; limit < 1<<20; limit += 61 {
+		clients := Clients(limit)
+		if clients < leastClients {
+			t.Fatalf("limit %d: only %d clients", limit, clients)
+		}
+		if own := limit - clients; clients > leastClients && own < Tables(limit)+HTTP(limit)+others {
+			t.Fatalf("limit %d: %d clients leave the node %d files", limit, clients, own)
+		}
+	}
+	if clients := Clients(1024); clients < 200 {
+		t.Errorf("with the usual limit of 1,024 files only %d clients get in", clients)
+	}
+	if Limit() < 64 {
+		t.Errorf("this process may open %d files", Limit())
+	}
+}

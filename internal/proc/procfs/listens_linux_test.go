@@ -1,0 +1,28 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package procfs
+
+import (
+	"net"
+	"os"
+	"testing"
+)
+
+// Claim: a process listens while it has a listening TCP socket.
+func TestListens(t *testing.T) {
+	if Listens(os.Getpid()) {
+		t.Error("it listens without a socket")
+	}
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	for range 100 { // the kernel's table may skip a line while other sockets come and go
+		if Listens(os.Getpid()) {
+			return
+		}
+	}
+	t.Error("its socket is not found")
+}

@@ -1,0 +1,144 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package procfs
+
+import (
+	"cmp"
+	"os"
+	"path"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// Files is the root below which the files of the kernel lie, "/" outside of tests.
+type Files string
+
+// Cgroup is the control group that counts the memory of a process, of version 1 or 2. It can be
+// asked when the process has ended.
+type Cgroup struct {
+	files Files
+	names
+	name string // of the group, from the root of those that are seen
+}
+
+// names are those of the files of a version.
+type names struct {
+	dir, taken, kills, pressure string
+	limits                      []string
+	// cached are the fields of memory.stat with what the kernel takes back before it ends a
+	// process.
+	cached []string
+}
+
+var (
+	version1 = names{
+		dir: "sys/fs/cgroup/memory", taken: "memory.usage_in_bytes", kills: "memory.oom_control",
+		limits: []string{"memory.limit_in_bytes"}, cached: []string{"total_active_file", "total_inactive_file"},
+	}
+	version2 = names{
+		dir: "sys/fs/cgroup", taken: "memory.current", kills: "memory.events", pressure: "memory.pressure",
+		limits: []string{"memory.high", "memory.max"}, cached: []string{"active_file", "inactive_file", "slab_reclaimable"},
+	}
+)
+
+// GroupOf returns the group of a process, by its id or "self". Lines of its list are
+// "4:memory:/some/group", or "0::/some/group" of version 2.
+func (f Files) GroupOf(process string) Cgroup {
+	g := Cgroup{f, version2, "/"}
+	for line := range strings.Lines(f.read(path.Join("proc", process, "cgroup"))) {
+		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
+		controllers, name, _ := strings.Cut(line, ":")
+		name = path.Clean("/" + name)
+		if controllers == "" {
+			g.name = name
+		}
+		for controller := range strings.SplitSeq(controllers, ",") {
+			if controller == "memory" {
+				return Cgroup{f, version1, name}
+			}
+		}
+	}
+	return g
+}
+
+// Memory is what is known of a group's memory.
+type Memory struct {
+	// Taken is what its processes take of Limit, cached files left out. Without a limit of its
+	// own, or of a group around it, that is the machine's; IsBounded says that it has one.
+	Taken, Limit uint64
+	IsBounded    bool
+	// Kills counts the processes of the group that the kernel has ended for want of memory.
+	Kills uint64
+	// Stalled is the share of the last 10 s in which none of them could work for want of memory.
+	Stalled float64
+}
+
+// Memory returns that of now.
+func (g Cgroup) Memory() Memory {
+	machine := g.files.read("proc/meminfo")
+	m := Memory{Limit: 1024 * field(machine, "MemTotal:")}
+	m.Taken = m.Limit - min(m.Limit, 1024*field(machine, "MemAvailable:"))
+	within := g.name
+	for within != "/" && g.files.read(path.Join(g.dir, within, g.taken)) == "" {
+		within = path.Dir(within) // from inside of a container the group has another name
+	}
+	m.Kills = field(cmp.Or(g.files.read(path.Join(g.dir, within, g.kills)), g.files.read("proc/vmstat")), "oom_kill")
+	m.Stalled = stalled(cmp.Or(g.files.read(path.Join(g.dir, within, g.pressure)), g.files.read("proc/pressure/memory")))
+	for ; ; within = path.Dir(within) {
+		dir := path.Join(g.dir, within)
+		for _, name := range g.limits {
+			if limit := g.files.number(path.Join(dir, name)); limit > 0 && (m.Limit == 0 || limit < m.Limit) {
+				m.Limit, m.IsBounded, m.Taken = limit, true, g.files.number(path.Join(dir, g.taken))
+				stat := g.files.read(path.Join(dir, "memory.stat"))
+				for _, name := range g.cached {
+					m.Taken -= min(m.Taken, field(stat, name))
+				}
+			}
+		}
+		if within == "/" {
+			return m
+		}
+	}
+}
+
+// read returns a file, "" for one that cannot be read.
+func (f Files) read(name string) string {
+	data, err := os.ReadFile(filepath.Join(string(f), filepath.FromSlash(name)))
+	if err != nil {
+		return ""
+	}
+	return string(data)
+}
+
+// number returns the number that a file holds, 0 for anything else, such as "max".
+func (f Files) number(name string) uint64 {
+	n, err := strconv.ParseUint(strings.TrimSpace(f.read(name)), 10, 64)
+	if err != nil {
+		return 0
+	}
+	return n
+}
+
+// field returns the number that follows a name in a text, 0 for none.
+func field(text, name string) uint64 {
+	for line := range strings.Lines(text) {
+		if words := strings.Fields(line); len(words) > 1 && words[0] == name {
+			n, _ := strconv.ParseUint(words[1], 10, 64) // 0 for nonsense
+			return n
+		}
+	}
+	return 0
+}
+
+// stalled returns the share in a line such as "full avg10=12.50 avg60=...".
+func stalled(pressure string) float64 {
+	_, full, _ := strings.Cut(pressure, "full avg10=")
+	percent, _, _ := strings.Cut(full, " ")
+	share, err := strconv.ParseFloat(percent, 64)
+	if err != nil {
+		return 0
+	}
+	return share / 100
+}

@@ -1,0 +1,69 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package jsonview
+
+import (
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+)
+
+// AccessRule gives an identity a role.
+type AccessRule struct {
+	Identity  string `json:"identity"`
+	Role      string `json:"role" enum:"read,write,operate,admin"`
+	Namespace string `json:"namespace" doc:"empty for the whole cluster"`
+	Prefix    string `json:"prefix" doc:"the first segments of the agents' names; empty for all of the namespace"`
+}
+
+// OfAccessRule returns the view of a rule.
+func OfAccessRule(r client.AccessRule) AccessRule {
+	return AccessRule{r.Identity, r.Role, r.Namespace, r.Prefix}
+}
+
+// AccessToken is a token without its secret.
+type AccessToken struct {
+	ID        string    `json:"id"`
+	Identity  string    `json:"identity"`
+	CreatedAt time.Time `json:"created_at"`
+	ExpiresAt time.Time `json:"expires_at,omitzero" doc:"missing for never"`
+}
+
+// OfAccessToken returns the view of a token.
+func OfAccessToken(t client.AccessToken) AccessToken {
+	return AccessToken{t.ID, t.Identity, t.CreatedAt.UTC(), t.ExpiresAt.UTC()}
+}
+
+// Explanation says whether a call is allowed, and by which rule.
+type Explanation struct {
+	Identity     string      `json:"identity"`
+	Allowed      bool        `json:"allowed"`
+	Needed       string      `json:"needed" enum:"none,read,write,operate,admin"`
+	WholeCluster bool        `json:"whole_cluster" doc:"the role is needed for the whole cluster"`
+	Rule         *AccessRule `json:"rule,omitempty" doc:"the rule that allows it"`
+	Enforced     bool        `json:"enforced" doc:"false: everybody may do everything"`
+}
+
+// OfExplanation returns the view of an explanation.
+func OfExplanation(x client.AccessExplanation) Explanation {
+	return Explanation{
+		Identity: x.Identity, Allowed: x.Allowed, Needed: x.Needed, WholeCluster: x.WholeCluster, Rule: Optional(x.Rule, OfAccessRule), Enforced: x.Enforced,
+	}
+}
+
+// Stranger is a caller that the rules would refuse.
+type Stranger struct {
+	Address  string    `json:"address"`
+	Instance string    `json:"instance"`
+	Identity string    `json:"identity" doc:"empty for a caller that has not proved who it is"`
+	Action   string    `json:"action" doc:"the newest call that would be refused"`
+	Needed   string    `json:"needed" doc:"the role that it takes"`
+	At       time.Time `json:"at"`
+	Node     string    `json:"node"`
+}
+
+// OfStranger returns the view of a caller.
+func OfStranger(x client.Stranger) Stranger {
+	return Stranger{x.Address, x.Instance, x.Identity, x.Action, x.Needed, x.At.UTC(), x.Node}
+}

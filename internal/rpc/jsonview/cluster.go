@@ -1,0 +1,83 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package jsonview
+
+import (
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+)
+
+// Status is what a node knows of its cluster.
+type Status struct {
+	Node          string      `json:"node"`
+	Ready         bool        `json:"ready"`
+	Reason        string      `json:"reason" doc:"why it is not ready"`
+	ClusterID     string      `json:"cluster_id"`
+	Generation    Fence       `json:"generation"`
+	Revision      uint64      `json:"revision"`
+	MachineTime   time.Time   `json:"machine_time" doc:"the cluster's clock"`
+	Leader        string      `json:"leader" doc:"empty while the node knows none"`
+	LeaderAddress string      `json:"leader_address"`
+	Term          uint64      `json:"term"`
+	CommitIndex   uint64      `json:"commit_index"`
+	AppliedIndex  uint64      `json:"applied_index"`
+	FeatureLevel  uint32      `json:"feature_level"`
+	StartedAt     time.Time   `json:"started_at"`
+	Agents        uint64      `json:"agents"`
+	Members       []Member    `json:"members"`
+	Notes         []string    `json:"notes"`
+	Conditions    []Condition `json:"conditions"`
+}
+
+// OfStatus returns the view of a status, whose conditions have no advice.
+func OfStatus(s client.Status) Status {
+	return Status{
+		Node: s.Self.ID, Ready: s.Ready, Reason: s.Reason, ClusterID: s.ClusterID, Generation: Fence(s.Generation),
+		Revision: uint64(s.Revision), MachineTime: s.MachineTime.UTC(), Leader: s.Leader, LeaderAddress: s.LeaderAddress,
+		Term: s.Term, CommitIndex: s.CommitIndex, AppliedIndex: s.AppliedIndex, FeatureLevel: s.FeatureLevel,
+		StartedAt: s.StartedAt.UTC(), Agents: s.Agents, Members: All(s.Members, OfMember), Notes: append([]string{}, s.Notes...),
+		Conditions: All(s.Conditions, func(c client.Condition) Condition {
+			return Condition{Name: c.Name, Critical: c.Critical, Node: c.Node, Text: c.Text, Since: c.Since.UTC()}
+		}),
+	}
+}
+
+// Member is a node.
+type Member struct {
+	ID            string `json:"id"`
+	Name          string `json:"name"`
+	Role          string `json:"role" enum:"voter,standby"`
+	Leader        bool   `json:"leader"`
+	Liveness      string `json:"liveness" enum:"alive,suspect,dead,left,unknown"`
+	ClientAddress string `json:"client_address"`
+	PeerAddress   string `json:"peer_address"`
+	GossipAddress string `json:"gossip_address"`
+	HTTPAddress   string `json:"http_address"`
+	AppliedIndex  uint64 `json:"applied_index"`
+	FreeBytes     uint64 `json:"free_bytes"`
+	FeatureLevel  uint32 `json:"feature_level"`
+	Version       string `json:"version"`
+}
+
+// OfMember returns the view of a node.
+func OfMember(m client.Member) Member {
+	return Member{
+		ID: m.ID, Name: m.Name, Role: m.Role.String(), Leader: m.Leader, Liveness: m.Liveness.String(),
+		ClientAddress: m.ClientAddress, PeerAddress: m.PeerAddress, GossipAddress: m.GossipAddress, HTTPAddress: m.HTTPAddress,
+		AppliedIndex: m.AppliedIndex, FreeBytes: m.FreeBytes, FeatureLevel: m.FeatureLevel, Version: m.Version,
+	}
+}
+
+// Condition is a problem of a node or of the cluster.
+type Condition struct {
+	Name     string    `json:"name"`
+	Critical bool      `json:"critical"`
+	Node     string    `json:"node" doc:"empty for the whole cluster"`
+	Text     string    `json:"text"`
+	Since    time.Time `json:"since"`
+	Follows  string    `json:"follows,omitempty" doc:"what it leads to if nobody acts"`
+	Do       []string  `json:"do,omitempty" doc:"commands to type"`
+	Runbook  string    `json:"runbook,omitempty" doc:"the page that says more"`
+}

@@ -1,0 +1,40 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package jsonview
+
+import (
+	"time"
+
+	"github.com/hawserdb/hawser"
+)
+
+// Event is something that happened to an agent, a lock or a cut.
+type Event struct {
+	Revision  uint64    `json:"revision"`
+	Time      time.Time `json:"time" doc:"the cluster's clock"`
+	Kind      string    `json:"kind"`
+	Namespace string    `json:"namespace"`
+	Name      string    `json:"name" doc:"of the agent, lock or cut"`
+	Number    uint64    `json:"number,omitempty" doc:"the version or message, or the first of several"`
+	Last      uint64    `json:"last,omitempty" doc:"the last of several"`
+	Size      int64     `json:"size,omitempty"`
+	Fence     Fence     `json:"fence,omitzero"`
+	Instance  string    `json:"instance,omitempty"`
+	Reason    string    `json:"reason,omitempty"`
+	Txn       string    `json:"txn,omitempty"`
+	Effect    string    `json:"effect,omitempty"`
+	Health    string    `json:"health,omitempty" doc:"what the owner of an agent has become"`
+}
+
+// OfEvent returns the view of an event.
+func OfEvent(e hawser.Event) Event {
+	view := Event{
+		Revision: uint64(e.Revision), Time: e.Time.UTC(), Kind: e.Kind.String(), Namespace: e.Name.Namespace, Name: e.Name.Name,
+		Number: e.Number, Last: e.Last, Size: e.Size, Fence: Fence(e.Token), Instance: e.Instance, Reason: e.Reason, Txn: e.Txn, Effect: e.Effect,
+	}
+	if e.Kind == hawser.EventHealthChanged {
+		view.Health, view.Number = hawser.HealthState(e.Number).String(), 0
+	}
+	return view
+}

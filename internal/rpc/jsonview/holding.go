@@ -1,0 +1,56 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package jsonview
+
+import (
+	"time"
+
+	"github.com/hawserdb/hawser"
+)
+
+// Holding is a claim or a lock, with the leases that hold it and wait for it.
+type Holding struct {
+	Namespace string   `json:"namespace"`
+	Name      string   `json:"name" doc:"of the agent or the lock"`
+	Capacity  uint32   `json:"capacity"`
+	Holders   []Holder `json:"holders"`
+	Waiters   []Waiter `json:"waiters" doc:"the first 100"`
+	Waiting   int      `json:"waiting" doc:"how many wait"`
+	Epoch     uint64   `json:"epoch"`
+	Fenced    bool     `json:"fenced" doc:"claims: writes without a fence are refused"`
+}
+
+// Holder is a lease that holds a claim or a lock.
+type Holder struct {
+	Lease    string             `json:"lease"`
+	Instance string             `json:"instance"`
+	Fence    Fence              `json:"fence"`
+	TTL      int64              `json:"ttl_ms"`
+	Since    time.Time          `json:"since"`
+	Ending   bool               `json:"ending" doc:"taken away, and not given back yet"`
+	Reason   string             `json:"reason"`
+	Health   hawser.HealthState `json:"health" doc:"how the owner of an agent does"`
+}
+
+// Waiter is a lease that waits for a claim or a lock.
+type Waiter struct {
+	Lease    string    `json:"lease"`
+	Instance string    `json:"instance"`
+	Priority int32     `json:"priority"`
+	Since    time.Time `json:"since"`
+}
+
+// OfHolding returns the view of a claim or a lock.
+func OfHolding(h hawser.Holding) Holding {
+	return Holding{
+		Namespace: h.Resource.Name.Namespace, Name: h.Resource.Name.Name, Capacity: h.Capacity, Waiting: h.Waiting, Epoch: h.Epoch, Fenced: h.Fenced,
+		Holders: All(h.Holders, OfHolder),
+		Waiters: All(h.Waiters, func(w hawser.Waiter) Waiter { return Waiter{w.Lease.String(), w.Instance, w.Priority, w.Since.UTC()} }),
+	}
+}
+
+// OfHolder returns the view of a holder.
+func OfHolder(h hawser.Holder) Holder {
+	return Holder{h.Lease.String(), h.Instance, Fence(h.Token), h.TTL.Milliseconds(), h.Since.UTC(), h.Ending, h.Reason, h.Health}
+}

@@ -1,0 +1,49 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package jsonview
+
+import (
+	"time"
+
+	"github.com/hawserdb/hawser"
+)
+
+// Transaction is a transaction between the owners of agents.
+type Transaction struct {
+	Namespace    string        `json:"namespace"`
+	Txn          string        `json:"txn" doc:"its id"`
+	State        string        `json:"state" enum:"PENDING,PREPARED,COMMITTED,ABORTED"`
+	Done         bool          `json:"done" doc:"whether every participant knows the decision"`
+	BegunAt      time.Time     `json:"begun_at"`
+	DeadlineAt   time.Time     `json:"deadline_at" doc:"when it is aborted if it is undecided"`
+	Reason       string        `json:"reason,omitempty" doc:"why it was aborted"`
+	Revision     uint64        `json:"revision,omitempty" doc:"at which it was decided"`
+	Participants []Participant `json:"participants"`
+	DecidedAt    time.Time     `json:"decided_at,omitzero"`
+	Kept         bool          `json:"kept" doc:"whether it was resolved by hand, and stays listed until somebody forgets it"`
+	Manual       bool          `json:"manual" doc:"whether its initiator decides it"`
+}
+
+// Participant is an agent in a transaction.
+type Participant struct {
+	Agent        string `json:"agent"`
+	Vote         string `json:"vote"`
+	Reason       string `json:"reason,omitempty"`
+	Version      uint64 `json:"version,omitempty" doc:"that it became"`
+	Acknowledged bool   `json:"acknowledged"`
+	WaitingFor   string `json:"waiting_for,omitempty" doc:"the transaction that its agent decides first"`
+	Epoch        uint64 `json:"epoch" doc:"the ownership under which it voted"`
+	Resolved     bool   `json:"resolved" doc:"whether somebody acknowledged in its place"`
+}
+
+// OfTransaction returns the view of a transaction.
+func OfTransaction(t hawser.TxnInfo) Transaction {
+	return Transaction{
+		Namespace: t.ID.Namespace, Txn: t.ID.ID, State: t.State.String(), Done: t.Done, Kept: t.Kept, Manual: t.Manual,
+		BegunAt: t.BegunAt.UTC(), DeadlineAt: t.DeadlineAt.UTC(), DecidedAt: t.DecidedAt.UTC(), Reason: t.Reason, Revision: uint64(t.Revision),
+		Participants: All(t.Participants, func(p hawser.TxnParticipant) Participant {
+			return Participant{p.Agent.Name, p.Vote.String(), p.Reason, p.Version, p.Acknowledged, p.Waiting.ID, p.Epoch, p.Resolved}
+		}),
+	}
+}

@@ -1,0 +1,66 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package jsonview
+
+import (
+	"fmt"
+	"strconv"
+	"unicode/utf8"
+)
+
+// All returns the view of each item. The result is never nil.
+func All[T, V any](items []T, of func(T) V) []V {
+	views := make([]V, len(items))
+	for i, item := range items {
+		views[i] = of(item)
+	}
+	return views
+}
+
+// Optional returns the view of an item, or nil if item is nil.
+func Optional[T, V any](item *T, of func(T) V) *V {
+	if item == nil {
+		return nil
+	}
+	return new(of(*item))
+}
+
+// Fence is the token of a claim or a lock. It is text in JSON, because it exceeds the integers of JavaScript.
+type Fence uint64
+
+// MarshalText implements encoding.TextMarshaler.
+func (f Fence) MarshalText() ([]byte, error) { return strconv.AppendUint(nil, uint64(f), 10), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (f *Fence) UnmarshalText(text []byte) error {
+	n, err := strconv.ParseUint(string(text), 10, 64)
+	if err != nil {
+		return fmt.Errorf("%.40q is not a fence, which is a number", text)
+	}
+	*f = Fence(n)
+	return nil
+}
+
+// textOr returns b as text if it is UTF-8, and otherwise as bytes.
+func textOr(b []byte) (*string, []byte) {
+	if !utf8.Valid(b) {
+		return nil, b
+	}
+	return new(string(b)), nil
+}
+
+// bytesOf is the reverse of textOr.
+func bytesOf(text *string, b []byte) []byte {
+	if text != nil {
+		return []byte(*text)
+	}
+	return b
+}
+
+func labelsOf(labels map[string]string) map[string]string {
+	if labels == nil {
+		return map[string]string{}
+	}
+	return labels
+}

@@ -1,0 +1,103 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package mux
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+)
+
+const (
+	// MaxAnswer is the longest answer to a restore that is carried.
+	MaxAnswer = maxRequest
+	// maxHeld bounds the bytes of all answers that wait for their clients to take them. Beyond
+	// it restores go alone: then each client waits for its own.
+	maxHeld = 64 << 20
+)
+
+var errLong = status.New(codes.OutOfRange, "the answer is too long for this stream: call alone")
+
+// streamHandlers answer with one message where a call alone gets a stream.
+//
+// A restore gets all its messages as one. Most states are short. The node finds out that a state
+// is long when it reads the state, and has the client call alone.
+//
+// A transaction gets its first message, which mostly tells the decision. A client that is told
+// only that the transaction has begun calls alone for the rest.
+var streamHandlers = map[string]grpc.MethodHandler{
+	hawserv1.State_Restore_FullMethodName:         collect(hawserv1.State_Restore_FullMethodName, false, hawserv1.StateServer.Restore),
+	hawserv1.Transactions_Transact_FullMethodName: collect(hawserv1.Transactions_Transact_FullMethodName, true, hawserv1.TransactionsServer.Transact),
+}
+
+// collect makes a handler of serve. The interceptor gets neither an answer nor an error of a call
+// that the client has to repeat alone.
+func collect[S, Q, A any](method string, onlyFirst bool, serve func(S, *Q, grpc.ServerStreamingServer[A]) error) grpc.MethodHandler {
+	return func(service any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
+		r := new(Q)
+		if err := decode(r); err != nil {
+			return nil, err
+		}
+		resp, err := intercept(ctx, r, &grpc.UnaryServerInfo{Server: service, FullMethod: method}, func(ctx context.Context, _ any) (any, error) {
+			out := &collector{ctx: ctx}
+			if onlyFirst {
+				out.ctx, out.end = context.WithCancel(ctx)
+				defer out.end()
+			}
+			err := serve(service.(S), r, &grpc.GenericServerStream[Q, A]{ServerStream: out}) // it was registered as an S
+			switch {
+			case out.size > MaxAnswer:
+				return nil, nil //nolint:nilnil // as documented
+			case out.whole == nil:
+				return new(A), err
+			case onlyFirst:
+				return out.whole, nil
+			}
+			return out.whole, err
+		})
+		if err == nil && resp == nil {
+			return nil, errLong.Err()
+		}
+		return resp, err
+	}
+}
+
+// collector is a stream that puts its messages together.
+type collector struct {
+	grpc.ServerStream
+	ctx context.Context //nolint:containedctx // what grpc.ServerStream is made for
+	// end is set if the stream ends with its first message.
+	end   context.CancelFunc
+	whole proto.Message
+	size  int
+}
+
+// Context implements grpc.ServerStream.
+func (c *collector) Context() context.Context { return c.ctx }
+
+// SendMsg implements grpc.ServerStream.
+func (c *collector) SendMsg(message any) error {
+	m := message.(proto.Message) // all are
+	switch {
+	case c.end != nil && c.whole != nil:
+		return status.FromContextError(c.ctx.Err()).Err()
+	case c.end != nil:
+		c.end()
+	default:
+		if c.size += proto.Size(m); c.size > MaxAnswer {
+			return errLong.Err()
+		}
+	}
+	if c.whole == nil {
+		c.whole = m
+	} else {
+		proto.Merge(c.whole, m)
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package mux
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+)
+
+// Restore answers with a message for each delta in restored.
+func (n *node) Restore(_ *hawserv1.RestoreRequest, stream grpc.ServerStreamingServer[hawserv1.RestoreResponse]) error {
+	n.restores.Add(1)
+	for _, data := range n.restored {
+		if err := stream.Send(&hawserv1.RestoreResponse{Deltas: []*hawserv1.Payload{{Data: data}}}); err != nil {
+			return err
+		}
+	}
+	return n.err
+}
+
+// The client gets the same contents and the same error of a restore, whether it is carried, the
+// answer is too long for that, the caller says so, or the node is an earlier one.
+func TestLine_Restore(t *testing.T) {
+	short, long := bytes.Repeat([]byte("s"), 100), bytes.Repeat([]byte("l"), MaxAnswer*3/4)
+	refusal := wire.ToStatus(&hawser.Error{Code: hawser.CodeNotFound, Op: "restore"}, wire.Leader{})
+	for name, tt := range map[string]struct {
+		restored [][]byte
+		err      error
+		options  []grpc.CallOption
+		earlier  bool
+		// restores and streams are how often two calls reach the handler, and in how many
+		// streams, with that of the exchange.
+		restores, streams int64
+	}{
+		"one message":     {restored: [][]byte{short}, restores: 2, streams: 1},
+		"two messages":    {restored: [][]byte{short, short}, restores: 2, streams: 1},
+		"a long answer":   {restored: [][]byte{long, long}, restores: 4, streams: 3},
+		"known as long":   {restored: [][]byte{long, long}, options: []grpc.CallOption{Alone()}, restores: 2, streams: 2},
+		"refused":         {err: refusal, restores: 2, streams: 1},
+		"an earlier node": {restored: [][]byte{short}, earlier: true, restores: 2, streams: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := (&node{restored: tt.restored, err: tt.err}).start(true)
+			defer n.stop()
+			if tt.earlier {
+				delete(n.exchanges.methods, hawserv1.State_Restore_FullMethodName)
+			}
+			var line Line
+			client, closeConn := n.dial(t, &line, grpc.WithChainStreamInterceptor(line.Stream))
+			defer closeConn()
+			for range 2 {
+				var from peer.Peer
+				stream, err := client.Restore(t.Context(), &hawserv1.RestoreRequest{}, append(tt.options, grpc.Peer(&from))...)
+				if err != nil {
+					t.Fatal(err)
+				}
+				var got []byte
+				for {
+					m, err := stream.Recv()
+					if err != nil {
+						if tt.err == nil && !errors.Is(err, io.EOF) || tt.err != nil && wireText(err) != wireText(tt.err) {
+							t.Errorf("ended with %v", err)
+						}
+						break
+					}
+					for _, d := range m.GetDeltas() {
+						got = append(got, d.GetData()...)
+					}
+				}
+				if want := bytes.Join(tt.restored, nil); !bytes.Equal(got, want) || from.Addr == nil {
+					t.Errorf("%d bytes from %v, want %d", len(got), from.Addr, len(want))
+				}
+			}
+			if n.restores.Load() != tt.restores || n.streams.Load() != tt.streams {
+				t.Errorf("%d restores in %d streams, want %d in %d", n.restores.Load(), n.streams.Load(), tt.restores, tt.streams)
+			}
+		})
+	}
+}
+
+// A restore that the node does once in the stream and once alone counts as one call to what notes
+// calls: its interceptor gets nothing of the first.
+func TestServer_LongRestoreIsNoAnswer(t *testing.T) {
+	carried := 0
+	n := (&node{restored: [][]byte{make([]byte, MaxAnswer)}}).start(true, func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+		resp, err := handler(ctx, req)
+		if info.FullMethod == hawserv1.State_Restore_FullMethodName {
+			if carried++; resp != nil || err != nil {
+				t.Errorf("the interceptor gets %v, %v", resp, err)
+			}
+		}
+		return resp, err
+	})
+	defer n.stop()
+	var line Line
+	client, closeConn := n.dial(t, &line, grpc.WithChainStreamInterceptor(line.Stream))
+	defer closeConn()
+	stream, err := client.Restore(t.Context(), &hawserv1.RestoreRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m, err := stream.Recv(); err != nil || len(m.GetDeltas()) != 1 || carried != 1 {
+		t.Errorf("%d deltas, %v, carried %d times", len(m.GetDeltas()), err, carried)
+	}
+}
+
+// While too much waits for clients to take it, restores go alone.
+func TestServer_HoldsLittle(t *testing.T) {
+	n := (&node{restored: [][]byte{[]byte("state")}}).start(true)
+	defer n.stop()
+	n.exchanges.held.Store(maxHeld + 1)
+	var line Line
+	client, closeConn := n.dial(t, &line, grpc.WithChainStreamInterceptor(line.Stream))
+	defer closeConn()
+	stream, err := client.Restore(t.Context(), &hawserv1.RestoreRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := stream.Recv(); err != nil || n.streams.Load() != 2 || n.restores.Load() != 1 {
+		t.Errorf("%v, %d streams, %d restores", err, n.streams.Load(), n.restores.Load())
+	}
+	if _, err := stream.Recv(); status.Code(err) != codes.Unknown || !errors.Is(err, io.EOF) {
+		t.Errorf("ended with %v", err)
+	}
+	if held := n.exchanges.held.Load(); held != maxHeld+1 {
+		t.Errorf("%d bytes are counted", held)
+	}
+}

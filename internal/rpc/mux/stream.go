@@ -1,0 +1,290 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package mux
+
+import (
+	"context"
+	"errors"
+	"io"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+)
+
+// idleTime is how long a stream stays open without a call.
+const idleTime = 10 * time.Second
+
+// stream is one stream of a [Line]. It has two goroutines: one sends, one receives.
+type stream struct {
+	line    *Line
+	headers metadata.MD
+	// wake has room for one signal; a full channel means that the sender will look.
+	wake chan struct{}
+
+	// Guarded by Line.mu:
+
+	// calls are those without an answer, by number. waiting are those of them that were not
+	// sent, oldest first, and left the numbers of those whose callers have left since.
+	calls   map[uint64]*carried
+	waiting []*carried
+	left    []uint64
+	last    uint64
+	// closed: it takes no more calls.
+	closed bool
+	// used: it has taken a call since the sender last looked.
+	used bool
+}
+
+func newStream(l *Line, headers metadata.MD) *stream {
+	return &stream{line: l, headers: headers, wake: make(chan struct{}, 1), calls: map[uint64]*carried{}}
+}
+
+// takesHeaders reports whether a call with these headers can go in the stream, whose calls all
+// have those of the first. All are of one client, and one that does not say which goes with
+// those that do.
+func (s *stream) takesHeaders(headers metadata.MD) bool {
+	more := 0
+	for key, values := range s.headers {
+		own, ok := headers[key]
+		switch {
+		case !ok && key == wire.InstanceKey:
+			more = 1
+		case !slices.Equal(own, values):
+			return false
+		}
+	}
+	return len(s.headers) == len(headers)+more
+}
+
+func (s *stream) takeLocked(c *carried) {
+	s.last++
+	s.used = true
+	c.message.Number = s.last
+	s.calls[s.last] = c
+	s.waiting = append(s.waiting, c)
+	s.wakeSender()
+}
+
+func (s *stream) wakeSender() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// closeLocked lets the stream end once its calls have.
+func (s *stream) closeLocked() {
+	s.closed = true
+	if s.line.open == s {
+		s.line.open = nil
+	}
+	s.wakeSender()
+}
+
+// leave gives up a call, and reports false if it has just ended.
+func (s *stream) leave(c *carried) bool {
+	s.line.mu.Lock()
+	defer s.line.mu.Unlock()
+	number := c.message.GetNumber()
+	if s.calls[number] != c {
+		return false
+	}
+	delete(s.calls, number)
+	if !c.sent {
+		s.waiting = slices.DeleteFunc(s.waiting, func(w *carried) bool { return w == c })
+		return true
+	}
+	c.peer = unheard
+	s.left = append(s.left, number)
+	s.wakeSender()
+	return true
+}
+
+// run opens the stream and receives until it ends.
+func (s *stream) run(conn *grpc.ClientConn) {
+	ctx, cancel := context.WithCancel(metadata.NewOutgoingContext(context.Background(), s.headers))
+	defer cancel() // ends the sender, too
+	out, err := hawserv1.NewCallsClient(plain{conn}).Exchange(ctx)
+	if err != nil {
+		s.end(err, false)
+		return
+	}
+	s.line.running.Go(func() { s.send(ctx, out) })
+	var from *peer.Peer
+	for {
+		m, err := out.Recv()
+		if err != nil {
+			s.end(err, from != nil)
+			return
+		}
+		if from == nil {
+			if from, _ = peer.FromContext(out.Context()); from == nil {
+				from = unheard
+			}
+		}
+		s.answered(m, from)
+	}
+}
+
+// answered ends the calls that m answers.
+func (s *stream) answered(m *hawserv1.ExchangeResponse, from *peer.Peer) {
+	s.line.mu.Lock()
+	defer s.line.mu.Unlock()
+	for _, a := range m.GetAnswers() {
+		c := s.calls[a.GetNumber()]
+		if c == nil {
+			continue // its caller has left
+		}
+		delete(s.calls, a.GetNumber())
+		c.answer, c.peer = a, from
+		c.done <- struct{}{}
+	}
+	if m.GetClosing() {
+		s.line.refused = time.Now()
+	}
+	if m.GetClosing() || s.closed {
+		s.closeLocked()
+	}
+}
+
+// end ends the calls that have no answer. taken says that the node has taken the stream.
+func (s *stream) end(err error, taken bool) {
+	isRefused := !taken && isRefusal(err)
+	if errors.Is(err, io.EOF) {
+		err = status.Error(codes.Unavailable, "the node ended the stream before it answered")
+	}
+	s.line.mu.Lock()
+	defer s.line.mu.Unlock()
+	if isRefused {
+		s.line.refused = time.Now()
+	}
+	for _, c := range s.calls {
+		c.alone = isRefused || !c.sent
+		c.err, c.peer = err, unheard
+		c.done <- struct{}{}
+	}
+	clear(s.calls)
+	s.waiting = nil
+	s.closeLocked()
+}
+
+// isRefusal reports whether a stream without any message ended because the node did not take
+// it, and so none of its calls.
+func isRefusal(err error) bool {
+	switch status.Code(err) { //nolint:exhaustive // the others can come after calls were taken
+	case codes.Unimplemented, codes.Unauthenticated, codes.PermissionDenied, codes.InvalidArgument:
+		return true
+	}
+	return wire.Detailed(err)
+}
+
+// unheard stands for a node that was sent something and has not answered.
+var unheard = &peer.Peer{Addr: nowhere{}}
+
+type nowhere struct{}
+
+// Network implements net.Addr.
+func (nowhere) Network() string { return "tcp" }
+
+// String implements net.Addr.
+func (nowhere) String() string { return "unknown" }
+
+// send sends what waits until the stream ends, or nobody has used it for a while.
+func (s *stream) send(ctx context.Context, out grpc.BidiStreamingClient[hawserv1.ExchangeRequest, hawserv1.ExchangeResponse]) {
+	idle := time.NewTimer(idleTime)
+	defer idle.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-idle.C:
+			s.rest()
+			idle.Reset(idleTime)
+		case <-s.wake:
+			runtime.Gosched() // others that are about to call come along
+		}
+		for {
+			m, last := s.next()
+			if last {
+				_ = out.CloseSend() // Recv tells how it ended
+				return
+			}
+			if m == nil {
+				break
+			}
+			if err := out.Send(m); err != nil {
+				return // Recv tells why
+			}
+		}
+	}
+}
+
+// rest closes the stream if it has not been used since the last time.
+func (s *stream) rest() {
+	s.line.mu.Lock()
+	defer s.line.mu.Unlock()
+	if !s.used && len(s.calls) == 0 {
+		s.closeLocked()
+	}
+	s.used = false
+}
+
+// next returns the next message, nil for none, and whether none will follow.
+func (s *stream) next() (m *hawserv1.ExchangeRequest, last bool) {
+	s.line.mu.Lock()
+	defer s.line.mu.Unlock()
+	if len(s.waiting) == 0 && len(s.left) == 0 {
+		return nil, s.closed && len(s.calls) == 0
+	}
+	m = &hawserv1.ExchangeRequest{Canceled: s.left}
+	s.left = nil
+	n, size := 0, 0
+	for ; n < len(s.waiting) && size < maxMessage; n++ {
+		c := s.waiting[n]
+		c.sent = true
+		size += len(c.message.GetRequest())
+	}
+	m.Calls = make([]*hawserv1.ExchangeCall, n)
+	for i, c := range s.waiting[:n] {
+		m.Calls[i] = c.message
+	}
+	s.waiting = slices.Delete(s.waiting, 0, n)
+	return m, false
+}
+
+// plain is a connection whose streams do not pass the interceptors of its owner: these have
+// already seen each call that a stream carries, and expect none of this method.
+type plain struct{ *grpc.ClientConn }
+
+// NewStream implements grpc.ClientConnInterface.
+func (p plain) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	return streamer()(ctx, desc, p.ClientConn, method, opts...)
+}
+
+// streamer returns what gRPC gives to the last interceptor to open a stream with. It works with
+// every connection.
+var streamer = sync.OnceValue(func() (open grpc.Streamer) {
+	conn, err := grpc.NewClient("passthrough:///none", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithStreamInterceptor(
+		func(_ context.Context, _ *grpc.StreamDesc, _ *grpc.ClientConn, _ string, last grpc.Streamer, _ ...grpc.CallOption) (grpc.ClientStream, error) {
+			open = last
+			return nil, io.EOF
+		}))
+	if err != nil {
+		panic(err) // the options are constant
+	}
+	_, _ = conn.NewStream(context.Background(), &grpc.StreamDesc{}, "") // connects to nothing
+	_ = conn.Close()
+	return open
+})

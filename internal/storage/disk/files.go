@@ -1,0 +1,104 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package disk
+
+import (
+	"crypto/rand"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/hawserdb/hawser/internal/storage/atomicfile"
+)
+
+// Open opens a file for reading.
+func Open(files FS, path string) (File, error) { return files.OpenFile(path, os.O_RDONLY, 0) }
+
+// ReadFile returns the bytes of a file.
+func ReadFile(files FS, path string) ([]byte, error) {
+	f, err := Open(files, path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	return io.ReadAll(f)
+}
+
+// WriteFile replaces a small file as [atomicfile.WriteFile] does: a crash leaves the old bytes or the new ones.
+func WriteFile(files FS, path string, data []byte) error {
+	return atomicfile.WriteFileOn(files, path, data)
+}
+
+// SyncDir makes the names in dir durable, as [atomicfile.SyncDir] does.
+func SyncDir(files FS, dir string) error { return atomicfile.SyncDirOn(files, dir) }
+
+// Settle makes sure that a file, which an earlier process wrote, shows only bytes that a power cut keeps.
+// If that process was killed before its sync, the bytes become durable. If its sync failed, Linux
+// still shows bytes that it will never write: they go. A missing file is no error.
+func Settle(files FS, path string) error {
+	f, err := files.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return unlessMissing(err)
+	}
+	err = f.Sync()
+	f.Uncache()
+	return errors.Join(err, f.Close())
+}
+
+// MakeTempDir makes a private directory in parent, which must exist. Its name begins with prefix.
+func MakeTempDir(files FS, parent, prefix string) (string, error) {
+	if _, err := files.Stat(parent); err != nil {
+		return "", err
+	}
+	dir := filepath.Join(parent, prefix+rand.Text())
+	if err := files.MkdirAll(dir, 0o700); err != nil {
+		return "", err
+	}
+	return dir, nil
+}
+
+// Space returns how many bytes the user may still write to the file system that holds path, and
+// how large that file system is.
+func Space(files FS, path string) (free, total uint64, err error) {
+	usage, err := files.GetDiskUsage(path)
+	if err != nil {
+		return 0, 0, &fs.PathError{Op: "statfs", Path: path, Err: err}
+	}
+	return usage.AvailBytes, usage.TotalBytes, nil
+}
+
+// Walk calls visit for root and everything in it, a directory before its content. It follows no
+// link, leaves out what is not there any more, and ends at the first error.
+func Walk(files FS, root string, visit func(path string, entry fs.DirEntry) error) error {
+	info, err := files.Lstat(root)
+	if err != nil {
+		return unlessMissing(err)
+	}
+	return walk(files, root, fs.FileInfoToDirEntry(info), visit)
+}
+
+func walk(files FS, path string, entry fs.DirEntry, visit func(string, fs.DirEntry) error) error {
+	if err := visit(path, entry); err != nil || !entry.IsDir() {
+		return err
+	}
+	entries, err := files.ReadDir(path)
+	if err != nil {
+		return unlessMissing(err)
+	}
+	for _, e := range entries {
+		if err := walk(files, filepath.Join(path, e.Name()), e, visit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,44 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package encryption
+
+import (
+	"encoding/hex"
+	"fmt"
+	"io"
+)
+
+// Archive encrypts an archive as it is written.
+type Archive struct{ *tableWriter }
+
+// NewArchive begins an archive that secret opens. Close ends it.
+func NewArchive(out io.WriterAt, secret Secret) (*Archive, error) {
+	h := newHeader(kindArchive, secret.id())
+	if _, err := out.WriteAt(h[:], 0); err != nil {
+		return nil, err
+	}
+	return &Archive{newTableWriter(out, h.aead(secret.key[:], ""))}, nil
+}
+
+// Close writes what is left. It does not close the file below.
+func (a *Archive) Close() error { return a.finish() }
+
+// OpenArchive returns the content of an archive of size bytes, its size, and the id of its key, ""
+// for one that is not encrypted. Errors match [ErrLocked] if it needs another key.
+func OpenArchive(in io.ReaderAt, size int64, secrets Secrets) (content io.ReaderAt, length int64, key string, err error) {
+	h, err := readHeader(in)
+	if err != nil || !h.sealed() {
+		return in, size, "", err
+	}
+	key = hex.EncodeToString(h.key())
+	secret, found := secrets.find(h.key())
+	switch {
+	case h.kind() != kindArchive:
+		return nil, 0, "", fmt.Errorf("%w: it is a file of a node, not an archive", ErrDamaged)
+	case !found:
+		return nil, 0, "", locked(key, secrets)
+	}
+	length, err = tableSize(size)
+	return &table{in: in, aead: h.aead(secret.key[:], ""), size: length}, length, key, err
+}

@@ -1,0 +1,253 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package encryption
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/hawserdb/hawser/internal/storage/disk"
+)
+
+// The file with the data keys, and its copy, which is written first:
+//
+//	"hwskeys1"  id of the secret (8)  salt (32)  ciphertext  tag (16)
+//
+// The key is HKDF-SHA-256 of the secret and the salt, new for each write, so that the
+// nonce may be zero.
+const (
+	keysMagic = "hwskeys1"
+	keysHead  = len(keysMagic) + idSize + saltSize
+	keysFile  = "keys"
+	keysCopy  = "keys.copy"
+	maxKeys   = 1 << 20
+)
+
+// ring is the content of the file.
+type ring struct {
+	// Plain: the node has files that are not encrypted yet. Later such a file is refused.
+	Plain bool `json:"plain,omitempty"`
+	// Keys are the data keys; the last one seals new files.
+	Keys []dataKey `json:"keys"`
+}
+
+type dataKey struct {
+	ID  []byte `json:"id"`
+	Key []byte `json:"key"`
+}
+
+func (r ring) with(key dataKey) ring {
+	r.Keys = append(slices.Clone(r.Keys), key)
+	return r
+}
+
+func newDataKey() dataKey {
+	b := make([]byte, idSize+keySize)
+	_, _ = rand.Read(b) // documented never to fail
+	return dataKey{ID: b[:idSize], Key: b[idSize:]}
+}
+
+// Keys are the data keys of a node, with its open files. They are safe for concurrent use.
+// Nil keys encrypt nothing, and read what is not encrypted.
+type Keys struct {
+	files disk.FS
+	dir   string
+
+	// names is held while a file takes the place of another, and shared while one is removed.
+	names sync.RWMutex
+
+	// mu is shared by whoever begins a file.
+	mu     sync.RWMutex
+	secret Secret
+	ring   ring
+
+	open struct {
+		sync.Mutex
+		files   map[string]map[*File]struct{}
+		writers map[string]*Writer
+	}
+}
+
+// Exist reports whether the data directory dir has keys.
+func Exist(files disk.FS, dir string) bool {
+	for _, name := range []string{keysFile, keysCopy} {
+		if _, err := files.Lstat(filepath.Join(dir, name)); !errors.Is(err, fs.ErrNotExist) {
+			return true
+		}
+	}
+	return false
+}
+
+// Load reads the keys of the data directory dir, nil if it has none. Errors match [ErrLocked]
+// if they need another secret.
+func Load(files disk.FS, dir string, secrets Secrets) (*Keys, error) {
+	if !Exist(files, dir) {
+		return nil, nil
+	}
+	k, err := load(files, dir, keysFile, secrets)
+	if err == nil {
+		return k, nil
+	}
+	if k, other := load(files, dir, keysCopy, secrets); other == nil {
+		return k, nil
+	}
+	return nil, err
+}
+
+func load(files disk.FS, dir, name string, secrets Secrets) (*Keys, error) {
+	path := filepath.Join(dir, name)
+	b, err := disk.ReadFile(files, path)
+	if err != nil {
+		return nil, err
+	}
+	if len(b) < keysHead || len(b) > maxKeys || string(b[:len(keysMagic)]) != keysMagic {
+		return nil, fmt.Errorf("%s: %w", path, ErrDamaged)
+	}
+	id := b[len(keysMagic):][:idSize]
+	secret, found := secrets.find(id)
+	if !found {
+		return nil, locked(hex.EncodeToString(id), secrets)
+	}
+	k := newKeys(files, dir, secret)
+	body, err := keysAEAD(secret, b).Open(nil, make([]byte, headSize), b[keysHead:], b[:keysHead])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, ErrDamaged)
+	}
+	if err := json.Unmarshal(body, &k.ring); err != nil || len(k.ring.Keys) == 0 {
+		return nil, errors.Join(fmt.Errorf("%s: %w", path, ErrDamaged), err)
+	}
+	return k, nil
+}
+
+// ErrLocked is an error about a missing or a wrong key.
+var ErrLocked = errors.New("it is encrypted")
+
+// locked says which key is missing among those that were given.
+func locked(id string, given Secrets) error {
+	if len(given) == 0 {
+		return fmt.Errorf("%w: give key %s with --encryption-key-file or --encryption-key-command", ErrLocked, id)
+	}
+	return fmt.Errorf("%w: it needs key %s, and was given %s: add the missing key on a line of its own", ErrLocked, id, given.IDs())
+}
+
+func newKeys(files disk.FS, dir string, secret Secret) *Keys {
+	k := &Keys{files: files, dir: dir, secret: secret}
+	k.open.files, k.open.writers = map[string]map[*File]struct{}{}, map[string]*Writer{}
+	return k
+}
+
+// Create makes the first keys of a data directory. Plain says that it has files already.
+func Create(files disk.FS, dir string, secrets Secrets, plain bool) (*Keys, error) {
+	k := newKeys(files, dir, secrets[0])
+	return k, k.change(secrets[0], ring{Plain: plain}.with(newDataKey()))
+}
+
+// change makes a ring durable, then uses it. The caller holds mu or has k alone.
+func (k *Keys) change(secret Secret, next ring) error {
+	body, err := json.Marshal(next)
+	if err != nil {
+		return err
+	}
+	b := append([]byte(keysMagic), secret.id()...)
+	salt := make([]byte, saltSize)
+	_, _ = rand.Read(salt) // documented never to fail
+	b = append(b, salt...)
+	b = keysAEAD(secret, b).Seal(b, make([]byte, headSize), body, b)
+	for _, name := range []string{keysCopy, keysFile} {
+		if err := disk.WriteFile(k.files, filepath.Join(k.dir, name), b); err != nil {
+			return fmt.Errorf("write the keys: %w", err)
+		}
+	}
+	k.secret, k.ring = secret, next
+	return nil
+}
+
+func keysAEAD(secret Secret, b []byte) aead {
+	return newAEAD(derive(secret.key[:], b[keysHead-saltSize:keysHead], "hawser keys 1", keySize))
+}
+
+// CopyTo gives the data directory dir the same keys. Nil keys have nothing to copy.
+func (k *Keys) CopyTo(dir string) (*Keys, error) {
+	if k == nil {
+		return nil, nil
+	}
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	other := newKeys(k.files, dir, k.secret)
+	return other, other.change(k.secret, k.ring)
+}
+
+// Use seals the keys with the first of secrets. If that is another one than before, new files
+// get a new data key, and changed is true.
+func (k *Keys) Use(secrets Secrets) (changed bool, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if bytes.Equal(secrets[0].id(), k.secret.id()) {
+		return false, nil
+	}
+	return true, k.change(secrets[0], k.ring.with(newDataKey()))
+}
+
+// Next gives files that are made from now on another data key. Files of the same name that
+// were made before can then not take their place, once [Keys.Renew] has forgotten the old key.
+func (k *Keys) Next() error {
+	if k == nil {
+		return nil
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.change(k.secret, k.ring.with(newDataKey()))
+}
+
+// SecretID returns the id of the operator's key in use.
+func (k *Keys) SecretID() string {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return k.secret.ID()
+}
+
+// IsSettled reports whether there is one data key, and no file may be plain.
+func (k *Keys) IsSettled() bool {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return len(k.ring.Keys) == 1 && !k.ring.Plain
+}
+
+// forget drops all data keys but the newest, and refuses files that are not encrypted from
+// now on. Nothing may need them.
+func (k *Keys) forget(newest []byte) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	last := k.ring.Keys[len(k.ring.Keys)-1]
+	if !bytes.Equal(last.ID, newest) || len(k.ring.Keys) == 1 && !k.ring.Plain {
+		return nil // another one has come meanwhile, or there is nothing to forget
+	}
+	return k.change(k.secret, ring{Keys: []dataKey{last}})
+}
+
+func (k *Keys) newest() []byte {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return k.ring.Keys[len(k.ring.Keys)-1].ID
+}
+
+// find returns a data key, and whether files may be plain.
+func (k *Keys) find(id []byte) (key []byte, plain bool) {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	for _, key := range k.ring.Keys {
+		if bytes.Equal(key.ID, id) {
+			return key.Key, k.ring.Plain
+		}
+	}
+	return nil, k.ring.Plain
+}

@@ -1,0 +1,134 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package encryption
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"regexp"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/config"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+)
+
+const (
+	// commandTimeout bounds a command that prints keys.
+	commandTimeout = 30 * time.Second
+	maxSecretText  = 4 << 10
+	maxComplaint   = 300
+)
+
+// Source says where the operator's keys are. At most one field is set.
+type Source struct {
+	// File has the keys.
+	File string
+	// Command prints them; the shell runs it.
+	Command string
+}
+
+// IsSet reports whether there are keys.
+func (s Source) IsSet() bool { return s != Source{} }
+
+// Read returns the keys, nil if s is not set. Its errors hold no part of a key.
+func (s Source) Read(ctx context.Context) (Secrets, error) {
+	var text []byte
+	var err error
+	what := "encryption key file " + s.File
+	switch {
+	case s.File != "" && s.Command != "":
+		return nil, errors.New("encryption key: name a file or a command, not both")
+	case s.File != "":
+		if err := config.CheckPath(s.File); err != nil {
+			return nil, fmt.Errorf("encryption key file: %w", err)
+		}
+		text, err = readFile(s.File)
+	case s.Command != "":
+		what = "encryption key command"
+		text, err = run(ctx, s.Command)
+	default:
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", what, err)
+	}
+	secrets, err := ParseSecrets(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", what, err)
+	}
+	return secrets, nil
+}
+
+func readFile(path string) ([]byte, error) {
+	f, err := disk.Open(disk.OS, path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if mode := info.Mode().Perm(); runtime.GOOS != "windows" && mode&0o006 != 0 {
+		return nil, fmt.Errorf("everybody may access it (mode %04o): run chmod 600 on it", mode)
+	}
+	return readAll(f)
+}
+
+func readAll(r io.Reader) ([]byte, error) {
+	text, err := io.ReadAll(io.LimitReader(r, maxSecretText+1))
+	if err == nil && len(text) > maxSecretText {
+		err = fmt.Errorf("there are more than %d bytes: these are no keys", maxSecretText)
+	}
+	return text, err
+}
+
+// run returns what a command prints.
+func run(ctx context.Context, command string) ([]byte, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, commandTimeout, fmt.Errorf("it has printed no key for %v", commandTimeout))
+	defer cancel()
+	shell, flag := "/bin/sh", "-c"
+	if runtime.GOOS == "windows" {
+		shell, flag = "cmd.exe", "/C"
+	}
+	cmd := exec.CommandContext(ctx, shell, flag, command)
+	var out, complaint head
+	out.max, complaint.max = maxSecretText+1, maxComplaint
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &complaint, time.Second
+	err := cmd.Run()
+	switch {
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case err != nil && complaint.Len() > 0:
+		return nil, fmt.Errorf("%w: %s", err, withoutKeys(complaint.String()))
+	case err != nil:
+		return nil, err
+	}
+	return readAll(&out)
+}
+
+// head keeps the beginning of what is written to it.
+type head struct {
+	bytes.Buffer
+	max int
+}
+
+// Write implements io.Writer.
+func (h *head) Write(b []byte) (int, error) {
+	_, _ = h.Buffer.Write(b[:min(len(b), max(0, h.max-h.Len()))])
+	return len(b), nil
+}
+
+// keyLike finds what may be a key in the complaint of a command.
+var keyLike = regexp.MustCompile(`[A-Za-z0-9+/_=-]{24,}`)
+
+func withoutKeys(complaint string) string {
+	return keyLike.ReplaceAllString(strings.Join(strings.Fields(complaint), " "), "...")
+}

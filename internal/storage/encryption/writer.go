@@ -1,0 +1,216 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package encryption
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/hawserdb/hawser/internal/storage/disk"
+)
+
+// Creator makes an empty file.
+type Creator func(path string) (Raw, error)
+
+// Writer writes a new file from its beginning to its end. Write, Sync and Close are for one
+// goroutine at a time; others may read meanwhile.
+type Writer struct {
+	keys   *Keys
+	path   string
+	create Creator
+
+	// mu is held by whatever changes the file.
+	mu       sync.Mutex
+	isClosed bool
+	err      error // after which nothing is written
+	at       int64 // written so far
+	table    *tableWriter
+
+	// swap is held while another file takes the place of raw.
+	swap   sync.RWMutex
+	raw    Raw
+	stream *stream
+}
+
+// Create makes the file at path, which must not exist.
+func (k *Keys) Create(files disk.FS, path string) (*Writer, error) {
+	return k.CreateWith(path, creator(files))
+}
+
+func creator(files disk.FS) Creator {
+	return func(path string) (Raw, error) { return files.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600) }
+}
+
+// CreateWith makes the file at path by create, which may be called again for a file that is to
+// take its place.
+func (k *Keys) CreateWith(path string, create Creator) (*Writer, error) {
+	if k == nil {
+		return k.create(path, path, create)
+	}
+	k.mu.RLock() // until the file says which key it needs, and Renew knows who writes it
+	defer k.mu.RUnlock()
+	w, err := k.create(path, path, create)
+	if err == nil {
+		k.open.Lock()
+		k.open.writers[filepath.Clean(path)] = w
+		k.open.Unlock()
+	}
+	return w, err
+}
+
+// create makes a file at path that is bound to the name of place. The caller shares mu.
+func (k *Keys) create(path, place string, create Creator) (*Writer, error) {
+	raw, err := create(path)
+	if err != nil {
+		return nil, err
+	}
+	w := &Writer{keys: k, path: place, create: create, raw: raw}
+	if k == nil || !Covers(place) {
+		return w, nil
+	}
+	key := k.ring.Keys[len(k.ring.Keys)-1]
+	h := newHeader(kindOf(place), key.ID)
+	if _, err := raw.WriteAt(h[:], 0); err != nil {
+		return nil, errors.Join(err, raw.Close())
+	}
+	if with := h.aead(key.Key, boundName(place)); h.kind() == kindTable {
+		w.table = newTableWriter(raw, with)
+	} else {
+		w.stream = newStream(raw, with, true)
+	}
+	return w, nil
+}
+
+// Write implements io.Writer.
+func (w *Writer) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.write(p)
+}
+
+func (w *Writer) write(p []byte) (n int, err error) {
+	switch {
+	case w.err != nil:
+		return 0, w.err
+	case w.table != nil:
+		n, err = w.table.Write(p)
+	case w.stream != nil:
+		if err = w.stream.write(p); err == nil {
+			n = len(p)
+		}
+	default:
+		n, err = w.raw.WriteAt(p, w.at)
+	}
+	w.at += int64(n)
+	return n, err
+}
+
+// WriteAt is Write for callers that say where, which must be the end.
+func (w *Writer) WriteAt(p []byte, off int64) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if off != w.at {
+		return 0, fmt.Errorf("%s: write at %d, but the file ends at %d", w.path, off, w.at)
+	}
+	return w.write(p)
+}
+
+// ReadAt implements io.ReaderAt for all but tables.
+func (w *Writer) ReadAt(p []byte, off int64) (int, error) {
+	w.swap.RLock()
+	defer w.swap.RUnlock()
+	if w.stream == nil {
+		return 0, errors.ErrUnsupported
+	}
+	return w.stream.ReadAt(p, off)
+}
+
+// Size returns how many bytes were written.
+func (w *Writer) Size() int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.at
+}
+
+// Raw returns the file as the disk has it now.
+func (w *Writer) Raw() Raw {
+	w.swap.RLock()
+	defer w.swap.RUnlock()
+	return w.raw
+}
+
+// Sync makes durable what was written.
+func (w *Writer) Sync() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err != nil {
+		return w.err
+	}
+	if w.table != nil {
+		if err := w.table.finish(); err != nil {
+			return err
+		}
+	}
+	if data, ok := w.raw.(interface{ SyncData() error }); ok {
+		return data.SyncData()
+	}
+	return w.raw.Sync()
+}
+
+// Close ends the file, without making it durable.
+func (w *Writer) Close() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.isClosed = true
+	defer w.forget() // when all is written
+	var err error
+	if w.table != nil && w.err == nil {
+		err = w.table.finish()
+	}
+	if space, ok := w.raw.(interface{ Truncate(int64) error }); ok && w.stream != nil {
+		err = space.Truncate(w.stream.end) // what was set aside for more
+	}
+	return errors.Join(err, w.raw.Close())
+}
+
+// forget lets Renew take the file for one that nobody writes.
+func (w *Writer) forget() {
+	if k := w.keys; k != nil {
+		k.open.Lock()
+		defer k.open.Unlock()
+		if path := filepath.Clean(w.path); k.open.writers[path] == w {
+			delete(k.open.writers, path)
+		}
+	}
+}
+
+// Resume goes on with a table whose writing was broken off, at path. It writes what there is to
+// have, and a new file that begins with that. The old one waits in the file aside meanwhile.
+func (k *Keys) Resume(files disk.FS, path, aside string, have io.Writer) (*Writer, error) {
+	if err := files.Rename(path, aside); err != nil {
+		return nil, err
+	}
+	old, err := disk.Open(files, aside)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = errors.Join(old.Close(), files.Remove(aside)) }()
+	w, err := k.Create(files, path)
+	if err != nil {
+		return nil, err
+	}
+	h, err := readHeader(old)
+	if key, _ := k.find(h.key()); err == nil && h.sealed() && key != nil {
+		to := io.MultiWriter(w, have)
+		err = begin(old, h.aead(key, boundName(path)), func(data []byte) error { _, err := to.Write(data); return err })
+	}
+	if err != nil {
+		return nil, errors.Join(err, w.Close())
+	}
+	return w, nil
+}

@@ -1,0 +1,229 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/storage/disk"
+)
+
+// DB is an open store.
+type DB struct {
+	dir   string
+	opts  Options
+	disk  *disk.Progress
+	db    opaque
+	cache interface{ Unref() }
+
+	moments moments
+	closing atomic.Bool
+	opening opening
+	// deletes counts the deletes that were committed.
+	deletes atomic.Uint64
+	// sinceFlush counts the bytes that were committed since the last flush began.
+	sinceFlush atomic.Int64
+	// separates is set by [DB.SeparateLongValues].
+	separates atomic.Bool
+	// isOpen is set once db may be used.
+	isOpen atomic.Bool
+	// waiting counts the callers that wait for a flush or a merge.
+	waiting atomic.Int64
+	// rewriting is the blob file that is being rewritten, nil for none.
+	rewriting atomic.Pointer[string]
+	// slow is when the disk was called slow last, nil for never.
+	slow atomic.Pointer[time.Time]
+	// failed is closed, after failure was set, by failOnce.
+	failOnce sync.Once
+	failed   chan struct{}
+	failure  error
+	// onFatal is told of the failure; nil for nobody.
+	onFatal atomic.Pointer[halt.Func]
+}
+
+// Open opens the store in dir, or makes it. Errors are *halt.Error values;
+// damaged files are an error, never a panic on the caller's goroutine.
+func Open(dir string, opts Options) (*DB, error) { return open(dir, opts, &disk.Progress{}) }
+
+func open(dir string, opts Options, progress *disk.Progress) (*DB, error) {
+	d := &DB{dir: dir, opts: opts.filled(), disk: progress, failed: make(chan struct{})}
+	d.tell(opts.OnFatal)
+	cache := pebble.NewCache(d.opts.cacheSize())
+	d.cache = cache
+	done := make(chan error, 1)
+	go func() { done <- guard(func() error { return openPebble(d, pebbleOptions(d, cache)) }) }()
+	select {
+	case err := <-done:
+		if err != nil {
+			d.cache.Unref()
+			return nil, d.classifyOpen(err)
+		}
+	case <-d.failed: // the opening goroutine may be blocked for ever
+		return nil, d.failure
+	}
+	return d, nil
+}
+
+// Dir returns the directory.
+func (d *DB) Dir() string { return d.dir }
+
+// Get returns a copy of the value of key in the newest state, and whether
+// there is one.
+func (d *DB) Get(key []byte) (value []byte, ok bool, err error) {
+	if err := d.check(); err != nil {
+		return nil, false, err
+	}
+	return get(d, pebbleDB(d), key)
+}
+
+func get(d *DB, r pebble.Reader, key []byte) (out []byte, ok bool, err error) {
+	err = guard(func() error {
+		value, closer, err := r.Get(key)
+		if err != nil {
+			return err
+		}
+		out = append(make([]byte, 0, len(value)), value...)
+		return closer.Close()
+	})
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil, false, nil
+	}
+	if err != nil {
+		return nil, false, d.read("read", err)
+	}
+	return out, true, nil
+}
+
+// Iter iterates over the keys in [lower, upper) of the newest state.
+//
+//go:noinline
+func (d *DB) Iter(lower, upper []byte) (*Iterator, error) { return iter(d, pebbleDB(d), lower, upper) }
+
+// Durable returns copies of the values of keys as a power cut now would leave
+// them, all of one moment; nil for a key that would not be there.
+func (d *DB) Durable(keys ...[]byte) ([][]byte, error) {
+	if err := d.check(); err != nil {
+		return nil, err
+	}
+	values := make([][]byte, len(keys))
+	err := guard(func() error {
+		it, err := pebbleDB(d).NewIter(&pebble.IterOptions{OnlyReadGuaranteedDurable: true})
+		if err != nil {
+			return err
+		}
+		for i, key := range keys {
+			if !it.SeekGE(key) || string(it.Key()) != string(key) {
+				continue
+			}
+			v, err := it.ValueAndErr()
+			if err != nil {
+				return errors.Join(err, it.Close())
+			}
+			values[i] = append([]byte{}, v...)
+		}
+		return errors.Join(it.Error(), it.Close())
+	})
+	if err != nil {
+		return nil, d.read("read durable", err)
+	}
+	return values, nil
+}
+
+// Flush returns when all that was committed before is durable.
+//
+//go:noinline
+func (d *DB) Flush() error {
+	d.waiting.Add(1)
+	defer d.waiting.Add(-1)
+	return d.do("flush", pebbleDB(d).Flush)
+}
+
+// Checkpoint makes a durable copy of the store in dir, which must not exist,
+// by hard links where it can. It holds at least what was committed before the
+// call, and is an exact prefix of all commits.
+//
+//go:noinline
+func (d *DB) Checkpoint(dir string) error {
+	d.waiting.Add(1)
+	defer d.waiting.Add(-1)
+	return d.do("checkpoint", func() error {
+		if err := pebbleDB(d).Flush(); err != nil {
+			return err
+		}
+		return pebbleDB(d).Checkpoint(dir)
+	})
+}
+
+// Metrics are numbers about the store.
+type Metrics struct {
+	// DiskBytes is what the store occupies.
+	DiskBytes uint64
+	// MemTableBytes is what is not flushed yet.
+	MemTableBytes uint64
+	// FlushedBytes and CompactedBytes were written since Open.
+	FlushedBytes, CompactedBytes uint64
+	// Compactions and Flushes since Open.
+	Compactions, Flushes int64
+	// GarbageBytes is the part of DiskBytes that deletes, as far as they are
+	// flushed, would give back if everything were compacted: an estimate.
+	GarbageBytes uint64
+	// Deletes counts the deletes, of keys and of ranges, since Open.
+	Deletes uint64
+	// L0Tables are the tables not sorted in yet.
+	L0Tables int64
+	// CacheHits and CacheMisses of the block cache.
+	CacheHits, CacheMisses int64
+}
+
+// Metrics returns numbers about the store.
+func (d *DB) Metrics() Metrics {
+	if d.check() != nil {
+		return Metrics{}
+	}
+	m := pebbleDB(d).Metrics()
+	out := Metrics{
+		DiskBytes:     m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize, // Local leaves out what was there at Open
+		MemTableBytes: m.MemTable.Size,
+		Compactions:   m.Compact.Count,
+		Flushes:       m.Flush.Count,
+		GarbageBytes:  m.Table.Garbage.PointDeletionsBytesEstimate + m.Table.Garbage.RangeDeletionsBytesEstimate,
+		Deletes:       d.deletes.Load(),
+		L0Tables:      m.Levels[0].TablesCount,
+		CacheHits:     m.BlockCache.Hits,
+		CacheMisses:   m.BlockCache.Misses,
+	}
+	for i := range m.Levels {
+		out.FlushedBytes += m.Levels[i].TableBytesFlushed + m.Levels[i].BlobBytesFlushed
+		out.CompactedBytes += m.Levels[i].TableBytesCompacted + m.Levels[i].BlobBytesCompacted - m.Levels[i].BlobBytesFlushed // Pebble counts those twice
+	}
+	return out
+}
+
+// Close flushes and closes the store, on which every call fails from then on.
+// Snapshots and iterators must be closed before.
+func (d *DB) Close() error {
+	if err := d.Flush(); err != nil {
+		return err
+	}
+	return d.Discard()
+}
+
+// Discard closes the store without flushing: what was not flushed is lost.
+func (d *DB) Discard() error {
+	err := d.do("close engine", func() error {
+		d.closing.Store(true) // not for a failed store: it stays open, and would retry its background work for ever
+		return errors.Join(d.moments.pass(), pebbleDB(d).Close())
+	})
+	if err == nil {
+		d.cache.Unref()
+		d.latch(errClosedHalt(d.dir))
+	}
+	return err
+}

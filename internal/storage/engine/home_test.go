@@ -1,0 +1,105 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"errors"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/testutil"
+	"github.com/hawserdb/hawser/internal/testutil/simdisk"
+)
+
+// during returns the disk before each change that is made while do runs.
+func during(d *simdisk.Disk, do func()) []*simdisk.Disk {
+	var mu sync.Mutex // stores make changes of their own
+	var all []*simdisk.Disk
+	d.Watch(func(string) {
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, d.Clone())
+	})
+	do()
+	d.Watch(nil)
+	mu.Lock()
+	defer mu.Unlock()
+	return all
+}
+
+// Claim: a process is killed in the middle of a switch, and the power fails while the next one
+// starts: it removes the other store, and moves the marker of its own to a new manifest. The pointer
+// names a whole store then.
+func TestHome_PowerCutInTheStartAfterAKill(t *testing.T) {
+	testutil.Medium(t)
+	d := simdisk.New(1)
+	h, db, err := OpenHome("/home", small(d.FS()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = db.Discard() }()
+	set(t, db, "a", "1")
+	err = db.Checkpoint("/next")
+	staged, stageErr := h.Stage("/next")
+	if err := errors.Join(err, stageErr); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = staged.Discard() }()
+	killed := during(d, func() { err = h.Switch() })
+	if err != nil || len(killed) == 0 {
+		t.Fatalf("%d changes: %v", len(killed), err)
+	}
+	start := func(d *simdisk.Disk) {
+		_, db, err := OpenHome("/home", small(d.FS()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = db.Discard() }()
+		if got := scan(t, db, "a", "b"); got != "a=1 " {
+			t.Fatalf("the store has %q", got)
+		}
+	}
+	for _, d := range killed {
+		for _, cut := range during(d, func() { start(d) }) {
+			cut.Restart(simdisk.Torn)
+			start(cut)
+		}
+	}
+}
+
+// Claim: a start with a compaction due fails without a panic if the disk is full when the store
+// writes its options. Method: the disk just before each table of some flushes and their compaction.
+func TestHome_FullDiskInAStartThatCompacts(t *testing.T) {
+	d := simdisk.New(1)
+	_, db, err := OpenHome("/home", small(d.FS()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = db.Discard() }()
+	killed := make(chan *simdisk.Disk, 20)
+	d.Watch(func(change string) {
+		if strings.HasPrefix(change, "create") && strings.HasSuffix(change, ".sst") && len(killed) < cap(killed)/2 {
+			killed <- d.Clone()
+		}
+	})
+	for len(killed) < cap(killed)/2 {
+		set(t, db, "a", "1", "z", "1")
+		if err := db.Flush(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range len(killed) {
+		d := <-killed
+		d.Watch(func(change string) {
+			if strings.HasSuffix(change, ".dbtmp") {
+				d.SetFree(0)
+			}
+		})
+		if _, _, err := OpenHome("/home", small(d.FS())); !halt.Full(err) {
+			t.Errorf("a start on a full disk: %v", err)
+		}
+	}
+}

@@ -1,0 +1,223 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/hawserdb/hawser/internal/storage/encryption"
+)
+
+// sealedFS encrypts the files of a store. To the store they look as if they were plain.
+type sealedFS struct {
+	vfs.FS
+	keys *encryption.Keys
+}
+
+// Unwrap returns the file system below.
+func (s *sealedFS) Unwrap() vfs.FS { return s.FS }
+
+// Create makes a file.
+func (s *sealedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if !encryption.Covers(name) {
+		return s.FS.Create(name, category)
+	}
+	w, err := s.keys.CreateWith(name, func(path string) (encryption.Raw, error) { return s.FS.Create(path, category) })
+	if err != nil {
+		return nil, err
+	}
+	return &sealedWriter{w}, nil
+}
+
+// Open opens a file for reading.
+func (s *sealedFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	if !encryption.Covers(name) {
+		return s.FS.Open(name, opts...)
+	}
+	f, err := s.keys.OpenWith(name, func() (encryption.Raw, int64, error) {
+		f, err := s.FS.Open(name, opts...)
+		if err != nil {
+			return nil, 0, err
+		}
+		info, err := f.Stat()
+		if err != nil {
+			return nil, 0, errors.Join(err, f.Close())
+		}
+		return f, info.Size(), nil
+	})
+	if err == nil && strings.HasPrefix(s.PathBase(name), "MANIFEST-") {
+		err = checkManifest(f)
+	}
+	if err != nil {
+		return nil, corruption(err)
+	}
+	return &sealedFile{File: f}, nil
+}
+
+// checkManifest refuses a list of tables that is empty: the store would take itself for a new one,
+// and remove every table. It uses no list before its beginning is durable.
+func checkManifest(f *encryption.File) error {
+	size, err := f.Size()
+	if err == nil && size == 0 {
+		err = encryption.ErrDamaged
+	}
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	return nil
+}
+
+// Stat describes a file, with the size of its content.
+func (s *sealedFS) Stat(name string) (vfs.FileInfo, error) {
+	info, err := s.FS.Stat(name)
+	if err != nil || info.IsDir() || !encryption.Covers(name) {
+		return info, err
+	}
+	f, err := s.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	info, err = f.Stat()
+	return info, errors.Join(err, f.Close())
+}
+
+// Remove removes a file.
+func (s *sealedFS) Remove(name string) error {
+	return s.keys.Removing(func() error { return s.FS.Remove(name) })
+}
+
+// RemoveAll removes a directory.
+func (s *sealedFS) RemoveAll(name string) error {
+	return s.keys.Removing(func() error { return s.FS.RemoveAll(name) })
+}
+
+// OpenReadWrite opens a file to change it. One that is encrypted is written only once.
+func (s *sealedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+	if encryption.Covers(name) {
+		return nil, fmt.Errorf("%s is encrypted, and cannot be written again: %w", name, errors.ErrUnsupported)
+	}
+	return s.FS.OpenReadWrite(name, category, opts...)
+}
+
+// corruption has the store recognise damage.
+func corruption(err error) error {
+	if errors.Is(err, encryption.ErrDamaged) {
+		return fmt.Errorf("%w: %w", pebble.ErrCorruption, err)
+	}
+	return err
+}
+
+// sizedInfo is a description with the size of the content.
+type sizedInfo struct {
+	vfs.FileInfo
+	size int64
+}
+
+// Size returns the size of the content.
+func (i sizedInfo) Size() int64 { return i.size }
+
+func statContent(raw encryption.Raw, size int64) (vfs.FileInfo, error) {
+	f, ok := raw.(vfs.File)
+	if !ok {
+		return nil, errors.ErrUnsupported
+	}
+	info, err := f.Stat()
+	return sizedInfo{info, size}, err
+}
+
+// sealedFile is open for reading.
+type sealedFile struct {
+	*encryption.File
+	at int64
+}
+
+// Read implements io.Reader.
+func (f *sealedFile) Read(p []byte) (int, error) {
+	n, err := f.ReadAt(p, f.at)
+	f.at += int64(n)
+	if n > 0 && errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return n, err
+}
+
+// ReadAt implements io.ReaderAt.
+func (f *sealedFile) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(p, off)
+	if err == nil || errors.Is(err, io.EOF) {
+		return n, err
+	}
+	return n, corruption(err)
+}
+
+// Stat describes the file.
+func (f *sealedFile) Stat() (vfs.FileInfo, error) {
+	size, err := f.Size()
+	if err != nil {
+		return nil, corruption(err)
+	}
+	return statContent(f.Raw(), size)
+}
+
+// Prefetch has the operating system read ahead. Places in the file are about those of the content.
+func (f *sealedFile) Prefetch(offset, length int64) error {
+	if raw, ok := f.Raw().(vfs.File); ok {
+		return raw.Prefetch(offset, length)
+	}
+	return nil
+}
+
+// Fd returns none: whoever has it could read what is encrypted.
+func (*sealedFile) Fd() uintptr                        { return vfs.InvalidFd }
+func (*sealedFile) Write([]byte) (int, error)          { return 0, errors.ErrUnsupported }
+func (*sealedFile) WriteAt([]byte, int64) (int, error) { return 0, errors.ErrUnsupported }
+func (*sealedFile) Preallocate(int64, int64) error     { return errors.ErrUnsupported }
+func (*sealedFile) Sync() error                        { return errors.ErrUnsupported }
+func (*sealedFile) SyncData() error                    { return errors.ErrUnsupported }
+func (*sealedFile) SyncTo(int64) (bool, error)         { return false, errors.ErrUnsupported }
+
+// sealedWriter is a new file.
+type sealedWriter struct{ *encryption.Writer }
+
+// Read is not possible.
+func (*sealedWriter) Read([]byte) (int, error) { return 0, errors.ErrUnsupported }
+
+// Stat describes the file.
+func (w *sealedWriter) Stat() (vfs.FileInfo, error) { return statContent(w.Raw(), w.Size()) }
+
+// SyncData is Sync, which leaves metadata out where it can.
+func (w *sealedWriter) SyncData() error { return w.Sync() }
+
+// SyncTo has the operating system begin to write a part, and promises nothing.
+func (w *sealedWriter) SyncTo(length int64) (fullSync bool, err error) {
+	if raw, ok := w.Raw().(vfs.File); ok {
+		_, err = raw.SyncTo(length)
+	}
+	return false, err
+}
+
+// Fd returns the descriptor. The store asks whether there is one, to use SyncTo.
+func (w *sealedWriter) Fd() uintptr {
+	if raw, ok := w.Raw().(vfs.File); ok {
+		return raw.Fd()
+	}
+	return vfs.InvalidFd
+}
+
+// Preallocate sets space aside.
+func (w *sealedWriter) Preallocate(offset, length int64) error {
+	if raw, ok := w.Raw().(vfs.File); ok {
+		return raw.Preallocate(offset, length)
+	}
+	return nil
+}
+
+// Prefetch does nothing.
+func (*sealedWriter) Prefetch(int64, int64) error { return nil }

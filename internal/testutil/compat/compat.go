@@ -1,0 +1,104 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package compat compares what is built with what was released. Each released commit has a
+// folder of recordings in internal/testutil/compat/testdata. A list there holds one promise a line: a
+// function, a flag, a field of a message. Later versions keep every line.
+//
+// "make released" records the checked-out commit. Nobody edits a recording.
+package compat
+
+import (
+	"bytes"
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var recorded = flag.String("released.write", "", "record what this `commit` offers, instead of comparing")
+
+// Writing reports whether the tests record a release.
+func Writing() bool { return *recorded != "" }
+
+// Recording returns the commit that is being recorded, or "" if the tests only compare.
+func Recording() string { return *recorded }
+
+// Dir returns the folder with the recordings of all releases.
+func Dir(t testing.TB) string {
+	t.Helper()
+	for root := "."; len(root) < 100; root = filepath.Join(root, "..") {
+		if _, err := os.Stat(filepath.Join(root, "go.mod")); err == nil {
+			return filepath.Join(root, "internal", "testutil", "compat", "testdata")
+		}
+	}
+	t.Fatal("the test does not run inside the module")
+	return ""
+}
+
+// Files returns the recording with this name of each release that has it. The test fails if
+// no release has it.
+func Files(t testing.TB, name string) []string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(Dir(t), "*", name))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no release in %s has %s: %v", Dir(t), name, err)
+	}
+	return files
+}
+
+// Commit returns the release to which a recording belongs.
+func Commit(file string) string { return filepath.Base(filepath.Dir(file)) }
+
+// Read returns a recording.
+func Read(t testing.TB, file string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+// Write stores a recording of the release that is being recorded.
+func Write(t testing.TB, name string, data []byte) {
+	t.Helper()
+	dir := filepath.Join(Dir(t), *recorded)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, name), data, 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Keep fails the test for each line that a release has in its list with this name, and now lacks.
+func Keep(t testing.TB, name string, now []string) {
+	t.Helper()
+	if Writing() {
+		Write(t, name, []byte(strings.Join(slices.Compact(slices.Sorted(slices.Values(now))), "\n")+"\n"))
+		return
+	}
+	for _, file := range Files(t, name) {
+		for _, line := range Missing(Read(t, file), now) {
+			t.Errorf("commit %s released this, and it is gone or has changed: %s\n\tKeep it as it was, and add the new form beside it.", Commit(file), line)
+		}
+	}
+}
+
+// Missing returns the lines of a list that now lacks.
+func Missing(list []byte, now []string) []string {
+	have := make(map[string]bool, len(now))
+	for _, line := range now {
+		have[line] = true
+	}
+	var missing []string
+	for line := range bytes.Lines(list) {
+		if line := strings.TrimSuffix(string(line), "\n"); !have[line] {
+			missing = append(missing, line)
+		}
+	}
+	return missing
+}

@@ -1,0 +1,66 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package compat
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// dataFile is the recording of a data directory.
+const dataFile = "data.tar.zst"
+
+// WriteData records the data directory of a stopped node.
+func WriteData(t testing.TB, dir string) {
+	t.Helper()
+	var packed bytes.Buffer
+	compressed, err := zstd.NewWriter(&packed, zstd.WithEncoderLevel(zstd.SpeedBestCompression))
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := tar.NewWriter(compressed)
+	if err := errors.Join(files.AddFS(os.DirFS(dir)), files.Close(), compressed.Close()); err != nil {
+		t.Fatal(err)
+	}
+	Write(t, dataFile, packed.Bytes())
+}
+
+// Data returns a temporary copy of the data directory that a node of a released commit left.
+func Data(t testing.TB, commit string) string {
+	t.Helper()
+	unpacked, err := zstd.NewReader(bytes.NewReader(Read(t, filepath.Join(Dir(t), commit, dataFile))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unpacked.Close()
+	dir := t.TempDir()
+	for files := tar.NewReader(unpacked); ; {
+		h, err := files.Next()
+		if errors.Is(err, io.EOF) {
+			return dir
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		path := filepath.Join(dir, filepath.FromSlash(h.Name))
+		if h.Typeflag == tar.TypeDir {
+			err = os.MkdirAll(path, 0o700)
+		} else {
+			var data []byte
+			if data, err = io.ReadAll(files); err == nil {
+				err = os.WriteFile(path, data, 0o600)
+			}
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}

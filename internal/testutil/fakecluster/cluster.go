@@ -1,0 +1,221 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package fakecluster puts a script between a client under test and one real node in memory.
+//
+// The client sees any number of nodes. Each passes its calls to the real node, which alone knows
+// the rules, unless a [Fault] answers instead. The test says which node leads or is down, and the
+// headers of the answers say the same. No call takes virtual time. Streams are answered whole, so
+// watches do not work.
+//
+// A Cluster is safe for concurrent use.
+package fakecluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/hawserdb/hawser"
+	hawserv1 "github.com/hawserdb/hawser/api/hawser/v1"
+	"github.com/hawserdb/hawser/internal/rpc/mux"
+	"github.com/hawserdb/hawser/internal/rpc/wire"
+)
+
+// Cluster is a set of addresses in front of one real node. Make one with [Start].
+type Cluster struct {
+	// ID is the id of the cluster. Continues is that of the cluster whose place it has taken,
+	// if any, and may be changed while no client has a connection.
+	ID, Continues wire.ClusterID
+	// CarriesRestores lets a short restore share the stream of other calls although a fault is set.
+	// Otherwise the client must repeat it alone, so that a fault meets each restore once.
+	CarriesRestores bool
+
+	real *grpc.ClientConn
+
+	mu     sync.Mutex // guards all below
+	nodes  []*node
+	leader int // -1 for none
+	term   uint64
+	// generations is what clients see added to the generation of the real node.
+	generations uint64
+	executions  map[hawser.Nonce]int
+	fault       Fault
+}
+
+// node is one address.
+type node struct {
+	cluster *Cluster
+	index   int
+	// advertised is the client address that the node tells of itself.
+	advertised string
+	listener   *bufconn.Listener // nil while it is down
+	// successor is who has the address now, nil for this node.
+	successor *node
+	server    *grpc.Server
+	exchanges *mux.Server
+	blackhole bool
+}
+
+const buffer = 256 << 10
+
+// Start returns a running cluster of n nodes at the addresses of [Cluster.Endpoints], led by the
+// first. It ends with the test.
+func Start(t testing.TB, n int) *Cluster {
+	t.Helper()
+	c := &Cluster{term: 1, executions: map[hawser.Nonce]int{}}
+	c.real, c.ID = startReal(t)
+	for i := range n {
+		c.nodes = append(c.nodes, &node{cluster: c, index: i, advertised: address(i)})
+		c.StartNode(i)
+	}
+	t.Cleanup(c.Stop)
+	return c
+}
+
+func address(i int) string { return fmt.Sprintf("node%d.test:7420", i+1) }
+
+func nodeID(i int) string { return fmt.Sprintf("n%d-0000000%d", i+1, i+1) }
+
+// Endpoints returns the addresses of the nodes, in order.
+func (c *Cluster) Endpoints() []string {
+	var endpoints []string
+	for i := range c.nodes {
+		endpoints = append(endpoints, address(i))
+	}
+	return endpoints
+}
+
+// DialOptions make a client reach the nodes.
+func (c *Cluster) DialOptions() []grpc.DialOption {
+	return []grpc.DialOption{grpc.WithContextDialer(c.Dial)}
+}
+
+// Dial connects to the node at an endpoint.
+func (c *Cluster) Dial(ctx context.Context, target string) (net.Conn, error) {
+	c.mu.Lock()
+	var listener *bufconn.Listener
+	blackhole := false
+	var successor *node
+	for i, n := range c.nodes {
+		if target == address(i) {
+			listener, blackhole, successor = n.listener, n.blackhole, n.successor
+		}
+	}
+	c.mu.Unlock()
+	if successor != nil {
+		return successor.cluster.Dial(ctx, address(successor.index))
+	}
+	switch {
+	case blackhole:
+		<-ctx.Done()
+		return nil, ctx.Err()
+	case listener == nil:
+		return nil, errors.New("connection refused")
+	}
+	return listener.DialContext(ctx)
+}
+
+// StartNode starts a stopped node.
+func (c *Cluster) StartNode(i int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := c.nodes[i]
+	listener := bufconn.Listen(buffer)
+	server := grpc.NewServer(grpc.UnknownServiceHandler(n.serveAlone))
+	n.exchanges = n.newExchange()
+	hawserv1.RegisterCallsServer(server, n.exchanges)
+	n.listener, n.server = listener, server
+	go func() { _ = server.Serve(listener) }() // ends with the server
+}
+
+// StopNode breaks all connections of a node and refuses new ones. If it led,
+// the cluster has no leader until [Cluster.Lead].
+func (c *Cluster) StopNode(i int) {
+	c.mu.Lock()
+	n := c.nodes[i]
+	server, exchanges := n.server, n.exchanges
+	n.listener, n.server = nil, nil
+	if c.leader == i {
+		c.leader = -1
+	}
+	c.mu.Unlock()
+	if server != nil {
+		server.Stop()
+		exchanges.Close()
+	}
+}
+
+// Stop stops every node.
+func (c *Cluster) Stop() {
+	for i := range c.nodes {
+		c.StopNode(i)
+	}
+}
+
+// Lead makes a node the leader, -1 for none.
+func (c *Cluster) Lead(i int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.leader = i
+	c.term++
+}
+
+// Advertise makes a node tell another client address than it has.
+func (c *Cluster) Advertise(i int, advertised string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nodes[i].advertised = advertised
+}
+
+// GiveAway makes new connections to the address of a node reach a node of another cluster;
+// nil ends that.
+func (c *Cluster) GiveAway(i int, to *Cluster, node int) {
+	if to != nil {
+		to.Advertise(node, address(i))
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nodes[i].successor = nil
+	if to != nil {
+		c.nodes[i].successor = to.nodes[node]
+	}
+}
+
+// Blackhole makes new connections to a node hang, or no longer.
+func (c *Cluster) Blackhole(i int, hang bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.nodes[i].blackhole = hang
+}
+
+// NewGeneration begins another life of the cluster, with the same state.
+func (c *Cluster) NewGeneration() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.generations++
+}
+
+// Executions returns how often the request with this nonce was executed.
+func (c *Cluster) Executions(nonce hawser.Nonce) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.executions[nonce]
+}
+
+// MaxExecutions returns the most often that any request was executed.
+func (c *Cluster) MaxExecutions() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	most := 0
+	for _, n := range c.executions {
+		most = max(most, n)
+	}
+	return most
+}

@@ -1,0 +1,28 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package testutil
+
+import (
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"testing"
+)
+
+// given is read before TestMain, which may clear the environment.
+var given = os.Getenv("TEST_SEED") //nolint:forbidigo // tests have no other common setting
+
+// Seed returns the seed of a test, and logs how to repeat the test with it.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed := rand.Uint64()
+	if given != "" {
+		var err error
+		if seed, err = strconv.ParseUint(given, 10, 64); err != nil {
+			t.Fatalf("TEST_SEED must be a whole number: %v", err)
+		}
+	}
+	t.Logf("TEST_SEED=%d repeats this test", seed)
+	return seed
+}

@@ -1,0 +1,169 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package simdisk
+
+import (
+	"io/fs"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/storage/disk"
+)
+
+// defaultBytes is the size of a disk that is not made full.
+const defaultBytes = 1 << 40
+
+// Loss says what a crash does to the changes that were not synced.
+type Loss int
+
+// The kinds of crashes.
+const (
+	// Kill ends the process alone. All changes stay, and a later power cut may still take them.
+	Kill Loss = iota
+	// PowerCut loses all changes that were not synced.
+	PowerCut
+	// Torn is a power cut that keeps some of these changes.
+	Torn
+)
+
+// String names the kind.
+func (l Loss) String() string { return [...]string{"kill", "power cut", "torn power cut"}[l] }
+
+// Disk is a simulated disk. It is safe for concurrent use.
+type Disk struct {
+	mu sync.Mutex // guards the disk, its boots and their files
+	// faults chooses what is torn and what rots. Delays have their own source, because the number
+	// of syncs depends on timing.
+	faults, delays *rand.Rand
+	now            *boot
+	changes        int
+	capacity       int64
+	failing        int
+	delay          time.Duration
+	hurry          chan struct{} // closed to end the waits of syncs
+	watch          func(change string)
+}
+
+// New returns an empty disk of 1 TiB without a delay.
+func New(seed uint64) *Disk { return newDisk(seed, newTree()) }
+
+func newDisk(seed uint64, t *tree) *Disk {
+	d := &Disk{
+		faults: rand.New(rand.NewPCG(seed, 1)), delays: rand.New(rand.NewPCG(seed, 2)),
+		capacity: defaultBytes, hurry: make(chan struct{}),
+	}
+	d.now = newBoot(d, t)
+	return d
+}
+
+func (d *Disk) lock() (unlock func()) {
+	d.mu.Lock()
+	return d.mu.Unlock
+}
+
+// FS returns the file system of the present boot. Each Restart begins another one.
+func (d *Disk) FS() disk.FS {
+	defer d.lock()()
+	return d.now
+}
+
+// Crash freezes the disk: every call on its file system and its files waits for Restart.
+func (d *Disk) Crash() {
+	defer d.lock()()
+	d.now.freezeLocked()
+}
+
+// CrashAfter lets the present boot make so many more changes, and freezes the disk at the next one.
+func (d *Disk) CrashAfter(changes int) {
+	defer d.lock()()
+	d.now.left = changes
+}
+
+// Crashed returns a channel that is closed when the present boot has frozen.
+func (d *Disk) Crashed() <-chan struct{} {
+	defer d.lock()()
+	return d.now.frozen
+}
+
+// Restart crashes the disk if it still runs, and begins a new boot with what the crash keeps. The
+// old file system goes on as a copy that nobody else sees and that has no faults, so that the old
+// node can be closed. Cut that node off the network first.
+func (d *Disk) Restart(loss Loss) {
+	defer d.lock()()
+	old, next := d.now, d.now.tree.clone()
+	switch loss {
+	case Kill:
+	case PowerCut:
+		next.cut(func() bool { return false })
+	case Torn:
+		share := d.faults.Float64()
+		next.cut(func() bool { return d.faults.Float64() < share })
+	}
+	d.now = newBoot(d, next)
+	old.freezeLocked()
+	close(old.replaced)
+}
+
+// Clone returns an independent disk with the same files, synced or not, and without faults.
+func (d *Disk) Clone() *Disk {
+	defer d.lock()()
+	return newDisk(d.faults.Uint64(), d.now.tree.clone())
+}
+
+// Changes returns how many calls have changed the disk or tried to: writes, syncs, changes of names.
+func (d *Disk) Changes() int {
+	defer d.lock()()
+	return d.changes
+}
+
+// Watch has f called before each change, with words such as "sync /data/wal/meta.tmp", on the
+// goroutine that makes the change. f may call the methods of the disk. Nil ends the watch.
+func (d *Disk) Watch(f func(change string)) {
+	defer d.lock()()
+	d.watch = f
+}
+
+// SetFree resizes the disk so that so many bytes are free now. A file that grows beyond them gets
+// ENOSPC. A negative number makes the disk 1 TiB again.
+func (d *Disk) SetFree(bytes int64) {
+	defer d.lock()()
+	d.capacity = defaultBytes
+	if bytes >= 0 {
+		d.capacity = d.now.tree.used + bytes
+	}
+}
+
+// FailSyncs has the next n syncs return EIO, and all syncs if n is negative.
+func (d *Disk) FailSyncs(n int) {
+	defer d.lock()()
+	d.failing = n
+}
+
+// SetDelay has each sync take from half of most to most. Syncs that wait go on at once.
+func (d *Disk) SetDelay(most time.Duration) {
+	defer d.lock()()
+	close(d.hurry)
+	d.delay, d.hurry = most, make(chan struct{})
+}
+
+// Rot flips one synced bit of a file whose path matches, and returns that path. It leaves out the
+// zeros that end a page, which are mostly space set aside. Nil matches every path; match must not
+// call the disk. ok is false if no such file has a bit to flip.
+func (d *Disk) Rot(match func(path string) bool) (path string, ok bool) {
+	defer d.lock()()
+	var paths []string
+	var files []*inode
+	d.now.tree.walk(func(path string, n *inode) {
+		if n.mode&fs.ModeDir == 0 && (match == nil || match(path)) {
+			paths, files = append(paths, path), append(files, n)
+		}
+	})
+	for _, i := range d.faults.Perm(len(files)) {
+		if files[i].rot(d.faults) {
+			return paths[i], true
+		}
+	}
+	return "", false
+}

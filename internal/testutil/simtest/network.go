@@ -1,0 +1,103 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package simtest
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/hawsertest"
+	"github.com/hawserdb/hawser/internal/testutil/simdisk"
+)
+
+// Start is hawsertest.Start on the network of the bubble, with [InMemory].
+func Start(t testing.TB) *client.Client {
+	t.Helper()
+	return StartCluster(t, 1, InMemory).Client()
+}
+
+// StartCluster is hawsertest.StartCluster on the network of the bubble.
+func StartCluster(t testing.TB, n int, options ...hawsertest.Option) *hawsertest.Cluster {
+	t.Helper()
+	return hawsertest.StartCluster(t, n, append(options, simulate)...)
+}
+
+// PrepareCluster is hawsertest.PrepareCluster on the network of the bubble.
+func PrepareCluster(t testing.TB, n int, options ...hawsertest.Option) *hawsertest.Cluster {
+	t.Helper()
+	return hawsertest.PrepareCluster(t, n, append(options, simulate)...)
+}
+
+// InMemory is an option that gives each node a simulated disk and small caches. Such a node starts
+// faster and waits for no fsync. The test cannot reach its files, nor wipe them.
+func InMemory(cfg *cluster.Config) {
+	cfg.Tuning.FS = simdisk.New(0).FS()
+	cfg.Tuning.Retention.SegmentBytes = 1 << 20
+	cfg.Tuning.CacheBytes, cfg.Tuning.MemTableBytes = 4<<20, 4<<20
+}
+
+// Alone is an option for a node in real time that stays the only one. It elects itself at once, and not after half a second or more.
+func Alone(cfg *cluster.Config) {
+	cfg.Tuning.Raft = consensus.Timeouts{Heartbeat: 20 * time.Millisecond, Lease: 20 * time.Millisecond}
+}
+
+func simulate(cfg *cluster.Config) {
+	if host := loopback.Load(); host != nil {
+		cfg.Tuning.Ports = host
+		cfg.Tuning.Raft.Commit = 50 * time.Millisecond // the default takes most of an idle cluster's processor time
+	}
+}
+
+// Client is client.Dial on the network of the bubble.
+func Client(cfg client.Config) (*client.Client, error) {
+	cfg.DialOptions = withDialer(cfg.DialOptions)
+	return client.Dial(cfg)
+}
+
+// Conn is grpc.NewClient on the network of the bubble.
+func Conn(address string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
+	return grpc.NewClient(address, withDialer(options)...)
+}
+
+func withDialer(options []grpc.DialOption) []grpc.DialOption {
+	if loopback.Load() == nil {
+		return options
+	}
+	dialer := grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return DialContext(ctx, "tcp", address) })
+	return append([]grpc.DialOption{dialer}, options...)
+}
+
+// DialContext is that of net.Dialer, on the network of the bubble.
+func DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if host := loopback.Load(); host != nil {
+		return host.DialContext(ctx, network, address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+// Serve serves HTTP on the network of the bubble until the test ends, and returns the server's URL.
+func Serve(t testing.TB, handler http.Handler) string {
+	t.Helper()
+	listen := new(net.ListenConfig).Listen
+	if host := loopback.Load(); host != nil {
+		listen = host.Listen
+	}
+	l, err := listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &httptest.Server{Listener: l, Config: &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}}
+	server.Start()
+	t.Cleanup(server.Close)
+	return server.URL
+}

@@ -1,0 +1,54 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package faultnet
+
+import (
+	"errors"
+	"os"
+	"regexp"
+	"strconv"
+	"syscall"
+)
+
+// spaces are where the system has the names of network namespaces.
+const spaces = "/var/run/netns"
+
+// ours is a namespace of a LAN, with the id of its process.
+var ours = regexp.MustCompile(`^hj([0-9]+)n[0-9]+$`)
+
+// Sweep removes the network namespaces of processes that have ended and could not, and
+// returns their names.
+func Sweep() (swept []string, err error) {
+	entries, err := os.ReadDir(spaces)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	var names []string
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	errs := []error{err}
+	for _, name := range left(names, func(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }) {
+		if err := new(LAN).ip("netns del "+name, ""); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		swept = append(swept, name)
+	}
+	return swept, errors.Join(errs...)
+}
+
+// left returns the namespaces among names that dead processes have left.
+func left(names []string, dead func(pid int) bool) (list []string) {
+	for _, name := range names {
+		found := ours.FindStringSubmatch(name)
+		if found == nil {
+			continue
+		}
+		if pid, err := strconv.Atoi(found[1]); err == nil && dead(pid) {
+			list = append(list, name)
+		}
+	}
+	return list
+}

@@ -1,0 +1,17 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package faultnet
+
+import (
+	"slices"
+	"testing"
+)
+
+// Claim: only namespaces of ours whose process is dead are taken away.
+func TestLeft(t *testing.T) {
+	names := []string{"hj7n0", "hj7n12", "hj8n0", "hj7", "hj7n", "xhj7n0", "hj7n0x", "blue"}
+	if got := left(names, func(pid int) bool { return pid == 7 }); !slices.Equal(got, []string{"hj7n0", "hj7n12"}) {
+		t.Errorf("%q", got)
+	}
+}

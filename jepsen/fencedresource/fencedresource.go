@@ -1,0 +1,185 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package fencedresource is a resource that locks guard: something outside of the cluster
+// that accepts what is written to it if the writer's fence is good, and remembers
+// what it accepted and refused, in order.
+//
+// It runs in a process of its own with a file of its own, as a bucket or a database does, so that
+// the order of writes is an independent fact.
+package fencedresource
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/jepsen/history"
+)
+
+// Command is the argument that makes the harness's executable a resource.
+const Command = "resource"
+
+// Task is what a resource needs.
+type Task struct {
+	// Dir is its own: the socket and the file are there.
+	Dir string `json:"dir"`
+	// Begin is that of the run.
+	Begin time.Duration `json:"begin"`
+}
+
+// Socket is where a resource with that directory listens.
+func Socket(dir string) string { return filepath.Join(dir, "socket") }
+
+// Writing is a write with a fence.
+type Writing struct {
+	Client int          `json:"client"`
+	Lock   string       `json:"lock"`
+	Value  string       `json:"value"`
+	Fence  hawser.Fence `json:"fence"`
+}
+
+// Main is the resource's process; it ends when in does. What it accepts and refuses
+// it tells to out, in that order.
+func Main(ctx context.Context, text string, in io.Reader, out io.Writer) error {
+	var task Task
+	if err := json.Unmarshal([]byte(text), &task); err != nil {
+		return fmt.Errorf("the task of a resource: %w", err)
+	}
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "unix", Socket(task.Dir))
+	if err != nil {
+		return fmt.Errorf("resource: %w", err)
+	}
+	f := &file{path: filepath.Join(task.Dir, "newest"), newest: map[string]uint64{}}
+	server := Server(history.Told(out, task.Begin, 0), f.load, f.store)
+	go func() {
+		_, _ = io.Copy(io.Discard, in) // whatever ends it
+		_ = server.Close()
+	}()
+	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+		return fmt.Errorf("resource: %w", err)
+	}
+	return nil
+}
+
+// Server returns a resource that records what it accepts and refuses. Load and store keep the newest
+// fences, as those of [hawser.Guard] do; the resource makes one call at a time.
+func Server(r *history.Recorder, load func(string) (uint64, error), store func(string, uint64) error) *http.Server {
+	return &http.Server{Handler: &resource{guard: hawser.Guard{Load: load, Store: store}, recorder: r}, ReadHeaderTimeout: time.Minute}
+}
+
+// resource takes writes, one at a time.
+type resource struct {
+	recorder *history.Recorder
+
+	mu    sync.Mutex
+	guard hawser.Guard
+}
+
+// ServeHTTP implements http.Handler.
+func (r *resource) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	var wr Writing
+	if err := json.NewDecoder(req.Body).Decode(&wr); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	switch err := r.take(wr); {
+	case errors.Is(err, hawser.ErrFenced):
+		http.Error(w, err.Error(), http.StatusConflict)
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	}
+}
+
+// take accepts a write or refuses it, and tells so before the next one.
+func (r *resource) take(wr Writing) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	err := r.guard.Check(wr.Fence)
+	_, number := hawser.SplitToken(wr.Fence.Token)
+	op := history.Op{Client: wr.Client, Kind: history.Judged, Agent: wr.Lock, Epoch: number, Value: wr.Value, Outcome: history.OK}
+	if err != nil {
+		op.Outcome, op.Error = history.Failed, err.Error()
+	}
+	r.recorder.Record(op)
+	return err
+}
+
+// file keeps the newest fences.
+type file struct {
+	path   string
+	newest map[string]uint64
+}
+
+func (f *file) load(resource string) (uint64, error) {
+	text, err := os.ReadFile(f.path)
+	if errors.Is(err, os.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	err = json.Unmarshal(text, &f.newest)
+	return f.newest[resource], err
+}
+
+func (f *file) store(resource string, token uint64) error {
+	f.newest[resource] = token
+	text, err := json.Marshal(f.newest)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(f.path+".new", text, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(f.path+".new", f.path)
+}
+
+// Client writes to a resource. It is safe for concurrent use.
+type Client struct{ http *http.Client }
+
+// Dial returns a client of the resource to which connect leads.
+func Dial(connect func(context.Context) (net.Conn, error)) *Client {
+	return &Client{&http.Client{Transport: &http.Transport{
+		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return connect(ctx) },
+		DisableKeepAlives: true,
+	}}}
+}
+
+// Write writes. The error matches hawser.ErrFenced if the resource has refused it;
+// after any other it may have been accepted.
+func (c *Client) Write(ctx context.Context, wr Writing) error {
+	text, err := json.Marshal(wr)
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://resource/", bytes.NewReader(text))
+	if err != nil {
+		return err
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return fmt.Errorf("write to the resource: %w", err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	why, err := io.ReadAll(resp.Body)
+	switch {
+	case err != nil:
+		return fmt.Errorf("write to the resource: %w", err)
+	case resp.StatusCode == http.StatusOK:
+		return nil
+	case resp.StatusCode == http.StatusConflict:
+		return fmt.Errorf("write to the resource: %w: %s", hawser.ErrFenced, bytes.TrimSpace(why))
+	}
+	return fmt.Errorf("write to the resource: %s: %s", resp.Status, bytes.TrimSpace(why))
+}

@@ -1,0 +1,185 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package httpclient is a client of the HTTP API such as users write: it knows what docs/http.md
+// says. It repeats a request at the next node as the answer advises, under one key. Some answers
+// it loses on purpose.
+package httpclient
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"sync/atomic"
+	"time"
+
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/async"
+)
+
+const (
+	// attemptTime bounds one attempt, beside the time that a node may wait.
+	attemptTime = time.Second
+	// pause is the time between two attempts.
+	pause = 20 * time.Millisecond
+	// lossy: of so many answers to writes with a key one gets lost on its way.
+	lossy = 10
+)
+
+// Client calls the nodes of a cluster. It is safe for concurrent use.
+type Client struct {
+	instance, token string
+	nodes           []string
+	next            atomic.Uint32 // the node that is asked, modulo their number
+	http            http.Client
+	answers         atomic.Uint32 // to writes with a key
+}
+
+// New returns a client that saves as an instance, and knows the HTTP addresses of nodes. It
+// begins with the first. The token is empty for a cluster without access control.
+func New(instance, token string, nodes []string) *Client {
+	return &Client{instance: instance, token: token, nodes: nodes, http: http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4}}}
+}
+
+// Close closes the connections that nobody uses.
+func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// request is what a caller wants, in however many attempts.
+type request struct {
+	method, path string
+	query        url.Values
+	header       map[string]string
+	body         []byte
+	wait         time.Duration // for which the node may wait
+	sent         int           // how often it was sent before, under another form
+	// once: it has no key, and a second execution is another one.
+	once bool
+}
+
+type answer struct {
+	header http.Header
+	body   []byte
+}
+
+// problem is the JSON of an error.
+type problem struct {
+	Code, Retry, Detail string
+	Head                *uint64
+}
+
+// Error implements error.
+func (p *problem) Error() string { return p.Code + ": " + p.Detail }
+
+// codes are those by which a caller decides. Every other one is a refusal.
+var codes = map[string]hawser.Code{
+	"internal": hawser.CodeInternal, "invalid": hawser.CodeInvalid, "not_found": hawser.CodeNotFound, "version_gone": hawser.CodeVersionGone,
+	"corrupt": hawser.CodeCorrupt, "keyframe_needed": hawser.CodeKeyframeNeeded, "outcome_unknown": hawser.CodeOutcomeUnknown,
+	"lease_expired": hawser.CodeLeaseExpired, "fenced": hawser.CodeFenced,
+}
+
+// asError returns the error as package client would.
+func (p *problem) asError(r request) error {
+	if p.Code == "conflict" && p.Head != nil {
+		return &hawser.ConflictError{Head: hawser.Version{Number: *p.Head}}
+	}
+	code, ok := codes[p.Code]
+	if !ok {
+		code = hawser.CodeRefused
+	}
+	return &hawser.Error{Code: code, Op: r.method, Key: r.path, Err: p}
+}
+
+// do sends a request until it is answered for good or ctx ends. After hawser.ErrOutcomeUnknown
+// it may have been executed.
+func (c *Client) do(ctx context.Context, r request) (answer, error) {
+	var lost error // an attempt that may have been executed
+	for attempt := r.sent + 1; ; attempt++ {
+		node := c.next.Load()
+		got, err := c.try(ctx, r, c.nodes[int(node)%len(c.nodes)], attempt)
+		if err == nil && r.header["Idempotency-Key"] != "" && c.answers.Add(1)%lossy == 0 {
+			err = errLost
+		}
+		if err == nil {
+			return got, nil
+		}
+		p, refused := errors.AsType[*problem](err)
+		tooLate := refused && p.Code == "request_expired" && lost != nil // to tell what became of it
+		switch {
+		case refused && p.Retry == "never" && !tooLate:
+			return answer{}, p.asError(r)
+		case !refused && !errors.Is(err, errUnsent), refused && p.Retry == "same-id":
+			lost = err
+		}
+		c.next.CompareAndSwap(node, node+1)
+		if tooLate || lost != nil && r.once || !async.Sleep(ctx, pause) {
+			break
+		}
+	}
+	if lost != nil {
+		return answer{}, &hawser.Error{Code: hawser.CodeOutcomeUnknown, Op: r.method, Key: r.path, Err: lost}
+	}
+	return answer{}, &hawser.Error{Code: hawser.CodeUnavailable, Op: r.method, Key: r.path, Msg: "no node has taken it in time"}
+}
+
+var errLost = errors.New("the answer got lost")
+
+// errUnsent: there was no connection over which the request could have gone. The error of package
+// net/http does not tell: it repeats a request with a key by itself when its connection breaks, and
+// then says why it could not connect again.
+var errUnsent = errors.New("not sent")
+
+// try sends a request to one node. An error that is no *problem does not come from a node.
+func (c *Client) try(ctx context.Context, r request, node string, attempt int) (answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, attemptTime+r.wait)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, r.method, "http://"+node+"/v1/"+r.path+"?"+r.query.Encode(), bytes.NewReader(r.body))
+	if err != nil {
+		return answer{}, err
+	}
+	for name, value := range r.header {
+		req.Header.Set(name, value)
+	}
+	if c.token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.token)
+	}
+	if r.header["Idempotency-Key"] != "" && attempt > 1 {
+		req.Header.Set("Hawser-Attempt", fmt.Sprint(attempt))
+	}
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	resp, err := c.http.Do(req.WithContext(httptrace.WithClientTrace(ctx, trace)))
+	if err != nil && !connected.Load() {
+		err = fmt.Errorf("%w: %w", errUnsent, err)
+	}
+	if err != nil {
+		return answer{}, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	body, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return answer{}, err
+	}
+	if resp.StatusCode < http.StatusMultipleChoices {
+		return answer{resp.Header, body}, nil
+	}
+	p := new(problem)
+	if err := json.Unmarshal(body, p); err != nil || p.Code == "" {
+		return answer{}, fmt.Errorf("%s from something that is no node: %.100q", resp.Status, body)
+	}
+	return answer{}, p
+}
+
+// call does a request and decodes the JSON of its answer, unless into is nil.
+func (c *Client) call(ctx context.Context, r request, into any) (answer, error) {
+	got, err := c.do(ctx, r)
+	if err == nil && into != nil {
+		err = json.Unmarshal(got.body, into)
+	}
+	return got, err
+}

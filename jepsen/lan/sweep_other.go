@@ -1,9 +1,0 @@
-// Copyright 2026 The Hawser Authors
-// SPDX-License-Identifier: Apache-2.0
-
-//go:build !linux
-
-package lan
-
-// Sweep does nothing: there are no networks of namespaces.
-func Sweep() ([]string, error) { return nil, nil }

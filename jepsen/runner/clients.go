@@ -1,0 +1,156 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package runner
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/jepsen/httpclient"
+	"github.com/hawserdb/hawser/jepsen/workload"
+)
+
+// watcherID is the client that a node's watcher is in the history.
+func watcherID(node int) int { return -1 - node }
+
+// Watch starts a watcher at every node, and waits until they watch. Call stop in any case.
+func (t *Trial) Watch(ctx context.Context) (stop func(), err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var group sync.WaitGroup
+	stop = func() { cancel(); group.Wait() }
+	t.watchers = map[string]*workload.Watcher{}
+	for i, node := range t.Cluster.Nodes() {
+		conn, err := t.dial(watcherID(i), []string{node.Client})
+		if err != nil {
+			return stop, err
+		}
+		w, name := workload.NewWatcher(conn, watcherID(i), t.Recorder), "at "+node.Name
+		t.watchers[name] = w
+		group.Go(func() {
+			defer func() { _ = conn.Close() }()
+			if err := w.Run(ctx); err != nil {
+				t.Log.Error("a watch ended", "watcher", name, "error", err)
+			}
+		})
+		beginning, cancel := context.WithTimeout(ctx, RecoverTime)
+		_, err = w.Told(beginning, 0)
+		cancel()
+		if err != nil {
+			return stop, fmt.Errorf("watch %s: %w", name, err)
+		}
+	}
+	return stop, nil
+}
+
+// Work lets clients work for a duration while it runs faults, which returns when its context has
+// ended and all is healed. Then the workloads record what there is in the end.
+func (t *Trial) Work(ctx context.Context, duration time.Duration, faults func(context.Context) error) error {
+	if err := t.prepare(ctx); err != nil {
+		return err
+	}
+	working, cancel := context.WithTimeout(ctx, duration)
+	var clients sync.WaitGroup
+	t.startClients(working, &clients)
+	err := faults(working)
+	cancel()
+	clients.Wait()
+	if err != nil {
+		return err
+	}
+	return t.finish(ctx)
+}
+
+func (t *Trial) prepare(ctx context.Context) error {
+	all, err := t.Dial()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = all.Close() }()
+	status, err := all.Cluster().Status(ctx)
+	if err != nil {
+		return err
+	}
+	t.Site.Cluster = status.ClusterID
+	for _, w := range t.Workloads {
+		if err := w.Prepare(ctx, all); err != nil {
+			return fmt.Errorf("prepare %s: %w", w.Name(), err)
+		}
+	}
+	return nil
+}
+
+// Member returns the id and the endpoints of a client of workload i. Every third client knows one
+// node only. The other clients know all nodes, and the stranger at a place that differs.
+func (t *Trial) Member(i, turn int) (id int, know []string) {
+	know = t.endpoints()
+	switch {
+	case turn%3 == 0:
+		know = know[(i+turn/3)%len(know):][:1]
+	case t.Stranger != "":
+		know = slices.Insert(know, (i+turn)%(len(know)+1), t.Stranger)
+	}
+	return 100*i + turn, know
+}
+
+func (t *Trial) rng(id int) *rand.Rand { return rand.New(rand.NewPCG(t.Seed, uint64(id)+2)) }
+
+func (t *Trial) startClients(ctx context.Context, group *sync.WaitGroup) {
+	start := func(w workload.Workload, id int, know []string, work func(context.Context, int, *client.Client, *rand.Rand), more ...grpc.DialOption) {
+		group.Go(func() {
+			conn, err := workload.Dial(ctx, t.Recorder, t.Site, w, id, know, more...)
+			if err != nil {
+				t.Log.Error("a client did not begin", "workload", w.Name(), "client", id, "error", err)
+				return
+			}
+			defer func() { _ = conn.Close() }()
+			work(ctx, id, conn, t.rng(id))
+		})
+	}
+	for i, w := range t.Workloads {
+		step := 1
+		if _, together := w.(workload.Together); t.Crewed && !together {
+			step = 2
+		}
+		for turn := 0; turn < t.Clients; turn += step {
+			id, know := t.Member(i, turn)
+			start(w, id, know, w.Run)
+		}
+		if over, ok := w.(workload.OverHTTP); ok && t.Cluster.Nodes()[0].API != "" {
+			t.startHTTP(ctx, group, over, 100*i+50)
+		}
+		if reader, ok := w.(workload.Reader); ok {
+			for k, endpoint := range t.endpoints() {
+				id := 100*i + t.Clients + k
+				start(w, id, []string{endpoint}, reader.Read, t.Site.Only(id, endpoint))
+			}
+		}
+	}
+}
+
+// overHTTP is how many clients of a workload use the HTTP API.
+const overHTTP = 2
+
+// startHTTP starts clients of the HTTP API, which begin with different nodes.
+func (t *Trial) startHTTP(ctx context.Context, group *sync.WaitGroup, w workload.OverHTTP, first int) {
+	nodes := t.Cluster.Nodes()
+	for k := range overHTTP {
+		var addresses []string
+		for n := range nodes {
+			addresses = append(addresses, nodes[(n+k)%len(nodes)].API)
+		}
+		id := first + k
+		api := httpclient.New(fmt.Sprint("http-", id), t.Token, addresses)
+		group.Go(func() {
+			defer api.Close()
+			w.RunHTTP(ctx, id, api, t.rng(id))
+		})
+	}
+}

@@ -1,0 +1,143 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser/jepsen/mutant"
+	"github.com/hawserdb/hawser/jepsen/sim/world"
+)
+
+func mutants() []mutant.Mutant { return append(mutant.All(), mutant.Simulated()...) }
+
+func (o *orders) setMutants(text string) error {
+	for name := range strings.SplitSeq(text, ",") {
+		before := len(o.mutants)
+		for _, m := range mutants() {
+			if m.Name == name || name == "all" && beyond(m) == "" {
+				o.mutants = append(o.mutants, m)
+			}
+		}
+		if len(o.mutants) == before {
+			return fmt.Errorf("%q is no mutant", name)
+		}
+		if why := beyond(o.mutants[before]); why != "" {
+			return fmt.Errorf("the simulator cannot show %s, which needs %s", name, why)
+		}
+	}
+	return nil
+}
+
+// beyond returns what a mutant needs and the simulator lacks, "" if nothing.
+func beyond(m mutant.Mutant) string {
+	switch {
+	case m.Test != "":
+		return "a Go test"
+	case strings.HasPrefix(m.File, "gateway/"):
+		return "the HTTP API"
+	case slices.ContainsFunc(m.Workloads, func(name string) bool { return !slices.Contains(world.Workloads(), name) }):
+		return "another workload"
+	case len(m.Faults) > 0 && len(kindsFor(m)) == 0:
+		return "the fault " + m.Faults[0]
+	}
+	return ""
+}
+
+// provoking has more kinds of faults for mutants that jepsen provokes by its load, or by faults of its own.
+var provoking = map[string][]string{
+	"repeat-forgotten": {"lost-answers"}, "repeat-forgotten-by-successor": {"lost-answers", "kill-leader"},
+	"message-repeat-forgotten": {"lost-answers"}, "rollback-repeat-forgotten": {"lost-answers"}, "transfer-done-again": {"lost-answers"},
+	"term-not-begun": {"kill-all", "transfers", "slow-disk-one"},
+}
+
+// kindsFor returns the kinds of faults that a mutant asks for, as far as there are such.
+func kindsFor(m mutant.Mutant) []string {
+	return slices.DeleteFunc(slices.Concat(m.Faults, provoking[m.Name]), func(name string) bool { return !world.IsKind(name) })
+}
+
+// finder returns the finding of one who is to find the mutant, "" if there is none.
+func finder(m mutant.Mutant, o outcome) string {
+	for _, v := range o.findings() {
+		// The name of what a node has shown begins with the node.
+		is := func(by string) bool { return v.Name == by || v.Checked == 0 && strings.HasSuffix(v.Name, by) }
+		if len(v.Violations) > 0 && slices.ContainsFunc(m.By, is) {
+			return v.Name
+		}
+	}
+	return ""
+}
+
+// workloadsFor returns the workloads that a mutant asks for, or those of its checkers.
+func workloadsFor(m mutant.Mutant) []string {
+	named := slices.DeleteFunc(world.Workloads(), func(name string) bool { return !slices.Contains(m.By, name) })
+	switch {
+	case len(m.Workloads) > 0:
+		return m.Workloads
+	case len(named) > 0:
+		return named
+	case slices.Contains(m.By, "fencing"):
+		return []string{"claims", "pools"}
+	}
+	return []string{"register"}
+}
+
+// controls is how many seeds run in the program with the mutants while none is on.
+const controls = 3
+
+// hunt builds the simulator with the mutants, switches one on after the other, and prints how long each takes to be found.
+func hunt(ctx context.Context, o *orders, r *runner, out io.Writer) error {
+	root, err := mutant.Root(ctx)
+	if err != nil {
+		return err
+	}
+	// With the same mutants in every hunt, the build is cached.
+	overlay, err := mutant.Switched(root, r.dir, slices.DeleteFunc(mutants(), func(m mutant.Mutant) bool { return beyond(m) != "" }))
+	if err != nil {
+		return err
+	}
+	if err := r.build(ctx, "-overlay", overlay); err != nil {
+		return err
+	}
+	control := *o
+	control.seeds = min(o.seeds, controls)
+	if err := explore(ctx, &control, r.run, out); err != nil {
+		return fmt.Errorf("with no mutant on, so that a hunt would prove nothing: %w", err)
+	}
+	say(out, "\nThat was with no mutant on.\n\n| mutant | found by | seeds | virtual time | processor time |\n|---|---|---|---|---|")
+	var missed []string
+	for _, m := range o.mutants {
+		r.mutant = m.Name
+		aimed := *o
+		if len(o.workloads) == 0 {
+			aimed.workloads = workloadsFor(m)
+		}
+		if len(o.kinds) == 0 {
+			aimed.kinds = kindsFor(m)
+		}
+		if m.Name == "save-lost" { // a register sees its fiftieth version only at full load, without drawn faults
+			aimed.pace, aimed.isScripted = 1, true
+		}
+		t, found, err := search(ctx, &aimed, r.run, func(got outcome) bool { return finder(m, got) != "" })
+		if err != nil {
+			return fmt.Errorf("mutant %s: %w", m.Name, err)
+		}
+		by := "**nobody**"
+		if found != nil {
+			by = finder(m, *found)
+		} else {
+			missed = append(missed, m.Name)
+		}
+		say(out, "| %s | %s | %d | %s | %s |", m.Name, by, t.runs, t.virtual.Round(time.Second), t.cpu.Round(100*time.Millisecond))
+	}
+	if len(missed) > 0 {
+		return fmt.Errorf("%w: not found: %s", errFound, strings.Join(missed, ", "))
+	}
+	return nil
+}

@@ -1,0 +1,166 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Sim runs a Hawser cluster and its clients in virtual time, under faults that follow from a seed,
+// and checks the guarantees. README.md says how to use it.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/hawserdb/hawser/jepsen/mutant"
+	"github.com/hawserdb/hawser/jepsen/sim/world"
+)
+
+func main() {
+	beWorld()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := command(ctx, os.Args[1:], os.Stdout)
+	stop()
+	if err != nil && !errors.Is(err, flag.ErrHelp) {
+		fmt.Fprintln(os.Stderr, "sim:", err)
+		if errors.Is(err, errFound) {
+			os.Exit(1)
+		}
+		os.Exit(2)
+	}
+}
+
+// errFound is a broken guarantee, or a mutant that was not found.
+var errFound = errors.New("FAILED")
+
+// orders are what the flags ask for.
+type orders struct {
+	seed            uint64
+	seeds, parallel int
+	pace, order     int
+	// drift is negative if the seed draws it.
+	drift     int
+	duration  time.Duration
+	workloads []string
+	// Faults are drawn from kinds, unless isScripted.
+	kinds      []string
+	script     []world.Fault
+	isScripted bool
+	shrinkRuns int
+	mutants    []mutant.Mutant
+	dir        string
+	profile    bool
+}
+
+// plan returns the plan of the i-th seed.
+func (o *orders) plan(i int) world.Plan {
+	p := world.Draw(o.seed+uint64(i), o.duration, o.workloads, o.kinds)
+	p.Pace, p.Order = o.pace, o.order
+	if o.drift >= 0 {
+		p.Drift = o.drift
+	}
+	if o.isScripted {
+		p.Faults = o.script
+	}
+	return p
+}
+
+func parse(args []string) (*orders, error) {
+	o := new(orders)
+	flags := flag.NewFlagSet("sim", flag.ContinueOnError)
+	flags.Uint64Var(&o.seed, "seed", rand.Uint64N(1e9), "the first seed")
+	flags.IntVar(&o.order, "order", 0, "another number gives the same plan another history")
+	flags.IntVar(&o.seeds, "seeds", 1, "how many seeds to run, one after the other; with -mutants, at most for each")
+	flags.DurationVar(&o.duration, "duration", time.Minute, "virtual time of work and faults for each seed")
+	flags.IntVar(&o.pace, "pace", world.DefaultPace, "clients pause so many times as long as in jepsen; 1 is the full load")
+	flags.IntVar(&o.drift, "drift", -1, fmt.Sprintf("monotonic clocks are up to so many percent slow; with -1 each seed draws 0 or %d", world.MostDrift))
+	flags.Func("workloads", "separated by commas (default: two for each seed): "+strings.Join(world.Workloads(), ", "), o.setWorkloads)
+	flags.Func("faults", "none, or faults such as cut-leader@12.5s+3s, or kinds to draw from, separated by commas (default: some for each seed): "+
+		strings.Join(world.Kinds(), ", "), o.setFaults)
+	flags.IntVar(&o.shrinkRuns, "shrink", 60, "most runs to repeat and shrink a failure")
+	flags.IntVar(&o.parallel, "parallel", runtime.GOMAXPROCS(0), "seeds at a time")
+	flags.Func("mutants", "find known defects instead: all, or names of jepsen/mutant, separated by commas", o.setMutants)
+	flags.StringVar(&o.dir, "out", "", "keep the log and history of every run in this directory (default: a temporary one, kept after a failure)")
+	flags.BoolVar(&o.profile, "profile", false, "write cpu.prof for each run; needs -out")
+	switch err := flags.Parse(args); {
+	case err != nil:
+		return nil, err
+	case flags.NArg() > 0:
+		return nil, fmt.Errorf("unexpected arguments %q: sim takes only flags", flags.Args())
+	case o.seeds < 1 || o.parallel < 1 || o.pace < 1 || o.duration < time.Second:
+		return nil, errors.New("-seeds, -parallel and -pace must be at least 1, and -duration at least 1s")
+	case o.drift > 99:
+		return nil, errors.New("-drift must be below 100")
+	case o.profile && o.dir == "":
+		return nil, errors.New("-profile needs -out")
+	}
+	return o, nil
+}
+
+func (o *orders) setWorkloads(text string) error {
+	o.workloads = strings.Split(text, ",")
+	for _, name := range o.workloads {
+		if !slices.Contains(world.Workloads(), name) {
+			return fmt.Errorf("%q is no workload", name)
+		}
+	}
+	return nil
+}
+
+func (o *orders) setFaults(text string) error {
+	o.isScripted = text == "none" || strings.Contains(text, "@")
+	for name := range strings.SplitSeq(text, ",") {
+		switch {
+		case text == "none":
+		case o.isScripted:
+			f, err := world.ParseFault(name)
+			if err != nil {
+				return err
+			}
+			o.script = append(o.script, f)
+		case world.IsKind(name):
+			o.kinds = append(o.kinds, name)
+		default:
+			return fmt.Errorf("%q is no kind of fault", name)
+		}
+	}
+	return nil
+}
+
+// again returns the command that repeats a plan.
+func again(p world.Plan) string {
+	faults := make([]string, len(p.Faults))
+	for i, f := range p.Faults {
+		faults[i] = f.String()
+	}
+	return fmt.Sprintf("go run ./jepsen/sim -seed %d -order %d -duration %s -pace %d -drift %d -workloads %s -faults %s",
+		p.Seed, p.Order, p.Duration, p.Pace, p.Drift, strings.Join(p.Workloads, ","), cmp.Or(strings.Join(faults, ","), "none"))
+}
+
+func command(ctx context.Context, args []string, out io.Writer) (err error) {
+	o, err := parse(args)
+	if err != nil {
+		return err
+	}
+	r := &runner{dir: o.dir, keeps: o.dir != "", profile: o.profile}
+	if err := r.open(); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.close(errors.Is(err, errFound))) }()
+	if len(o.mutants) > 0 {
+		return hunt(ctx, o, r, out)
+	}
+	if err := r.build(ctx); err != nil {
+		return err
+	}
+	return explore(ctx, o, r.run, out)
+}

@@ -1,0 +1,230 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser/client"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/testutil/simdisk"
+	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/runner"
+)
+
+// midWrite returns when the first victim's disk has frozen in the middle of its next few changes, or
+// when it has been idle for a while. A crash at a moment of the clock would seldom part a write from its sync.
+func (h *hit) midWrite(ctx context.Context) {
+	d := h.victims[0].drive()
+	d.CrashAfter(h.rng.IntN(1 << h.rng.IntN(7)))
+	select {
+	case <-d.Crashed():
+	case <-time.After(time.Second):
+	case <-ctx.Done():
+	}
+}
+
+func (h *hit) kill(ctx context.Context) {
+	h.midWrite(ctx)
+	for _, n := range h.victims {
+		defer n.hold()()
+		n.kill(simdisk.Kill)
+	}
+	<-ctx.Done()
+}
+
+// power cuts the power: unsynced writes are lost or torn, and the other ends of connections hear nothing.
+func (h *hit) power(ctx context.Context) {
+	h.midWrite(ctx)
+	for _, n := range h.victims {
+		defer n.hold()()
+		defer h.cutBoth(n.sends)()
+		n.kill(pick(h.rng, simdisk.PowerCut, simdisk.Torn))
+		defer h.net.Reset(n.sends)
+	}
+	<-ctx.Done()
+}
+
+// pause stops a node's goroutines. Its sockets still take connections and bytes, and its clocks go on.
+func (h *hit) pause(ctx context.Context) {
+	defer h.victims[0].excuse(halt.Hung)() // a sync that it waits for seems to hang
+	defer h.victims[0].pause()()
+	<-ctx.Done()
+}
+
+// stop stops a node gracefully.
+func (h *hit) stop(ctx context.Context) {
+	defer h.victims[0].hold()()
+	if opened := h.victims[0].running(); opened != nil {
+		go opened.Close(context.WithoutCancel(ctx)) //nolint:errcheck // other faults may make it fail
+	}
+	<-ctx.Done()
+}
+
+func (h *hit) transfers(ctx context.Context) {
+	h.operate(func(c *client.Cluster) error {
+		for async.Sleep(ctx, 300*time.Millisecond) {
+			_ = c.TransferLeadership(ctx, "") // other faults may make it fail
+		}
+		return nil
+	})
+}
+
+// operate does what an operator does.
+func (h *hit) operate(do func(*client.Cluster) error) {
+	conn, err := h.trial.Dial()
+	if err == nil {
+		err = errors.Join(do(conn.Cluster()), conn.Close())
+	}
+	if err != nil {
+		h.show("the cluster is not whole again", err)
+	}
+}
+
+// delayDisk makes the victim's syncs slow until ctx ends.
+func (h *hit) delayDisk(ctx context.Context, most time.Duration) {
+	d := h.victims[0].drive()
+	d.SetDelay(most)
+	defer d.SetDelay(h.syncTime)
+	<-ctx.Done()
+}
+
+func (h *hit) slowDisk(ctx context.Context) {
+	h.delayDisk(ctx, between(h.rng, 0, 800*time.Millisecond))
+}
+
+func (h *hit) hungDisk(ctx context.Context) {
+	defer h.victims[0].excuse(halt.Hung)()
+	h.delayDisk(ctx, time.Hour)
+}
+
+// stall cuts off a leader whose disk hangs. Raft's goroutine waits for the disk, so the leader does
+// not step down, and clients still reach it when it has a successor.
+func (h *hit) stall(ctx context.Context) {
+	go h.hungDisk(ctx)
+	if async.Sleep(ctx, 200*time.Millisecond) {
+		h.cut(ctx)
+	}
+}
+
+// syncError makes the next sync of the log fail. The node must end: what the disk has dropped, a later
+// sync does not bring back.
+func (h *hit) syncError(ctx context.Context) {
+	n := h.victims[0]
+	if !n.failing.TryLock() {
+		return
+	}
+	defer n.failing.Unlock()
+	defer n.excuse(halt.Log)()
+	d, failed := n.drive(), make(chan (<-chan struct{}), 1)
+	defer d.FailSyncs(0)
+	defer d.Watch(nil)
+	d.Watch(func(change string) {
+		if strings.HasPrefix(change, "sync ") && strings.HasSuffix(change, ".wal") && len(failed) == 0 {
+			d.Watch(nil)
+			d.FailSyncs(1)
+			failed <- n.ended()
+		}
+	})
+	select {
+	case ended := <-failed:
+		if !n.endsWithin(ended, 5*time.Second) {
+			h.show(n.String()+" goes on although a sync failed", errors.New("it still runs after 5s"))
+		}
+	case <-ctx.Done():
+	}
+}
+
+func (h *hit) fullDisk(ctx context.Context) {
+	for _, n := range h.victims {
+		defer n.excuse(halt.Directory, halt.Log, halt.Stable, halt.Engine)()
+		d := n.drive()
+		d.SetFree(h.rng.Int64N(64 << 10))
+		defer d.SetFree(-1)
+	}
+	<-ctx.Done()
+}
+
+// replace takes a node's disk away, and gives it an empty one.
+func (h *hit) replace(ctx context.Context) {
+	h.lose(ctx, func(n *node) {
+		defer n.hold()()
+		n.kill(simdisk.Kill)
+		<-ctx.Done()
+	})
+}
+
+// flip flips a stored bit and restarts the node, which may refuse its files. It must serve nothing wrong.
+func (h *hit) flip(ctx context.Context) {
+	h.lose(ctx, func(n *node) {
+		defer n.excuse(halt.Directory, halt.Log, halt.Stable, halt.Engine, halt.Damaged, halt.Level, halt.Diverged, halt.RolledBack)()
+		began := h.recorder.Now()
+		path, _ := n.drive().Rot(func(path string) bool { return !strings.HasSuffix(path, "/lock") }) // it has the process id
+		h.log.Warn("a bit has flipped", "file", path)
+		if async.Sleep(ctx, between(h.rng, 0, 2*time.Second)) {
+			n.kill(simdisk.Kill)
+		}
+		<-ctx.Done()
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.damaged = append(h.damaged, check.Span{Begin: began, End: h.recorder.Now() + time.Second})
+	})
+}
+
+// lose harms the victim, and then replaces it by a new node as the manual says. It does nothing while
+// another node is being replaced: two of three would lose data.
+func (h *hit) lose(ctx context.Context, harm func(*node)) {
+	if !h.losing.TryLock() {
+		h.log.Warn("fault is left out: another node has lost its data")
+		return
+	}
+	defer h.losing.Unlock()
+	harm(h.victims[0])
+	h.victims[0].swap(simdisk.New(h.rng.Uint64()))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.Duration+runner.RecoverTime) // other faults may be in the way
+	defer cancel()
+	h.operate(func(c *client.Cluster) error {
+		return retry(ctx, func(ctx context.Context) error { return h.approach(ctx, c) })
+	})
+}
+
+// approach takes one step to a cluster whose members are the running nodes, as voters. It returns nil once it is there.
+func (w *world) approach(ctx context.Context, c *client.Cluster) error {
+	if err := w.Ready(ctx); err != nil {
+		return err
+	}
+	members, err := c.Members(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range w.nodes {
+		opened := n.running()
+		i := slices.IndexFunc(members, func(m client.Member) bool { return opened != nil && m.ID == opened.ID() })
+		switch {
+		case i < 0:
+			return fmt.Errorf("%s is no member", n)
+		case members[i].Role != client.RoleVoter:
+			return errors.Join(fmt.Errorf("%s is no voter", n), c.Promote(ctx, members[i].ID))
+		}
+		members = slices.Delete(members, i, i+1)
+	}
+	if len(members) > 0 {
+		return errors.Join(fmt.Errorf("%s is still a member", members[0].ID), c.Remove(ctx, members[0].ID, false))
+	}
+	return nil
+}
+
+// putBack gives all nodes the disks that they had when the fault began.
+func (h *hit) putBack(ctx context.Context) {
+	for _, n := range h.victims {
+		defer n.swap(n.drive().Clone())
+	}
+	<-ctx.Done()
+}

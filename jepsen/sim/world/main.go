@@ -1,0 +1,109 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+// Package world runs one [Plan]: three real nodes and real clients, on a simulated network, disks and
+// clocks, in one testing/synctest bubble.
+//
+// A world takes a process of its own, which ends with it. So a panic of a node is a finding like any
+// other, no pool carries a channel from one bubble to the next, and nothing has to be cleaned up.
+package world
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"runtime/metrics"
+	"runtime/pprof"
+	"syscall"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/sim/goruntime"
+)
+
+// Result is what a run has shown.
+type Result struct {
+	// Verdicts are those of the checkers, and one for each failure that the cluster itself has shown.
+	Verdicts []check.Verdict
+	// Ops counts the operations of clients.
+	Ops int
+	// Virtual is the time from the start of the nodes to the last check.
+	Virtual time.Duration
+}
+
+// Environment returns all that a process for [Main] may have in its environment, because every byte of
+// that moves the addresses in its memory, and so the order of maps.
+func Environment() []string {
+	// Peers would spend a twentieth of the time on ML-KEM.
+	return []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=3GiB", "GODEBUG=asyncpreemptoff=1,tlsmlkem=0", "TMPDIR=.", "TZ=UTC"}
+}
+
+// MostTime is the processor time after which a run is killed as a loop without end. Real time would not do: the machine may be busy.
+func MostTime(plan Plan) time.Duration { return time.Minute + 3*plan.Duration }
+
+// Main runs a plan and ends the process, which [goruntime.Link] must have made. It prints the [Result] as JSON, logs
+// to standard error, and writes history.jsonl and pictures of violations into the working directory; with profile also cpu.prof.
+func Main(plan Plan, profile bool) {
+	if !goruntime.IsLinked() {
+		exitOn(errors.New("a world needs the runtime of jepsen/sim/goruntime"))
+	}
+	most := uint64(MostTime(plan).Seconds())
+	exitOn(syscall.Setrlimit(syscall.RLIMIT_CPU, &syscall.Rlimit{Cur: most, Max: most}))
+	async.VirtualTime = true
+	if profile {
+		f, err := os.Create("cpu.prof")
+		exitOn(err)
+		exitOn(pprof.StartCPUProfile(f))
+	}
+	// This channel is made outside of the bubble, so virtual time stops while the bubble waits for it.
+	results := make(chan Result)
+	go func() {
+		result := <-results
+		pprof.StopCPUProfile()
+		exitOn(json.NewEncoder(os.Stdout).Encode(result))
+		os.Exit(0)
+	}()
+	os.Args = os.Args[:1] // package testing reads flags
+	testing.Main(func(string, string) (bool, error) { return true, nil }, []testing.InternalTest{{Name: "World", F: func(t *testing.T) {
+		t.Helper()
+		chance := rand.New(rand.NewPCG(plan.Seed, uint64(plan.Order)))
+		cryptotest.SetGlobalRandom(t, chance.Uint64())
+		goruntime.Seed(chance.Uint64())
+		synctest.Test(t, func(t *testing.T) {
+			t.Helper()
+			go collect(chance)
+			result, err := run(t.Context(), plan)
+			exitOn(err)
+			results <- result
+			<-results // until the process ends
+		})
+	}}}, nil, nil)
+}
+
+func exitOn(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "fatal error:", err)
+		os.Exit(1)
+	}
+}
+
+// garbage is how many bytes are allocated between two collections.
+const garbage = 192 << 20
+
+// collect collects garbage at moments when nothing else happens.
+func collect(chance *rand.Rand) {
+	allocated := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	for next := uint64(garbage); ; time.Sleep(time.Second) {
+		if metrics.Read(allocated); allocated[0].Value.Uint64() > next {
+			synctest.Wait()
+			goruntime.Collect(chance.Uint64())
+			next = allocated[0].Value.Uint64() + garbage
+		}
+	}
+}

@@ -1,0 +1,313 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package world
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hawserdb/hawser/cluster"
+	"github.com/hawserdb/hawser/cluster/consensus"
+	"github.com/hawserdb/hawser/internal/halt"
+	"github.com/hawserdb/hawser/internal/testutil/simdisk"
+	"github.com/hawserdb/hawser/internal/testutil/simnet"
+	"github.com/hawserdb/hawser/jepsen/mutant"
+	"github.com/hawserdb/hawser/jepsen/sim/goruntime"
+)
+
+// node is a machine with a supervisor, which starts a process whenever none runs and no fault forbids it.
+type node struct {
+	world *world
+	ip    netip.Addr
+	cfg   cluster.Config
+	clock clock
+	// speed is that of the monotonic clock, in percent.
+	speed int
+	// failing is held by the fault that makes a sync fail.
+	failing sync.Mutex
+
+	mu      sync.Mutex // guards all below
+	changed sync.Cond  // held has fallen
+	disk    *simdisk.Disk
+	process *process // nil if none runs
+	// held counts the faults that keep the node down.
+	held int
+	// excuses are the reasons for which the present faults may make a process end.
+	excuses []halt.Reason
+}
+
+// process is one start of a node. It is the node's cluster.Network, and takes its log.
+type process struct {
+	*simnet.Host
+
+	world  *world
+	group  *goruntime.Group
+	opened atomic.Pointer[cluster.Node] // nil until cluster.Open has returned
+	// killed is closed when the process has lost its network and its disk. Whatever its goroutines
+	// still do, nobody sees it.
+	killed chan struct{}
+	// excuses are all that the node has had while the process ran; guarded by the node's mu.
+	excuses []halt.Reason
+}
+
+func nodeIP(i int) netip.Addr { return netip.AddrFrom4([4]byte{127, 77, 0, byte(i + 1)}) }
+
+// drawTuning makes memory small, so that a run of a minute flushes and compacts. In every second
+// run the log is short too, so that a node that was away fetches a snapshot.
+func drawTuning(rng *rand.Rand) cluster.Tuning {
+	t := cluster.Tuning{BallastBytes: -1, CacheBytes: 4 << 20, MemTableBytes: 4 << 20}
+	// Raft's default of 10 ms takes most of an idle cluster's processor time.
+	t.Raft.Commit = pick(rng, 0, 50*time.Millisecond, 100*time.Millisecond, 200*time.Millisecond)
+	if rng.IntN(2) == 0 {
+		t.Retention = consensus.Retention{SnapshotEvery: 2 * time.Second, KeepBytes: 16 << 10, KeepBehindBytes: 32 << 10, CacheBytes: 64 << 10, SegmentBytes: 128 << 10}
+	}
+	return t
+}
+
+func newNode(w *world, i int, tuning cluster.Tuning, rng *rand.Rand) *node {
+	n := &node{world: w, ip: nodeIP(i), disk: simdisk.New(rng.Uint64())}
+	n.disk.SetDelay(w.syncTime)
+	n.changed.L = &n.mu
+	n.clock.set(between(rng, -50*time.Millisecond, 50*time.Millisecond), (rng.Float64()-0.5)*1e-4)
+	at := func(ip netip.Addr, port uint16) string { return netip.AddrPortFrom(ip, port).String() }
+	name := fmt.Sprint("n", i+1)
+	n.speed = 100 - pick(rng, 0, w.Drift, int(rng.Float64()*float64(w.Drift)))
+	w.log.Info("monotonic clock", "node", name, "percent", n.speed)
+	n.cfg = cluster.Config{
+		Name: name, DataDir: "/hawser/" + name, SecretFile: secretFile, BootstrapExpect: size, Tuning: tuning,
+		ClientAddr: at(n.ip, 7420), PeerAddr: at(n.ip, 7421), GossipAddr: at(n.ip, 7422), HTTPAddr: at(n.ip, 7480),
+	}
+	for other := range size {
+		n.cfg.Join = append(n.cfg.Join, at(nodeIP(other), 7421))
+	}
+	n.cfg.Tuning.Wall = &n.clock
+	return n
+}
+
+// String returns the node's name.
+func (n *node) String() string { return n.cfg.Name }
+
+// sends reports whether a link begins at the node.
+func (n *node) sends(from, _ netip.Addr) bool { return from == n.ip }
+
+// supervise runs one process after the other, until the world ends.
+func (n *node) supervise(ctx context.Context) {
+	for {
+		p, cfg := n.boot()
+		ended := make(chan error)
+		p.group.Go(func() { ended <- p.run(ctx, cfg) })
+		err := <-ended
+		n.mu.Lock()
+		hasEnded, excuses := n.process == p, p.excuses
+		if hasEnded {
+			n.killLocked(simdisk.Kill)
+		}
+		n.mu.Unlock()
+		if opened := p.opened.Load(); opened != nil {
+			go opened.Crash() //nolint:contextcheck // only frees its goroutines and memory
+		}
+		if !hasEnded || err == nil {
+			continue
+		}
+		n.world.log.Warn("process has ended", "node", n, "error", err)
+		if stopped, ok := errors.AsType[*halt.Error](err); !ok || !slices.Contains(excuses, stopped.Reason) {
+			n.world.show(mutant.Ended, fmt.Errorf("%s: %w", n, err))
+		}
+		time.Sleep(time.Second)
+	}
+}
+
+// boot waits until the node may run, and returns a new process with its configuration.
+func (n *node) boot() (*process, cluster.Config) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for n.held > 0 {
+		n.changed.Wait()
+	}
+	p := &process{Host: n.world.net.Host(n.ip), world: n.world, group: goruntime.NewGroup(n.speed), killed: make(chan struct{}), excuses: slices.Clone(n.excuses)}
+	n.process = p
+	cfg := n.cfg
+	cfg.Tuning.Network, cfg.Tuning.Ports, cfg.Tuning.FS, cfg.Logger = p, p, n.disk.FS(), n.world.logger(p).With("at", n)
+	return p, cfg
+}
+
+// haltTime is how long the program gives a node that has stopped itself.
+const haltTime = 2 * time.Second
+
+// run returns when the process is killed or ends, with the error for which it ends.
+func (p *process) run(ctx context.Context, cfg cluster.Config) error {
+	opened, err := cluster.Open(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	p.opened.Store(opened)
+	select {
+	case <-p.killed:
+		return nil
+	case <-opened.Done():
+	}
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		_ = opened.Close(ctx) // why the node ends is what counts
+	}()
+	select {
+	case <-closed:
+	case <-p.killed:
+	case <-time.After(haltTime):
+	}
+	return opened.Err()
+}
+
+// Delivers implements cluster.Network; the simulated network itself loses packets.
+func (*process) Delivers(string) bool { return true }
+
+// Listener implements cluster.Network.
+func (*process) Listener(l net.Listener) net.Listener { return l }
+
+// Write takes one line of the process's log.
+func (p *process) Write(line []byte) (int, error) {
+	select {
+	case <-p.killed:
+		return len(line), nil
+	default:
+	}
+	if bytes.Contains(line, []byte("call panicked")) {
+		p.world.show("no call has panicked", fmt.Errorf("%.300s", line))
+	}
+	return os.Stderr.Write(line)
+}
+
+// killLocked ends the process, if one runs, and takes from the disk what loss says.
+func (n *node) killLocked(loss simdisk.Loss) {
+	n.disk.Crash()
+	if p := n.process; p != nil {
+		n.process = nil
+		close(p.killed)
+		p.Kill()
+		p.group.End()
+	}
+	n.disk.Restart(loss)
+}
+
+// kill ends the process at once. The supervisor starts the next one unless the node is held.
+func (n *node) kill(loss simdisk.Loss) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.killLocked(loss)
+}
+
+// hold keeps the supervisor from starting a process until release is called.
+func (n *node) hold() (release func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.held++
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.held--
+		n.changed.Signal()
+	}
+}
+
+// excuse allows the present process, and those that start before end is called, to stop for some reasons.
+func (n *node) excuse(reasons ...halt.Reason) (end func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.excuses = append(n.excuses, reasons...)
+	if p := n.process; p != nil {
+		p.excuses = append(p.excuses, reasons...)
+	}
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		for _, reason := range reasons {
+			i := slices.Index(n.excuses, reason)
+			n.excuses = slices.Delete(n.excuses, i, i+1)
+		}
+	}
+}
+
+// pause stops the present process, if one runs, as SIGSTOP does.
+func (n *node) pause() (resume func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.process == nil {
+		return func() {}
+	}
+	return n.process.group.Pause()
+}
+
+// ended returns a channel that is closed when the present process has ended.
+func (n *node) ended() <-chan struct{} {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.process != nil {
+		return n.process.killed
+	}
+	none := make(chan struct{})
+	close(none)
+	return none
+}
+
+// endsWithin reports whether ended is closed in time. Time does not count while the node is paused or its disk hangs.
+func (n *node) endsWithin(ended <-chan struct{}, left time.Duration) bool {
+	const step = 100 * time.Millisecond
+	for left > 0 {
+		select {
+		case <-ended:
+			return true
+		case <-time.After(step):
+		}
+		n.mu.Lock()
+		if !slices.Contains(n.excuses, halt.Hung) {
+			left -= step
+		}
+		n.mu.Unlock()
+	}
+	return false
+}
+
+// drive returns the disk that the machine has.
+func (n *node) drive() *simdisk.Disk {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.disk
+}
+
+// swap kills the process and gives the machine another disk.
+func (n *node) swap(d *simdisk.Disk) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.killLocked(simdisk.Kill)
+	n.disk = d
+	d.SetDelay(n.world.syncTime)
+}
+
+// running returns the node of the present process, nil if there is none or it still opens.
+func (n *node) running() *cluster.Node {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.process == nil {
+		return nil
+	}
+	return n.process.opened.Load()
+}
+
+func (n *node) ready(ctx context.Context) error {
+	if opened := n.running(); opened != nil {
+		return opened.Ready(ctx)
+	}
+	return errors.New("it does not run")
+}

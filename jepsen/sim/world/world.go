@@ -1,0 +1,248 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	gometrics "github.com/armon/go-metrics"
+
+	"github.com/hawserdb/hawser/cluster/peer"
+	"github.com/hawserdb/hawser/internal/async"
+	"github.com/hawserdb/hawser/internal/testutil/simnet"
+	"github.com/hawserdb/hawser/jepsen/check"
+	"github.com/hawserdb/hawser/jepsen/fencedresource"
+	"github.com/hawserdb/hawser/jepsen/history"
+	"github.com/hawserdb/hawser/jepsen/runner"
+	"github.com/hawserdb/hawser/jepsen/sim/goruntime"
+	"github.com/hawserdb/hawser/jepsen/workload"
+)
+
+const (
+	size = 3
+	// fewestClients of a workload give the bank all its roles. Queues need more, which then pause longer.
+	fewestClients = 3
+
+	// lastPieces is the time in which requests arrive that faults have delayed. A save that arrived
+	// later would change the nodes while the trial compares them.
+	lastPieces = 2 * time.Second
+
+	secretFile   = "secret"
+	resourceAddr = "127.77.0.100:80"
+)
+
+// world is a cluster with its clients. It is a runner.Cluster.
+type world struct {
+	Plan
+
+	net      *simnet.Net
+	nodes    []*node
+	trial    *runner.Trial
+	recorder *history.Recorder
+	log      *slog.Logger
+	// syncTime is how long a sync of a healthy disk takes at most.
+	syncTime time.Duration
+	// losing is held by a fault that takes data from a node, until the cluster is whole again.
+	losing sync.Mutex
+	crew   atomic.Pointer[crew]
+
+	mu      sync.Mutex // guards all below
+	shown   []check.Verdict
+	damaged []check.Span
+}
+
+// run runs a plan in the bubble of its caller. An error is one of the harness.
+func run(ctx context.Context, plan Plan) (Result, error) {
+	recorder, err := history.CreateWith("history.jsonl", strictClock())
+	if err := errors.Join(err, os.WriteFile(secretFile, []byte(peer.NewSecret()), 0o600)); err != nil {
+		return Result{}, err
+	}
+	w := &world{Plan: plan, net: simnet.New(plan.Seed), recorder: recorder}
+	w.net.Now = goruntime.Now
+	w.log = w.logger(os.Stderr)
+	if err := w.start(ctx); err != nil {
+		return Result{}, err
+	}
+	if err := w.try(ctx); err != nil {
+		w.show("the run ends early", err)
+	}
+	ops, err := recorder.Close()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	verdicts := append(w.trial.Check(ops, w.damaged), w.shown...)
+	for _, v := range verdicts {
+		if v.Picture != nil {
+			err = errors.Join(err, os.WriteFile(v.Name+".html", v.Picture, 0o600))
+		}
+	}
+	return Result{Verdicts: verdicts, Ops: len(ops), Virtual: recorder.Now()}, err
+}
+
+// strictClock returns virtual time, but never the same twice: checkers need the order of what happens
+// at one instant.
+func strictClock() func() time.Duration {
+	var mu sync.Mutex
+	var last time.Duration
+	began := goruntime.Now()
+	return func() time.Duration {
+		mu.Lock()
+		defer mu.Unlock()
+		last = max(last+1, goruntime.Now().Sub(began))
+		return last
+	}
+}
+
+// start starts the nodes and the resource, and makes the trial.
+func (w *world) start(ctx context.Context) error {
+	rng := rand.New(rand.NewPCG(w.Seed, 0))
+	tuning := drawTuning(rng)
+	latency := pick(rng, 0, 2*time.Millisecond, 10*time.Millisecond)
+	w.syncTime = pick(rng, 0, time.Millisecond, 5*time.Millisecond)
+	clients := pick(rng, fewestClients, fewestClients, 2*fewestClients)
+	w.log.Info("tuning", "clients", clients, "latency", latency, "sync", w.syncTime, "commit", tuning.Raft.Commit, "short_log", tuning.Retention.KeepBytes != 0)
+	w.net.Spoil(simnet.Fault{Delay: latency, Hits: func(netip.Addr, netip.Addr) bool { return true }})
+	for i := range size {
+		w.nodes = append(w.nodes, newNode(w, i, tuning, rng))
+	}
+	for _, n := range w.nodes {
+		go n.supervise(ctx)
+	}
+	listener, err := w.net.Host(netip.MustParseAddrPort(resourceAddr).Addr()).Listen(ctx, "tcp", resourceAddr)
+	if err != nil {
+		return err
+	}
+	fences := map[string]uint64{}
+	load := func(lock string) (uint64, error) { return fences[lock], nil }
+	store := func(lock string, fence uint64) error { fences[lock] = fence; return nil }
+	go fencedresource.Server(w.recorder, load, store).Serve(listener) //nolint:errcheck // until the process ends
+
+	site := workload.Site{Resource: resourceAddr, Connect: w.connect}
+	w.trial = &runner.Trial{
+		Seed: w.Seed, Cluster: w, Recorder: w.recorder, Log: w.log, Site: site, Clients: clients, Crewed: true, Samples: 30,
+		Workloads: w.workloads(site),
+	}
+	return nil
+}
+
+func (w *world) try(ctx context.Context) error {
+	founding, cancel := context.WithTimeout(ctx, runner.RecoverTime)
+	defer cancel()
+	if err := w.Ready(founding); err != nil {
+		return &runner.ShownError{What: "the cluster does not begin", Err: err}
+	}
+	// The metrics of libraries would take a thirtieth of the time.
+	if _, err := gometrics.NewGlobal(new(gometrics.Config), new(gometrics.BlackholeSink)); err != nil {
+		return err
+	}
+	stop, err := w.trial.Watch(ctx)
+	defer stop()
+	if err != nil {
+		return err
+	}
+	if err := w.trial.Work(workload.Slowed(ctx, w.Pace*w.trial.Clients/fewestClients), w.Duration, w.inject); err != nil {
+		return err
+	}
+	return w.trial.Inspect(ctx)
+}
+
+// inject lets each fault happen at its time, and returns when ctx has ended and all are healed.
+func (w *world) inject(ctx context.Context) error {
+	var faults sync.WaitGroup
+	faults.Go(func() { w.superviseCrews(ctx) })
+	for _, f := range w.Faults {
+		faults.Go(func() {
+			if !async.Sleep(ctx, f.At) {
+				return
+			}
+			ctx, cancel := context.WithTimeout(ctx, f.For)
+			defer cancel()
+			k := kinds[f.Kind]
+			hit := &hit{world: w, rng: rand.New(rand.NewPCG(w.Seed, uint64(f.At)))}
+			hit.victims = k.whom(hit)
+			w.log.Warn("fault begins", "fault", f, "nodes", hit.victims)
+			k.do(hit, ctx)
+			w.log.Warn("fault is over", "fault", f)
+		})
+	}
+	<-ctx.Done()
+	faults.Wait()
+	time.Sleep(lastPieces)
+	return nil
+}
+
+// show notes a failure that no checker finds. A *runner.ShownError has a name of its own.
+func (w *world) show(name string, err error) {
+	if shown, ok := errors.AsType[*runner.ShownError](err); ok {
+		name = shown.What
+	}
+	w.log.Error("finding", "name", name, "error", err)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.shown = append(w.shown, check.Verdict{Name: name, Violations: []string{fmt.Sprintf("at %.3fs: %v", w.recorder.Now().Seconds(), err)}})
+}
+
+// clientIP is the address of a client; each has its own.
+func clientIP(id int) netip.Addr { return netip.AddrFrom4([4]byte{127, 78, byte(id >> 8), byte(id)}) }
+
+func (w *world) connect(ctx context.Context, id int, address string) (net.Conn, error) {
+	return w.net.Host(clientIP(id)).DialContext(ctx, "tcp", address)
+}
+
+// Nodes implements runner.Cluster.
+func (w *world) Nodes() (nodes []runner.Node) {
+	for _, n := range w.nodes {
+		nodes = append(nodes, runner.Node{Name: n.cfg.Name, Client: n.cfg.ClientAddr})
+	}
+	return nodes
+}
+
+// Ready implements runner.Cluster.
+func (w *world) Ready(ctx context.Context) error {
+	for _, n := range w.nodes {
+		if err := retry(ctx, n.ready); err != nil {
+			return fmt.Errorf("%s is not ready: %w", n, err)
+		}
+	}
+	return nil
+}
+
+// Metric implements runner.Cluster.
+func (w *world) Metric(ctx context.Context, i int, name string) (float64, error) {
+	transport := &http.Transport{DialContext: w.net.Host(clientIP(workload.Harness)).DialContext, DisableKeepAlives: true, DisableCompression: true}
+	return runner.Metric(ctx, &http.Client{Transport: transport}, w.nodes[i].cfg.HTTPAddr, name)
+}
+
+// logger returns a logger whose times are those of the history.
+func (w *world) logger(out io.Writer) *slog.Logger {
+	return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey && a.Value.Kind() == slog.KindTime {
+			a.Value = slog.StringValue(fmt.Sprintf("%.4f", w.recorder.Now().Seconds()))
+		}
+		return a
+	}}))
+}
+
+// retry calls try, for two seconds at most each time, until it succeeds or ctx ends. It returns the last error.
+func retry(ctx context.Context, try func(context.Context) error) error {
+	for {
+		trying, cancel := context.WithTimeout(ctx, 2*time.Second)
+		err := try(trying)
+		cancel()
+		if err == nil || !async.Sleep(ctx, 100*time.Millisecond) {
+			return err
+		}
+	}
+}

@@ -1,0 +1,194 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"encoding/xml"
+	"errors"
+	"flag"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestMain is also a node of another system, which the benchmark starts from its own program.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && peers[os.Args[1]] != nil {
+		main()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+// systems are Hawser alone in CI, which other systems must not fail. "make long" names them all.
+var systems = flag.String("systems", "hawser", "the `SYSTEMS` of TestBench")
+
+// Claim: a system does every kind of work that it can, and all figures are there. Method: the
+// whole program with real nodes, for a moment.
+func TestBench(t *testing.T) {
+	dir := t.TempDir()
+	hawser := filepath.Join(dir, "hawser")
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-o", hawser, "./cmd/hawser").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	works := []string{"save-open", "restore-64", "both-16"}
+	if err := run(t.Context(), []string{
+		"-hawser", hawser, "-out", dir, "-rounds", "1", "-duration", "200ms", "-works", strings.Join(works, ","), "-systems", *systems,
+	}); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(filepath.Join(dir, "peers.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var r report
+	if err := json.Unmarshal(text, &r); err != nil {
+		t.Fatal(err)
+	}
+	if why := r.Skipped["fsyncs"]; why != "" {
+		t.Logf("fsyncs were not counted: %s", why)
+	}
+	for _, s := range allSystems {
+		if !slices.Contains(strings.Split(*systems, ","), s.name) {
+			continue
+		}
+		if why := r.Skipped[s.name]; why != "" {
+			if s.name != "postgres" || os.Getenv("HAWSER_SKIP_POSTGRES") == "" {
+				t.Errorf("%s: %s; set HAWSER_SKIP_POSTGRES=1 to do without PostgreSQL", s.title, why)
+			}
+			continue
+		}
+		for _, work := range works {
+			x, found := r.median(s.name, work)
+			if can := s.name != "nats" || work != "both-16"; found != can {
+				t.Errorf("%s has a result for %s: %v", s.title, work, found)
+			} else if found && (x.Error != "" || x.Calls == 0 || x.P50 <= 0 || x.ClientCPU <= 0 || work != "restore-64" && x.Written < stateSize) {
+				t.Errorf("%+v", x)
+			}
+		}
+		if r.Skipped["fsyncs"] == "" && r.fsyncs(s.name, "save-open") <= "0.00" {
+			t.Errorf("%s saves without an fsync", s.title)
+		}
+	}
+	picture, err := os.Open(filepath.Join(dir, "peers.svg"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = picture.Close() }()
+	for decoder := xml.NewDecoder(picture); ; {
+		if _, err := decoder.Token(); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Claim: calls that were due while another one hung have waited, in an open load; a closed one
+// sees a single slow call.
+func TestLoad_CountsWaits(t *testing.T) {
+	for rate, slow := range map[int]bool{0: false, 100: true} {
+		synctest.Test(t, func(t *testing.T) {
+			hang := func(_ context.Context, _, n int) error {
+				time.Sleep(5 * time.Millisecond)
+				if n == 10 {
+					time.Sleep(time.Second)
+				}
+				return nil
+			}
+			l, err := work{clients: 1, rate: rate}.load(t.Context(), job{call: hang}, 2*time.Second)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if p50 := l.Quantile(0.5); (p50 > 100*time.Millisecond) != slow || l.Max() < time.Second {
+				t.Errorf("at a rate of %d: p50 %v, max %v", rate, p50, l.Max())
+			}
+		})
+	}
+}
+
+// Claim: what cannot be measured is refused, and the error says what can.
+func TestRun_RefusesUnknownNames(t *testing.T) {
+	err := run(t.Context(), []string{"-systems", "etcd,consul", "-works", "save-2", "-rounds", "0"})
+	for _, want := range []string{"-hawser is missing", `no "consul", only hawser, etcd`, `no "save-2", only save-1,`, "-rounds"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: want %s in it", err, want)
+		}
+	}
+}
+
+// Claim: help is no error.
+func TestRun_Help(t *testing.T) {
+	if err := run(t.Context(), []string{"-h"}); err != nil {
+		t.Error(err)
+	}
+}
+
+// Claim: the logs of a system that does not start are kept, and the error says where; nothing is
+// left of one that is not installed.
+func TestMeasureAll_KeepsLogs(t *testing.T) {
+	for why, keeps := range map[error]bool{errors.New("no port is free"): true, errMissing: false} {
+		var logs string
+		s := system{start: func(_ context.Context, _ options, dir string) (store, error) {
+			logs = dir
+			return nil, why
+		}}
+		err := options{dir: t.TempDir()}.measureAll(t.Context(), s, &report{}, nil)
+		if !errors.Is(err, why) {
+			t.Fatalf("%v: want %v", err, why)
+		}
+		_, statErr := os.Stat(logs)
+		if kept, said := statErr == nil, strings.Contains(err.Error(), logs); kept != keeps || said != keeps {
+			t.Errorf("%v: the logs were kept: %v, want %v", err, kept, keeps)
+		}
+	}
+}
+
+// Claim: the table says how many calls failed, and what was left out.
+func TestTable_SaysWhatIsMissing(t *testing.T) {
+	r := report{
+		Results: []result{{System: "etcd", Work: "save-1", Calls: 3, Failed: 1, PerSecond: 3}},
+		Skipped: map[string]string{"fsyncs": "install strace", "postgres": "not installed"},
+	}
+	table := r.table()
+	for _, want := range []string{"(1 of 4 failed)", "Fsyncs were left out: install strace.", "PostgreSQL was left out: not installed."} {
+		if !strings.Contains(table, want) {
+			t.Errorf("%s\nwant %s in it", table, want)
+		}
+	}
+}
+
+// Claim: the folder results has the page and the picture of its results, as "-again" writes them.
+func TestAgain_WritesTheManual(t *testing.T) {
+	const manual = "results"
+	dir := t.TempDir()
+	results, err := os.ReadFile(filepath.Join(manual, "peers.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "peers.json"), results, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := again(dir); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"peers.json", "peers.md", "peers.svg"} {
+		want, err := os.ReadFile(filepath.Join(dir, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := os.ReadFile(filepath.Join(manual, name)); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("results/%s is not of its results (%v): go run . -again -out results", name, err)
+		}
+	}
+}

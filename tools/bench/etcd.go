@@ -1,0 +1,133 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/url"
+	"path/filepath"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.uber.org/zap"
+
+	"github.com/hawserdb/hawser/internal/proc/freeport"
+)
+
+// etcdStore is three nodes of etcd. A state is a key; etcd keeps its older values.
+type etcdStore struct {
+	nodeProcesses
+
+	clients []*clientv3.Client
+}
+
+func startEtcd(ctx context.Context, o options, dir string) (store, error) {
+	ports, err := freeport.Take(2 * nodes)
+	if err != nil {
+		return nil, err
+	}
+	at := func(i int) string { return fmt.Sprintf("http://127.0.0.1:%d", ports[i]) }
+	var members, endpoints []string
+	for i := range nodes {
+		members = append(members, fmt.Sprintf("n%d=%s", i, at(nodes+i)))
+		endpoints = append(endpoints, at(i))
+	}
+	s := &etcdStore{}
+	for i := range nodes {
+		name := fmt.Sprint("n", i)
+		p, err := startPeer(o, dir, name, "etcd-node", name, filepath.Join(dir, name), at(i), at(nodes+i), strings.Join(members, ","))
+		if err != nil {
+			return nil, errors.Join(err, s.stop(ctx))
+		}
+		s.nodeProcesses = append(s.nodeProcesses, p)
+	}
+	for range maxClients / clientsPerConnection {
+		c, err := clientv3.New(clientv3.Config{
+			Endpoints: endpoints, Logger: zap.NewNop(), MaxCallSendMsgSize: maxState, MaxCallRecvMsgSize: math.MaxInt32,
+		})
+		if err != nil {
+			return nil, errors.Join(err, s.stop(ctx))
+		}
+		s.clients = append(s.clients, c)
+	}
+	if err := until(ctx, "etcd is not ready", func(ctx context.Context) error { return s.save(ctx, 0, "ready", nil) }); err != nil {
+		return nil, errors.Join(err, s.stop(ctx))
+	}
+	return s, nil
+}
+
+// serveEtcd is a node: its name, directory, client and peer URL, and all members.
+func serveEtcd(args []string) error {
+	if len(args) != 5 {
+		return errors.New("etcd-node: only for the benchmark itself")
+	}
+	cfg := embed.NewConfig()
+	cfg.Name, cfg.Dir, cfg.InitialCluster, cfg.LogLevel = args[0], args[1], args[4], "warn"
+	clients, err := url.Parse(args[2])
+	if err != nil {
+		return err
+	}
+	peers, err := url.Parse(args[3])
+	if err != nil {
+		return err
+	}
+	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{*clients}, []url.URL{*clients}
+	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{*peers}, []url.URL{*peers}
+	cfg.MaxRequestBytes = maxState
+	cfg.QuotaBackendBytes = 8 << 30 // the most that etcd recommends; histories would fill the default
+	node, err := embed.StartEtcd(cfg)
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	ended := make(chan struct{})
+	go func() {
+		awaitStdin()
+		close(ended)
+	}()
+	select {
+	case <-ended:
+		return nil
+	case err := <-node.Err():
+		return err
+	}
+}
+
+func (s *etcdStore) client(n int) *clientv3.Client { return s.clients[connection(n, len(s.clients))] }
+
+func (s *etcdStore) save(ctx context.Context, n int, agent string, state []byte) error {
+	_, err := s.client(n).Put(ctx, agent, string(state))
+	return err
+}
+
+func (s *etcdStore) load(ctx context.Context, n int, agent string) (int, error) {
+	found, err := s.client(n).Get(ctx, agent)
+	if err != nil {
+		return 0, err
+	}
+	if len(found.Kvs) == 0 {
+		return 0, fmt.Errorf("%s is not there", agent)
+	}
+	return len(found.Kvs[0].Value), nil
+}
+
+func (s *etcdStore) saveBoth(ctx context.Context, n int, agents [2]string, state []byte) error {
+	_, err := s.client(n).Txn(ctx).Then(clientv3.OpPut(agents[0], string(state)), clientv3.OpPut(agents[1], string(state))).Commit()
+	return err
+}
+
+func (s *etcdStore) version() string { return moduleVersion("go.etcd.io/etcd/server/v3") }
+
+func (s *etcdStore) stop(ctx context.Context) error {
+	var errs []error
+	for _, c := range s.clients {
+		errs = append(errs, c.Close())
+	}
+	s.end(ctx)
+	return errors.Join(errs...)
+}

@@ -1,0 +1,144 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/loadgen"
+)
+
+const (
+	warmUp = time.Second
+	// graceTime is how much longer than asked for a work may take.
+	graceTime = 2 * time.Minute
+)
+
+// result holds the figures of one work on one system. Keys are stable: add, never rename.
+type result struct {
+	System    string  `json:"system"`
+	Work      string  `json:"work"`
+	Calls     uint64  `json:"calls"`
+	Failed    uint64  `json:"failed"`
+	Seconds   float64 `json:"seconds"`
+	PerSecond float64 `json:"per_second"`
+	loadgen.Times
+	// For each call: processor time of all nodes and of the load, and what the nodes wrote.
+	NodesCPU  float64 `json:"nodes_cpu_us"`
+	ClientCPU float64 `json:"client_cpu_us"`
+	Written   float64 `json:"written_bytes"`
+	Fsyncs    float64 `json:"fsyncs,omitempty"` // of all nodes; only where they were traced
+	// Error is why there are no figures.
+	Error string `json:"error,omitempty"`
+}
+
+// measure has a system do a work.
+func measure(ctx context.Context, st store, w work, o options) (result, error) {
+	ctx, cancel := context.WithTimeout(ctx, o.duration+graceTime)
+	defer cancel()
+	j := w.job(st, w.clients)
+	if j.prepare != nil {
+		err := loadgen.Each(ctx, w.clients, w.clients, func(client int) error {
+			return until(ctx, "prepare", func(ctx context.Context) error { return j.prepare(ctx, client) })
+		})
+		if err != nil {
+			return result{}, err
+		}
+	}
+	if j.calls == 0 {
+		for {
+			_, err := w.load(ctx, j, min(warmUp, o.duration))
+			if err == nil {
+				break
+			}
+			if ctx.Err() != nil || errors.Is(err, errNone) { // else it may be electing a leader
+				return result{}, err
+			}
+		}
+	}
+	runtime.GC() // what other systems left is not this one's
+	before, err := usageOf(st.processes(), o.tracer)
+	if err != nil {
+		return result{}, err
+	}
+	begin := time.Now()
+	l, err := w.load(ctx, j, o.duration)
+	if err != nil {
+		return result{}, err
+	}
+	took := time.Since(begin)
+	after, err := usageOf(st.processes(), o.tracer)
+	if err != nil {
+		return result{}, err
+	}
+	return resultOf(l, took, after.since(before)), nil
+}
+
+// together runs all clients at once, and returns when all are done.
+func together(clients int, do func(client int)) {
+	var group sync.WaitGroup
+	for i := range clients {
+		group.Go(func() { do(i) })
+	}
+	group.Wait()
+}
+
+// load runs all clients for a time, or until they have made their calls.
+func (w work) load(ctx context.Context, j job, duration time.Duration) (*loadgen.Tally, error) {
+	l := &loadgen.Tally{}
+	begin := time.Now()
+	due := w.schedule(begin, duration)
+	together(w.clients, func(client int) {
+		for n := 0; j.calls == 0 || n < j.calls; n++ {
+			at, more := due()
+			if ctx.Err() != nil || j.calls == 0 && !more {
+				break
+			}
+			time.Sleep(time.Until(at))
+			l.Note(at, j.call(ctx, client, n))
+		}
+	})
+	if err := l.Err(); err != nil && (l.Count() == 0 || errors.Is(err, errNone)) {
+		return nil, fmt.Errorf("no call succeeded: %w", err)
+	}
+	return l, ctx.Err()
+}
+
+// schedule returns a function that tells a client when its next call begins, and whether that is
+// within the time. With a rate, the next free client takes the next call when it is due, or late;
+// since its time counts from when it was due, no wait goes unseen (no coordinated omission).
+func (w work) schedule(begin time.Time, duration time.Duration) func() (time.Time, bool) {
+	if w.rate == 0 {
+		var once sync.Once
+		var end time.Time
+		return func() (time.Time, bool) {
+			now := time.Now()
+			once.Do(func() { end = now.Add(duration) }) // so that there is a call, however late its goroutine runs
+			return now, now.Before(end)
+		}
+	}
+	end := begin.Add(duration)
+	var taken atomic.Int64
+	return func() (time.Time, bool) {
+		at := begin.Add(time.Duration(taken.Add(1)-1) * time.Second / time.Duration(w.rate))
+		return at, at.Before(end)
+	}
+}
+
+func resultOf(l *loadgen.Tally, took time.Duration, used usage) result {
+	calls := float64(l.Count())
+	return result{
+		Calls: l.Count(), Failed: l.Failed(), Seconds: loadgen.Round(took.Seconds()), PerSecond: loadgen.PerSecond(l.Count(), took), Times: l.Times(),
+		NodesCPU:  loadgen.Round(float64(used.nodes.Microseconds()) / calls),
+		ClientCPU: loadgen.Round(float64(used.client.Microseconds()) / calls),
+		Written:   loadgen.Round(float64(used.written) / calls),
+		Fsyncs:    loadgen.Round(float64(used.fsyncs) / calls),
+	}
+}

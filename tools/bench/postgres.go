@@ -1,0 +1,207 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/hawserdb/hawser/internal/proc/freeport"
+	"github.com/hawserdb/hawser/internal/proc/localcluster"
+)
+
+// tables are those of LangGraph's checkpointer for PostgreSQL, without the one for writes of
+// unfinished steps.
+const tables = `
+CREATE TABLE IF NOT EXISTS checkpoints (
+	thread_id text, checkpoint_ns text, checkpoint_id text, parent_checkpoint_id text, type text,
+	checkpoint jsonb, metadata jsonb, PRIMARY KEY (thread_id, checkpoint_ns, checkpoint_id));
+CREATE INDEX ON checkpoints (thread_id);
+CREATE TABLE IF NOT EXISTS checkpoint_blobs (
+	thread_id text, checkpoint_ns text, channel text, version text, type text, blob bytea,
+	PRIMARY KEY (thread_id, checkpoint_ns, channel, version));
+CREATE INDEX ON checkpoint_blobs (thread_id);`
+
+const (
+	insertBlob = `INSERT INTO checkpoint_blobs VALUES ($1, '', 'messages', $2, 'json', $3) ON CONFLICT DO NOTHING`
+	// insertCheckpoint writes what a checkpoint has beside its channels: 300 bytes.
+	insertCheckpoint = `INSERT INTO checkpoints VALUES ($1, '', $2, NULL, NULL, jsonb_build_object(
+		'v', 4, 'id', $2::text, 'ts', now(), 'channel_versions', jsonb_build_object('messages', $2::text),
+		'versions_seen', jsonb_build_object('model', jsonb_build_object('messages', $2::text))),
+		'{"source": "loop", "step": 1, "parents": {}}')`
+	// selectNewest goes by both primary keys, whatever statistics the planner has.
+	selectNewest = `SELECT c.checkpoint, b.blob FROM (
+			SELECT checkpoint FROM checkpoints WHERE thread_id = $1 AND checkpoint_ns = '' ORDER BY checkpoint_id DESC LIMIT 1
+		) c JOIN checkpoint_blobs b ON b.thread_id = $1 AND b.checkpoint_ns = '' AND b.channel = 'messages'
+		AND b.version = c.checkpoint->'channel_versions'->>'messages'`
+	// pooled connections: the server's default allows 100.
+	pooled = 90
+)
+
+// postgresStore is a primary and a synchronous standby. A state is a row of a table as LangGraph
+// has it; older ones stay.
+type postgresStore struct {
+	nodeProcesses
+
+	bin     string
+	tracer  tracer
+	pool    *pgxpool.Pool
+	counter atomic.Uint64 // of checkpoints
+}
+
+func startPostgres(ctx context.Context, o options, dir string) (store, error) {
+	initdb, err := exec.LookPath("initdb")
+	if err != nil { // Debian keeps it out of PATH
+		found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // the pattern is good
+		if len(found) == 0 {
+			return nil, fmt.Errorf("%w: install the package postgresql", errMissing)
+		}
+		initdb = found[len(found)-1]
+	}
+	if initdb, err = filepath.EvalSymlinks(initdb); err != nil { // only some of them may be on PATH
+		return nil, err
+	}
+	s := &postgresStore{bin: filepath.Dir(initdb), tracer: o.tracer}
+	if err := s.start(ctx, dir); err != nil {
+		return nil, errors.Join(err, s.stop(ctx))
+	}
+	return s, nil
+}
+
+// keeper runs a server until its stdin ends, as it does when this process is gone.
+const keeper = `"$@" & server=$!; cat >/dev/null; kill -INT $server; wait $server`
+
+// unprivileged begins a command line that must not run as root.
+func unprivileged() []string {
+	if os.Getuid() != 0 {
+		return nil
+	}
+	return []string{"setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"}
+}
+
+func (s *postgresStore) start(ctx context.Context, dir string) error {
+	ports, err := freeport.Take(2)
+	if err != nil {
+		return err
+	}
+	if as := unprivileged(); as != nil {
+		if out, err := exec.CommandContext(ctx, "chown", "postgres:postgres", dir).CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: PostgreSQL does not run as root, and there is no user postgres: %s", errMissing, out)
+		}
+	}
+	primary, standby := filepath.Join(dir, "primary"), filepath.Join(dir, "standby")
+	if err := s.tool(ctx, "initdb", "--pgdata="+primary, "--username=bench", "--auth=trust", "--encoding=UTF8", "--no-locale"); err != nil {
+		return err
+	}
+	if err := s.serve(primary, ports[0]); err != nil {
+		return err
+	}
+	dsn := fmt.Sprintf("host=127.0.0.1 port=%d user=bench dbname=postgres", ports[0])
+	if err := until(ctx, "connect to PostgreSQL", func(ctx context.Context) error { return execute(ctx, dsn, tables) }); err != nil {
+		return err
+	}
+	if err := s.tool(ctx, "pg_basebackup", "--pgdata="+standby, "--write-recovery-conf", "--checkpoint=fast", "--dbname="+dsn); err != nil {
+		return err
+	}
+	if err := s.serve(standby, ports[1]); err != nil {
+		return err
+	}
+	if err := execute(ctx, dsn, `ALTER SYSTEM SET synchronous_standby_names = '*'`, `SELECT pg_reload_conf()`); err != nil {
+		return err
+	}
+	if s.pool, err = pgxpool.New(ctx, fmt.Sprintf("%s pool_max_conns=%d", dsn, pooled)); err != nil {
+		return err
+	}
+	return until(ctx, "the standby is not synchronous", func(ctx context.Context) error {
+		var state string
+		return s.pool.QueryRow(ctx, `SELECT sync_state FROM pg_stat_replication WHERE sync_state = 'sync'`).Scan(&state)
+	})
+}
+
+// tool runs one of PostgreSQL's programs to its end.
+func (s *postgresStore) tool(ctx context.Context, name string, args ...string) error {
+	line := append(append(unprivileged(), filepath.Join(s.bin, name)), args...)
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
+	cmd.Dir = "/"
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", name, err, out)
+	}
+	return nil
+}
+
+// serve starts a server that listens on loopback only.
+func (s *postgresStore) serve(data string, port int) error {
+	line := append(append(s.tracer.begin(filepath.Base(data)), unprivileged()...), "sh", "-c", keeper, "sh", filepath.Join(s.bin, "postgres"), "-D", data,
+		"-h", "127.0.0.1", "-p", fmt.Sprint(port), "-k", "")
+	p, err := localcluster.Start(localcluster.Command{Path: line[0], Args: line[1:], Log: data + ".log"})
+	if err == nil {
+		s.nodeProcesses = append(s.nodeProcesses, p)
+	}
+	return err
+}
+
+func execute(ctx context.Context, dsn string, statements ...string) error {
+	conn, err := pgx.Connect(ctx, dsn)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close(ctx) }()
+	for _, sql := range statements {
+		if _, err := conn.Exec(ctx, sql); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// insert queues the rows of a checkpoint.
+func (s *postgresStore) insert(batch *pgx.Batch, agent string, state []byte) {
+	id := fmt.Sprintf("%016x", s.counter.Add(1))
+	batch.Queue(insertBlob, agent, id, state)
+	batch.Queue(insertCheckpoint, agent, id)
+}
+
+func (s *postgresStore) save(ctx context.Context, _ int, agent string, state []byte) error {
+	var batch pgx.Batch // one transaction, as LangGraph's pipeline
+	s.insert(&batch, agent, state)
+	return s.pool.SendBatch(ctx, &batch).Close()
+}
+
+func (s *postgresStore) load(ctx context.Context, _ int, agent string) (int, error) {
+	var checkpoint, blob []byte
+	err := s.pool.QueryRow(ctx, selectNewest, agent).Scan(&checkpoint, &blob)
+	return len(blob), err
+}
+
+func (s *postgresStore) saveBoth(ctx context.Context, _ int, agents [2]string, state []byte) error {
+	var batch pgx.Batch
+	s.insert(&batch, agents[0], state)
+	s.insert(&batch, agents[1], state)
+	return s.pool.SendBatch(ctx, &batch).Close()
+}
+
+func (s *postgresStore) version() string {
+	out, err := exec.Command(filepath.Join(s.bin, "postgres"), "--version").Output()
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(strings.TrimPrefix(string(out), "postgres (PostgreSQL) "))
+}
+
+func (s *postgresStore) stop(ctx context.Context) error {
+	if s.pool != nil {
+		s.pool.Close()
+	}
+	s.end(ctx)
+	return nil
+}

@@ -1,0 +1,216 @@
+// Copyright 2026 The Hawser Authors
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser/internal/loadgen"
+)
+
+// report is the result as JSON. Keys are stable: add, never rename.
+type report struct {
+	Machine machine `json:"machine"`
+	Command string  `json:"command"`
+	Begun   string  `json:"begun"`
+	// Versions and Skipped are by system; Skipped says why it did not run.
+	Versions map[string]string `json:"versions"`
+	Skipped  map[string]string `json:"skipped"`
+	// Results has one for each system, work and round.
+	Results []result `json:"results"`
+	// Traced are those of the turns that count fsyncs. Their times are no good.
+	Traced []result `json:"traced"`
+}
+
+// machine is where it was measured.
+type machine struct {
+	Processor  string  `json:"processor"`
+	Processors int     `json:"processors"`
+	System     string  `json:"system"`
+	FsyncMs    float64 `json:"fsync_ms"` // the median time of 4 KiB and an fsync, where the nodes' data is
+}
+
+func (m machine) String() string {
+	return fmt.Sprintf("%d x %s, %s, an fsync takes %.2f ms", m.Processors, m.Processor, m.System, m.FsyncMs)
+}
+
+func newReport(o options) (*report, error) {
+	m := machine{Processor: "unknown processor", Processors: runtime.NumCPU(), System: "Linux " + firstLine("/proc/sys/kernel/osrelease")}
+	for line := range strings.Lines(fileText("/proc/cpuinfo")) {
+		if name, value, _ := strings.Cut(line, ":"); strings.TrimSpace(name) == "model name" {
+			m.Processor = strings.TrimSpace(value)
+			break
+		}
+	}
+	var err error
+	if m.FsyncMs, err = fsyncTime(o.dir); err != nil {
+		return nil, err
+	}
+	return &report{
+		Machine: m, Command: o.command(), Begun: time.Now().UTC().Format(time.RFC3339),
+		Versions: map[string]string{}, Skipped: map[string]string{}, Results: []result{},
+	}, nil
+}
+
+// command returns the command line that repeats the run.
+func (o options) command() string {
+	line := fmt.Sprintf("make bench-peers ROUNDS=%d DURATION=%s", o.rounds, o.duration)
+	if len(o.systems) < len(allSystems) {
+		line += " SYSTEMS=" + strings.Join(o.systems, ",")
+	}
+	if len(o.works) < len(allWorks) {
+		line += " WORKS=" + strings.Join(o.works, ",")
+	}
+	if !o.fsyncs {
+		line += " FSYNCS=false"
+	}
+	return line
+}
+
+func fileText(path string) string {
+	text, _ := os.ReadFile(path) // what cannot be read is not told
+	return string(text)
+}
+
+func firstLine(path string) string {
+	line, _, _ := strings.Cut(fileText(path), "\n")
+	return line
+}
+
+// fsyncTime returns the median time of appending 4 KiB to a file in a folder, and syncing it.
+func fsyncTime(dir string) (float64, error) {
+	file, err := os.CreateTemp(dir, "hawser-bench-")
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = os.Remove(file.Name()) }()
+	times := make([]float64, 101)
+	for i := range times {
+		begin := time.Now()
+		_, writeErr := file.Write(make([]byte, 4096))
+		if err := errors.Join(writeErr, file.Sync()); err != nil {
+			return 0, errors.Join(err, file.Close())
+		}
+		times[i] = float64(time.Since(begin)) / float64(time.Millisecond)
+	}
+	slices.Sort(times)
+	return loadgen.Round(times[len(times)/2]), file.Close()
+}
+
+// median returns that round of a system and work whose rate is in the middle.
+func (r *report) median(system, work string) (result, bool) {
+	var rounds []result
+	for _, x := range r.Results {
+		if x.System == system && x.Work == work {
+			rounds = append(rounds, x)
+		}
+	}
+	if len(rounds) == 0 {
+		return result{}, false
+	}
+	slices.SortFunc(rounds, func(a, b result) int { return cmp.Compare(a.PerSecond, b.PerSecond) })
+	return rounds[len(rounds)/2], true
+}
+
+// table is the result for people, in Markdown.
+func (r *report) table() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "`%s` on %s.\n\n", r.Command, r.Machine)
+	b.WriteString("| work | system | a second | p50 | p99 | processor time a call, nodes + client | written a call, at most | fsyncs a call |\n|---|---|---|---|---|---|---|---|\n")
+	for _, w := range allWorks {
+		title := w.title
+		for _, s := range allSystems {
+			x, found := r.median(s.name, w.name)
+			if !found {
+				continue
+			}
+			fmt.Fprintf(&b, "| %s | %s | ", title, s.title)
+			title = ""
+			if x.Error != "" {
+				fmt.Fprintf(&b, "failed | | | | | |\n")
+				continue
+			}
+			failed := ""
+			if x.Failed > 0 {
+				failed = fmt.Sprintf(" (%d of %d failed)", x.Failed, x.Failed+x.Calls)
+			}
+			fmt.Fprintf(&b, "%s%s | %s ms | %s ms | %s + %s µs | %s KB | %s |\n", short(x.PerSecond), failed, short(x.P50), short(x.P99), short(x.NodesCPU), short(x.ClientCPU), short(x.Written/1000), r.fsyncs(s.name, w.name))
+		}
+	}
+	b.WriteString("\n")
+	for _, s := range allSystems {
+		if why := r.Skipped[s.name]; why != "" {
+			fmt.Fprintf(&b, "%s was left out: %s.\n", s.title, why)
+		}
+	}
+	if why := r.Skipped["fsyncs"]; why != "" {
+		fmt.Fprintf(&b, "Fsyncs were left out: %s.\n", why)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Versions)) {
+		fmt.Fprintf(&b, "%s %s. ", titleOf(name), r.Versions[name])
+	}
+	return strings.TrimSpace(b.String()) + "\n"
+}
+
+// fsyncs returns how many of all nodes a call takes, "" if that is not known.
+func (r *report) fsyncs(system, work string) string {
+	for _, x := range r.Traced {
+		if x.System == system && x.Work == work && x.Error == "" {
+			return fmt.Sprintf("%.2f", x.Fsyncs)
+		}
+	}
+	return ""
+}
+
+func titleOf(system string) string {
+	return allSystems[slices.Index(names(allSystems), system)].title
+}
+
+// short writes a number with two digits, or all that stand before the point: 1.2, 12, 1,234.
+func short(x float64) string {
+	switch {
+	case x >= 999.5:
+		n := int64(math.Round(x))
+		return fmt.Sprintf("%d,%03d", n/1000, n%1000)
+	case x >= 9.95:
+		return fmt.Sprintf("%.0f", x)
+	}
+	return fmt.Sprintf("%.1f", x)
+}
+
+func (r *report) write(dir string) error {
+	text, err := json.MarshalIndent(r, "", "  ")
+	if err != nil {
+		return err
+	}
+	return errors.Join(
+		os.WriteFile(filepath.Join(dir, "peers.json"), append(text, '\n'), 0o644),
+		os.WriteFile(filepath.Join(dir, "peers.md"), []byte(r.page()), 0o644),
+		os.WriteFile(filepath.Join(dir, "peers.svg"), []byte(r.picture()), 0o644),
+	)
+}
+
+// again writes the page and the picture of an earlier run.
+func again(dir string) error {
+	text, err := os.ReadFile(filepath.Join(dir, "peers.json"))
+	if err != nil {
+		return err
+	}
+	var r report
+	if err := json.Unmarshal(text, &r); err != nil {
+		return fmt.Errorf("peers.json: %w", err)
+	}
+	return r.write(dir)
+}
