@@ -18,7 +18,7 @@ import json
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from ._fields import Default, fields_of
+from ._fields import Default, fields_of, has_factory
 
 MAX_ATTEMPTS = 20_000
 MAX_COST = 400_000_000  # of all attempts together, in bytes hashed
@@ -50,10 +50,12 @@ class Search:
     Args:
         to_json: Returns the JSON data of a value, or raises an error.
         compact: The JSON has the unsorted, compact form of release 0.1.0.
+        calls_factories: Default factories may be called, although they can have side effects. Otherwise
+            a field with a factory counts as having its default if it is an empty collection.
     """
 
-    def __init__(self, to_json: Callable[[Any], Any], *, compact: bool) -> None:
-        self._to_json, self._compact = to_json, compact
+    def __init__(self, to_json: Callable[[Any], Any], *, compact: bool, calls_factories: bool = True) -> None:
+        self._to_json, self._compact, self._calls_factories = to_json, compact, calls_factories
         self._comma, self._colon = (",", ":") if compact else (", ", ": ")
         self._numbers: dict[Field, int] = {}
         self._explicit: set[Field] = set()  # fields that some instance sets to another value than the default
@@ -69,13 +71,14 @@ class Search:
     def finds(self, digest: str) -> bool:
         """Report whether the arguments have the digest when some fields with default values are omitted."""
         attempts = min(MAX_ATTEMPTS, max(MAX_COST // max(self._cost, 1), 8))
-        for omitted in itertools.islice(self._omissions(), attempts):
-            parts = (
+        return digest in itertools.islice(self.digests(), attempts)
+
+    def digests(self) -> Iterator[str]:
+        """Yield the digests of the arguments without some fields that have default values, the likeliest first."""
+        for omitted in self._omissions():
+            yield digest_of(
                 (arg if isinstance(arg, bytes) else self._render(arg, omitted).encode()) + suffix for arg, suffix in self._args
             )
-            if digest_of(parts) == digest:
-                return True
-        return False
 
     def _omissions(self) -> Iterator[frozenset[int]]:
         """Yield the sets of fields to omit. New fields are usually few, or adjacent, or the last of their class."""
@@ -143,7 +146,11 @@ class Search:
                     continue
             children[key] = values[name]
             field = (next(base for base in reversed(cls.__mro__) if name in fields_of(base)), name)
-            if default and field not in self._explicit and self._is_default(values[name], default, values):
+            if not self._calls_factories and has_factory(cls, name):
+                is_default = isinstance(values[name], (list, dict, set, frozenset, tuple)) and not values[name]
+            else:
+                is_default = default is not None and field not in self._explicit and self._is_default(values[name], default, values)
+            if is_default:
                 numbers[key] = self._numbers.setdefault(field, len(self._numbers))
             else:
                 self._explicit.add(field)

@@ -41,6 +41,13 @@ def _model_default(info: Any) -> Default:
     return lambda _: info.get_default(call_default_factory=True)
 
 
+def has_factory(cls: Any, name: str) -> bool:
+    """Report whether a function creates the default of a field."""
+    field = cls.__dataclass_fields__[name] if dataclasses.is_dataclass(cls) else getattr(cls, "model_fields", {}).get(name)
+    holders = (field, getattr(field, "default", None))  # the default in a pydantic dataclass can be a FieldInfo
+    return any(getattr(holder, "default_factory", None) not in (None, dataclasses.MISSING) for holder in holders)
+
+
 def missing_fields(cls: type, recorded: Collection[str]) -> list[str]:
     """Return the fields of a class that have neither a recorded value nor a default."""
     return [name for name, default in fields_of(cls).items() if default is None and name not in recorded]

@@ -21,6 +21,7 @@ import decimal
 import enum
 import fractions
 import importlib
+import itertools
 import json
 import math
 import pathlib
@@ -65,6 +66,8 @@ SIMPLE: dict[str, tuple[type, Callable[[Any], Any], Callable[[Any], Any]]] = {
     "posix path": (pathlib.PurePosixPath, str, pathlib.PurePosixPath),
     "windows path": (pathlib.PureWindowsPath, str, pathlib.PureWindowsPath),
 }
+MAX_FINGERPRINTED = 32_000  # bytes of arguments for which a fingerprint has digests for older code
+MAX_OLDER_DIGESTS = 6
 FACTORIES = {kind.__name__: kind for kind in (list, set, dict, int, float, str)}  # of the defaultdicts that stay defaultdicts
 # kind: how to read a value from a list of its items and its details
 CONTAINERS: dict[str, Callable[..., Any]] = {
@@ -131,6 +134,19 @@ class Values:
     def digest(self, args: Sequence[Any]) -> str:
         """Return a digest of arguments. An argument that cannot be recorded counts by its class."""
         return digest_of(encoded + suffix for _, encoded, suffix in map(self._encode, args))
+
+    def fingerprint(self, args: Sequence[Any]) -> str:
+        """Return the digest of arguments, and after spaces the digests that code without their newest fields would compute."""
+        encodings = [self._encode(arg) for arg in args]
+        digests = [digest_of(encoded + suffix for _, encoded, suffix in encodings)]
+        has_containers = any(isinstance(data, (dict, list)) for data, _, _ in encodings)
+        if has_containers and sum(len(encoded) for _, encoded, _ in encodings) <= MAX_FINGERPRINTED:
+            search = Search(self._to_json, compact=self._as_json, calls_factories=False)
+            with contextlib.suppress(Exception):  # of the arguments' own code
+                for arg, encoding in zip(args, encodings, strict=True):
+                    search.add(arg, *encoding)
+                digests += itertools.islice(search.digests(), MAX_OLDER_DIGESTS)
+        return " ".join(digests)
 
     def matches(self, args: Sequence[Any], digest: str) -> bool:
         """Report whether arguments had a recorded digest before their classes gained fields with defaults.

@@ -12,7 +12,9 @@ from __future__ import annotations
 import collections
 import hashlib
 import itertools
+import linecache
 import re
+import sys
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
@@ -20,6 +22,8 @@ from .journal import has_outcome
 
 MAX_COMPARED = 100  # recorded sleeps that one sleep is compared with
 MAX_MATCHED = 10  # recorded calls that are tried with older versions of the arguments' classes, which is slow
+SHORT = 60.0  # seconds of a sleep that a deploy can add or remove before a longer one without a question
+MAX_GROWTH = 10  # factor by which a computed duration may exceed that of a recorded short sleep
 SLEEP = "(sleep)"  # the family of sleeps without a key
 
 Record = Mapping[str, Any]
@@ -36,10 +40,22 @@ class SleepId(NamedTuple):
         """Report whether a changed program may have turned one sleep into the other."""
         return any(mine == theirs for mine, theirs in zip(self, other, strict=True))
 
+    def is_short_beside(self, other: SleepId) -> bool:
+        """Report whether this sleep is short, and shorter than another sleep at the same place."""
+        return self.follows == other.follows and self.duration <= SHORT and self.duration < other.duration
+
 
 def short_digest(text: str) -> str:
     """Return eight characters that stand for a text in a record."""
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:8]
+
+
+def _caller_has_line(digest: str) -> bool:
+    """Report whether the source file that has called into this package contains a line."""
+    frame = sys._getframe()
+    while frame.f_back and frame.f_globals.get("__package__") == __package__:
+        frame = frame.f_back
+    return any(short_digest(line.strip()) == digest for line in linecache.getlines(frame.f_code.co_filename))
 
 
 class KeyPool:
@@ -50,24 +66,31 @@ class KeyPool:
         self._last_number: collections.Counter[str] = collections.Counter()
         self._by_family: dict[str, collections.deque[str]] = collections.defaultdict(collections.deque)
         self._by_identity: dict[tuple[str, str], collections.deque[str]] = collections.defaultdict(collections.deque)
+        self._by_older_digest: dict[tuple[str, str], collections.deque[str]] = collections.defaultdict(collections.deque)
         in_scope = (key for key, record in records.items() if record.get("in", "") == outer)
         for _, family, key in sorted((*self._parse(key), key) for key in in_scope):
             self._by_family[family].append(key)
-            identity = SleepId(*records[key]["sleep"]).follows if family == SLEEP else records[key]["args"]
+            identity, *older = [SleepId(*records[key]["sleep"]).follows] if family == SLEEP else records[key]["args"].split(" ")
             self._by_identity[family, identity].append(key)
+            for digest in older:
+                self._by_older_digest[family, digest].append(key)
 
-    def key_of_call(self, name: str, digest: str, matches: Callable[[Record], bool]) -> str:
-        """Return the key of a recorded call of a function with the same arguments, or else a new key."""
-        equal = self._free(self._by_identity[name, digest])
+    def key_of_call(self, name: str, fingerprint: str, matches: Callable[[Record], bool]) -> str:
+        """Return the key of the first recorded call of a function with the same arguments, or else a new key."""
+        digests = fingerprint.split(" ")  # old and new code may each have recorded some of several identical calls
+        queues = [self._by_older_digest.get((name, digests[0])), *(self._by_identity.get((name, digest)) for digest in digests)]
+        equal = [key for queue in queues if queue and (key := next(self._free(queue), ""))]
         similar = itertools.islice(self._free(self._by_family[name]), MAX_MATCHED)
         matching = (key for key in similar if matches(self._records[key]))
-        return next(equal, "") or next(matching, "") or self._new_key(name)
+        return min(equal, key=self._parse, default="") or next(matching, "") or self._new_key(name)
 
     def key_of_sleep(self, sleep: SleepId) -> str:
         """Return the key of a recorded sleep at the same place, with the same duration or line, or else a new key."""
         best, best_score = "", (False, False)
         for key in self._free(self._by_identity[SLEEP, sleep.follows]):
             recorded = SleepId(*self._records[key]["sleep"])
+            if recorded.is_short_beside(sleep) and sleep.duration > max(SHORT, MAX_GROWTH * recorded.duration):
+                continue  # one line, such as that of a helper function, can serve a removed sleep and a long one
             if (score := (recorded.duration == sleep.duration, recorded.line == sleep.line)) > best_score:
                 best, best_score = key, score
             if all(best_score):
@@ -79,11 +102,25 @@ class KeyPool:
         calls = ((*self._parse(key), key) for key in missing if key not in self._taken)
         return min((call for call in calls if call[1] == name), default=(0, "", ""))[2]
 
-    def changed_sleep(self, sleep: SleepId) -> str:
-        """Return a recorded sleep that the program has not reached and that resembles a new one, or an empty string."""
+    def changed_sleep(self, sleep: SleepId, *, is_at_end: bool) -> str:
+        """Return a recorded sleep that the program has not reached and that resembles a new one, or an empty string.
+
+        At the end of the journal a short sleep counts as removed, because sleeping in full costs little more.
+        """
         for key in self._free(self._by_family[SLEEP]):
             record = self._records[key]
-            if not record.keys() & {"handles", "cancelled"} and sleep.resembles(SleepId(*record["sleep"])):
+            recorded = SleepId(*record["sleep"])
+            if record.keys() & {"handles", "cancelled"} or (is_at_end and recorded.is_short_beside(sleep)):
+                continue
+            if sleep.resembles(recorded):
+                return key
+        return ""
+
+    def sleep_after(self, sleep: SleepId) -> str:
+        """Return a longer recorded sleep that the program still has at the place of a short one, or an empty string."""
+        for key in self._free(self._by_identity[SLEEP, sleep.follows]):
+            recorded = SleepId(*self._records[key]["sleep"])
+            if sleep.is_short_beside(recorded) and _caller_has_line(recorded.line):
                 return key
         return ""
 

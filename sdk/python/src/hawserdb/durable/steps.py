@@ -83,8 +83,9 @@ class Step:
         timeout = call.policy.timeout
         self._timeout = timeout if timeout and timeout < threading.TIMEOUT_MAX else None
         self._replay, self._outer = execution.scope()
+        identify = execution.values.fingerprint if self._journal.format == FORMAT else execution.values.digest
         self._base: dict[str, Any] = {
-            "args": execution.values.digest(call.arguments()),
+            "args": identify(call.arguments()),
             "lead": self._replay.lead(),
             **({"in": self._outer} if self._outer else {}),
             **({"handles": handles} if (handles := execution.handled()) else {}),
@@ -97,7 +98,16 @@ class Step:
         with execution.lock:
             self._take(self._find_key() if call.is_keyless or call.sleep else self._number_key())
             execution.count += 1
-        self._replay.reach(self.key, is_handler=bool(handles))
+            is_unordered = call.sleep and self.key not in self._replay.ordered
+            longer = self._replay.keys.sleep_after(call.sleep) if call.sleep and is_unordered else ""
+        self._is_added = bool(longer)  # a short sleep before a recorded one, which the code that recorded the run lacked
+        record = self._record or {}
+        self._is_passed = bool(is_unordered) and (
+            has_outcome(self._journal.step(longer) or {}) or {"result", "optional"} <= record.keys()
+        )
+        """It is a sleep that the run has passed, so it needs neither a turn nor a record."""
+        if not self._is_passed:
+            self._replay.reach(self.key, is_handler=bool(handles))
         if is_old_record(self._record):
             del self._base["lead"]  # the record stays old, so that all replays agree on where the old part of the run ends
 
@@ -133,7 +143,8 @@ class Step:
         return name
 
     def _has_same_arguments(self, record: Mapping[str, Any]) -> bool:
-        return record["args"] == self._base["args"] or self._execution.values.matches(self._call.arguments(), record["args"])
+        recorded = record["args"].split(" ")  # the digest, and those for code whose classes lack the newest fields
+        return self._base["args"].split(" ")[0] in recorded or self._execution.values.matches(self._call.arguments(), recorded[0])
 
     def leave(self) -> None:
         """Record that the step no longer runs."""
@@ -143,6 +154,8 @@ class Step:
     async def admit(self) -> bool:
         """Wait for the step's turn, settle what needs a person, and report whether the function has to be called."""
         execution = self._execution
+        if self._is_passed:
+            return False
         await self._await_turn()
         if execution.is_unwinding(self._outer):
             if not has_outcome(self._record or {}):
@@ -195,7 +208,7 @@ class Step:
         """Take over the record that a step without a key would have found if the program had not changed."""
         key = ""
         if self._call.sleep:
-            key = await self._changed_sleep(self._call.sleep)
+            key = "" if self._is_added else await self._changed_sleep(self._call.sleep)
         elif self._call.is_keyless and (missing := self._replay.replaced_by(self._base.get("handles", ()))):
             with self._execution.lock:
                 key = self._replay.keys.changed_call(printable(self._call.key), missing)
@@ -209,8 +222,9 @@ class Step:
         """Ask a person whether this new sleep is a recorded one, and return that one's key if it is."""
         keys, since = self._replay.keys, self._replay.elapsed()
         while True:
+            is_at_end = not self._missing_steps()
             with self._execution.lock:
-                key = keys.changed_sleep(sleep)
+                key = keys.changed_sleep(sleep, is_at_end=is_at_end)
             if not key or not (record := self._journal.step(key)):
                 return ""
             question = f"Sleep {key!r} was recorded with another duration or at another place. Keep its end, or sleep again?"
@@ -227,10 +241,15 @@ class Step:
                 with self._execution.lock:
                     self._replay.seen[key] = 1, ""
 
+    def _missing_steps(self) -> list[str]:
+        """Return the recorded steps, except sleeps, that the program has not reached."""
+        missing = self._replay.replaced_by(self._base.get("handles", ()))
+        return [key for key in missing if "sleep" not in (self._journal.step(key) or {})]
+
     def _check_program(self) -> None:
         """Ask a person if this new step may be a recorded step under another key. A removed sleep needs no question."""
         missing = self._replay.replaced_by(self._base.get("handles", ()))
-        if steps := [key for key in missing if "sleep" not in (self._journal.step(key) or {})]:
+        if steps := self._missing_steps():
             end = f", and has not come to {', '.join(map(repr, steps[:MAX_SHOWN]))}. Continue?"
             # Any of several parallel new steps may have been the one that asked.
             asked = (text for text in list(self._journal.questions) if text.endswith(end))
@@ -383,6 +402,8 @@ class Step:
     def outcome(self) -> Any:
         """Return the recorded value, or raise the recorded error."""
         execution, record = self._execution, self._record or {}
+        if self._is_passed:
+            return None
         if previous.get() is not None and not self._call.sleep:
             previous.set(self.key)
         if self.policy.restore and "attached" in record:
