@@ -1,7 +1,7 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Three nodes and three workers, which are killed and frozen."""
+"""Three nodes and three workers, which are killed, frozen, stopped and redeployed."""
 
 from __future__ import annotations
 
@@ -11,17 +11,22 @@ import secrets
 import signal
 import subprocess
 import sys
+import time
 
 from hawserdb import dev, testing
 
 NODES = ["n1", "n2", "n3"]
-TEAMS = {"w1": "pair", "w2": "pair", "w3": "solo"}  # nobody can take the runs of w3
+TEAMS = {"w1": "pair", "w2": "pair", "w3": "solo"}  # no other worker can take the runs of w3
+STOP_TIMEOUT = 150  # seconds
 WORKER = [sys.executable, "-X", "faulthandler", "-m", "hawserdb.durable"]
 
 
 class Processes:
     def __init__(self, folder: pathlib.Path, world: int) -> None:
         self.folder, self.running, self.killed = folder, dict[str, subprocess.Popen[bytes]](), set[int]()
+        self.stopped = set[int]()  # by SIGTERM
+        self.exits: dict[int, float] = {}  # the time at which each process was found to have exited
+        self.code = {"w1": "old", "w2": "new", "w3": "old"}  # w3 changes its code at each restart
         base = testing._free_base(len(NODES))
         at = {name: [f"127.0.0.1:{base + testing.STEP * n + i}" for i in (0, 1, 2, testing.PORTS)] for n, name in enumerate(NODES)}
         self.url = ",".join(f"http://{addresses[3]}" for addresses in at.values())
@@ -35,12 +40,12 @@ class Processes:
             ]
             for name, (client, peer, gossip, http) in at.items()
         }
-        self._commands |= {name: [*WORKER, "work", "programs", "--ttl", "2"] for name in TEAMS}
+        self._commands |= {name: [*WORKER, "work", "workflows", "--ttl", "2"] for name in TEAMS}
         path = os.pathsep.join(str(pathlib.Path(file).parents[up]) for file, up in ((dev.__file__, 1), (__file__, 0)))
         self._environment = {**os.environ, "WORLD": str(world), "PYTHONPATH": path}
 
     def start(self, name: str) -> None:
-        more = {"TEAM": TEAMS[name], "HAWSER_URL": self.url} if name in TEAMS else {}
+        more = {"TEAM": TEAMS[name], "CODE": self.code[name], "HAWSER_URL": self.url} if name in TEAMS else {}
         with (self.folder / f"{name}.log").open("ab") as log:
             self.running[name] = subprocess.Popen(self._commands[name], env=self._environment | more, stdout=log, stderr=log)
 
@@ -49,13 +54,31 @@ class Processes:
         self.killed.add(process.pid)
         process.kill()
         process.wait()
+        self.exits.setdefault(process.pid, time.time())
+
+    def terminate(self, name: str) -> None:
+        """Send SIGTERM to a worker, and wait until the worker has logged that it drains."""
+        process, log = self.running[name], self.folder / f"{name}.log"
+        self.stopped.add(process.pid)
+        size, deadline = log.stat().st_size, time.monotonic() + STOP_TIMEOUT
+        process.terminate()
+        while b"SIGTERM" not in log.read_bytes()[size:] and process.poll() is None:
+            assert time.monotonic() < deadline, f"{name} ignores SIGTERM"
+            time.sleep(0.02)
+
+    def await_exit(self, name: str) -> None:
+        process = self.running[name]
+        assert process.wait(STOP_TIMEOUT) == 0, f"{name} exited with {process.returncode} after SIGTERM"
+        self.exits[process.pid] = time.time()
 
     def freeze(self, name: str) -> None:
         self.running[name].send_signal(signal.SIGSTOP)
 
     def heal(self, name: str) -> None:
         process = self.running[name]
-        if process.pid in self.killed and process.poll() is not None:
+        if process.pid in self.exits:
+            if name == "w3":
+                self.code[name] = "new" if self.code[name] == "old" else "old"
             self.start(name)
         else:
             process.send_signal(signal.SIGCONT)
@@ -63,10 +86,10 @@ class Processes:
     def check(self) -> None:
         for name, process in list(self.running.items()):
             code = process.poll()
-            assert code is None or process.pid in self.killed, f"{name} has ended by itself, with the exit code {code}"
+            assert code is None or process.pid in self.killed | self.stopped, f"{name} exited unexpectedly with {code}"
 
     def abort_workers(self) -> None:
-        """End the workers so that each writes the stacks of its threads to its log."""
+        """Abort the workers so that each writes the stacks of its threads to its log."""
         for name in TEAMS:
             subprocess.run(["ps", "-L", "-o", "tid,stat,wchan:30", "-p", str(self.running[name].pid)], check=False)
             self.running[name].send_signal(signal.SIGABRT)

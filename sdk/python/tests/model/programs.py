@@ -1,32 +1,38 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Random programs, and the workflows that interpret them. Each call goes to the world of the test, which says how it ends."""
+"""Random programs, and the values and errors that their steps return.
+
+A program is a list of nodes. Each node has a unique key and one of these kinds:
+
+    step      a call with a random policy, an optional error handler, and possibly a repetition
+    question  one question, or the same question twice
+    branches  parallel programs
+    twins     identical parallel calls of a decorated function
+    sleep     a step, a short sleep that the new code has removed, a long sleep, and another step
+    wait_for  a step under asyncio.wait_for, and a step that acts on the result or the timeout
+    race      a step against another step or a sleep, and a step that acts on the winner
+    block     code that blocks the event loop until the calls of other runs have returned
+"""
 
 from __future__ import annotations
 
-import asyncio
-import concurrent.futures
 import dataclasses
 import datetime
 import decimal
 import enum
 import itertools
-import json
-import os
 import pathlib
 import random
-import secrets
-import socket
-import time
 import uuid
 from collections.abc import Iterator
 from typing import Any
 
-from hawserdb import durable
-
 SECRET = "sk-live-4f9a8b7c6d5e4f3a2b1c"
-TIMEOUT = 0.5
+TIMEOUT = 0.5  # seconds, for steps that have one
+SHORT_SLEEP, LONG_SLEEP = 0.4, 1.5  # seconds; only the old code has the short sleep
+
+Node = dict[str, Any]
 
 
 class Color(enum.Enum):
@@ -60,117 +66,40 @@ VALUES = [
 ]
 
 
-def make(chance: random.Random, numbers: Iterator[int] | None = None, depth: int = 0) -> list[dict[str, Any]]:
-    """Return a random program: a list of steps, questions and parallel programs."""
+def generate(rng: random.Random, is_async: bool, numbers: Iterator[int] | None = None, depth: int = 0) -> list[Node]:
+    """Return a random program."""
     numbers = numbers or itertools.count()
-    program: list[dict[str, Any]] = []
-    for _ in range(chance.randint(1, 2) if depth else chance.randint(3, 5)):
-        key, kind = f"s{next(numbers)}", chance.random()
-        if kind < 0.2 and depth < 2:
-            program.append({"branches": [make(chance, numbers, depth + 1) for _ in range(chance.randint(2, 3))]})
-        elif kind < 0.3:
-            program.append({"question": key})
-        else:
-            once = chance.random() < 0.35
-            policy = {"once": once, "retries": chance.choice([None, 0, 2]), "timeout": chance.choice([None, None, TIMEOUT])}
-            handler = (make(chance, numbers, 2) if depth < 2 else []) if chance.random() < 0.7 else None
-            times = 1 if once or handler else chance.choice([1, 1, 2])
-            program.append({"key": key, "times": times, "policy": policy, "handler": handler, "awaits": chance.random() < 0.3})
+    weights = {"step": 10, "question": 3, "twins": 1, "branches": 4 * (depth < 2), "sleep": 2 * (depth == 0)}
+    weights |= {"wait_for": 3, "race": 4, "block": 2 * (depth == 0)} if is_async else {}
+    program = []
+    for kind in rng.choices(list(weights), list(weights.values()), k=rng.randint(1, 2) if depth else rng.randint(3, 5)):
+        node: Node = {"kind": kind, "key": f"s{next(numbers)}"}
+        if kind == "branches":
+            node["branches"] = [generate(rng, is_async, numbers, depth + 1) for _ in range(rng.randint(2, 3))]
+        elif kind in ("question", "twins"):
+            node["times"] = rng.choice([1, 2] if kind == "question" else [2, 3])
+        elif kind == "wait_for":
+            node["seconds"] = rng.choice([0.02, 0.15, 0.5])
+        elif kind == "race":
+            node |= {"sleep": rng.choice([None, None, 0.1, 3600]), "awaits_loser": rng.random() < 0.5}
+        elif kind == "step":
+            once = rng.random() < 0.35
+            node["policy"] = {"once": once, "retries": rng.choice([None, 0, 2]), "timeout": rng.choice([None, None, TIMEOUT])}
+            node["handler"] = (generate(rng, is_async, numbers, 2) if depth < 2 else []) if rng.random() < 0.7 else None
+            node["times"] = 1 if once or node["handler"] else rng.choice([1, 1, 2])
+            node["decorated"] = rng.random() < 0.4
+        node["client"] = rng.choice(["blocking", "thread", "pool", "pool"]) if is_async else "blocking"
+        program.append(node)
     return program
 
 
-def keys_of(node: dict[str, Any]) -> list[str]:
-    """Return the keys of the records of a step in a loop."""
+def keys_of(node: Node) -> list[str]:
+    """Return the keys of the repetitions of a step or a question."""
     return [node["key"], f"{node['key']} #2"][: node["times"]]
 
 
 def show(outcome: object) -> str:
-    """Return what a program can see of a value or an error."""
+    """Return a value or an error as text that can be compared across processes."""
     if isinstance(outcome, BaseException):
         return f"{type(outcome).__name__}: {outcome}" + (f" ({outcome.receipt})" if isinstance(outcome, Declined) else "")
     return ascii(outcome)[:200]
-
-
-def tell(**message: Any) -> Any:
-    with socket.create_connection(("127.0.0.1", int(os.environ["WORLD"]))) as world, world.makefile() as answer:
-        world.sendall(json.dumps({**message, "pid": os.getpid()}).encode() + b"\n")
-        return json.loads(answer.readline())
-
-
-class Interpreter:
-    """One execution of a program. It tells the world every outcome that it sees."""
-
-    def __init__(self, run: durable.Run) -> None:
-        self.run, self.id = run, secrets.token_hex(8)
-
-    def call(self, key: str, node: dict[str, Any]) -> Any:
-        attempt = (self.run._execution.journal.step(key) or {}).get("began")
-        order = tell(call=key, run=self.run.id, execution=self.id, attempt=attempt, node=node)
-        time.sleep(order["seconds"])
-        if order["end"] == "declined":
-            raise Declined(order["receipt"], key=SECRET)
-        if order["end"] == "broken":
-            raise ConnectionResetError(f"receipt {order['receipt']}")
-        return object() if order["end"] == "unkeepable" else [order["receipt"], VALUES[order["value"]]]
-
-    def saw(self, key: str, outcome: object) -> list[str]:
-        tell(saw=key, run=self.run.id, outcome=show(outcome))
-        return [f"{key}={show(outcome)}"]
-
-    def failed(self, key: str, node: dict[str, Any], error: Exception) -> list[str]:
-        seen = self.saw(key, error)
-        if node["handler"] is None:
-            raise error
-        return seen
-
-    def block(self, program: list[dict[str, Any]]) -> list[str]:
-        seen: list[str] = []
-        for node in program:
-            if "branches" in node:
-                with concurrent.futures.ThreadPoolExecutor(3) as threads:
-                    seen += itertools.chain(*threads.map(self.block, node["branches"]))
-            elif "question" in node:
-                seen += self.saw(node["question"], self.run.ask(f"Number for {node['question']}?"))
-            for key in keys_of(node) if "key" in node else ():
-                try:
-                    value = self.run.step(node["key"], lambda k=key, n=node: self.call(k, n), pause=0.02, **node["policy"])
-                except (Declined, OSError) as error:
-                    seen += self.failed(key, node, error) + self.block(node["handler"])
-                else:
-                    seen += self.saw(key, value)
-        return seen
-
-    async def await_block(self, run: durable.AsyncRun, program: list[dict[str, Any]]) -> list[str]:
-        seen: list[str] = []
-        for node in program:
-            if "branches" in node:
-                seen += itertools.chain(*await asyncio.gather(*(self.await_block(run, branch) for branch in node["branches"])))
-            elif "question" in node:
-                seen += self.saw(node["question"], await run.ask(f"Number for {node['question']}?"))
-            for key in keys_of(node) if "key" in node else ():
-
-                def call(key: str = key, node: dict[str, Any] = node) -> Any:
-                    return asyncio.to_thread(self.call, key, node) if node["awaits"] else self.call(key, node)
-
-                try:
-                    value = await run.step(node["key"], call, pause=0.02, **node["policy"])
-                except (Declined, OSError) as error:
-                    seen += self.failed(key, node, error) + await self.await_block(run, node["handler"])
-                else:
-                    seen += self.saw(key, value)
-        return seen
-
-
-def workflows(team: str) -> list[durable.WorkflowFunction]:
-    """Return the workflows of a team of workers."""
-
-    def blocking(run: durable.Run, program: list[dict[str, Any]]) -> list[str]:
-        return Interpreter(run).block(program)
-
-    async def awaiting(run: durable.AsyncRun, program: list[dict[str, Any]]) -> list[str]:
-        return await Interpreter(run.sync).await_block(run, program)
-
-    return [durable.workflow(function, name=f"{team}:{function.__name__}") for function in (blocking, awaiting)]
-
-
-BLOCKING, AWAITING = workflows(os.environ.get("TEAM", "none"))
