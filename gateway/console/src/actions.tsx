@@ -15,12 +15,15 @@ import { useLoad } from "./use";
 interface Props {
   place: Place;
   version: Version;
+  /** The number of the newest version. */
   head: number;
+  /** The number that the next version gets. */
+  next: number;
   claim: Holding | undefined;
 }
 
 /** Offers what the role of the person allows. The node decides again when it is asked. */
-export function Actions({ place, version, head, claim }: Props) {
+export function Actions({ place, version, head, next, claim }: Props) {
   const namespace = place.query.ns;
   const name = version.agent;
   const allowed = useLoad(async (signal) => {
@@ -55,8 +58,8 @@ export function Actions({ place, version, head, claim }: Props) {
           }}
         >
           <p>
-            The agent gets a new version {head + 1} that is equal to version {number}. The {count(later, "version")} since then
-            stay in its history. Effects that it had in the world outside stay done.
+            The agent gets a new version {next} that is equal to version {number}. The {count(later, "version")} since then stay
+            in its history. Effects that it had in the world outside stay done.
           </p>
           {owner && (
             <p>

@@ -201,6 +201,7 @@ export interface Version {
 
 export interface Agent {
   agent: string;
+  /** The highest number in use. After an undelete it is the number of the delete, and not of a version. */
   head: number;
   versions: number;
   stored_size: number;

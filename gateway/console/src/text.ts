@@ -88,11 +88,28 @@ export function command(...words: string[]): string {
   return words.map(quote).join(" ");
 }
 
+/**
+ * A run of characters that a terminal does not only display. Joiners are part of ordinary words.
+ * Command substitution removes trailing newlines, so a newline takes the next character with it.
+ */
+const unprintable = /((?:\n+[^\n]|(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}])+)/u;
+
+/** Returns printable text that a POSIX shell expands to the word. The rules are those of Go's `hawser.Suggest`. */
 function quote(word: string): string {
-  if (/^[A-Za-z0-9_./:,=@+-]+$/.test(word)) return word;
-  if (!/[\p{Cc}\p{Zl}\p{Zp}]/u.test(word) && upright(word) === word) return `'${word.replaceAll("'", "'\\''")}'`;
-  const escaped = Array.from(new TextEncoder().encode(word), (byte) => `\\x${byte.toString(16).padStart(2, "0")}`);
-  return `$'${escaped.join("")}'`;
+  if (word === "") return "''";
+  if (/^(?!=)[A-Za-z0-9_./:,=@+-]+$/.test(word)) return word; // zsh expands =NAME
+  let end = word.length;
+  while (word[end - 1] === "\n") end--;
+  const parts = word.slice(0, end).split(unprintable);
+  const quoted = parts.map((part, i) => (i % 2 === 1 ? printf(part) : part && `'${part.replaceAll("'", "'\\''")}'`));
+  // A shell starts with space, tab and newline in IFS. dash has no $'\n'.
+  return quoted.join("") + `"\${IFS#??}"`.repeat(word.length - end);
+}
+
+/** Returns a command substitution that expands to the text. */
+function printf(text: string): string {
+  const octal = Array.from(new TextEncoder().encode(text), (byte) => `\\${byte.toString(8).padStart(3, "0")}`);
+  return `"$(printf '${octal.join("")}')"`;
 }
 
 /** Returns the words of a command that name its namespace and what it is about. */

@@ -160,7 +160,8 @@ async function plan(namespace: string | undefined, prefix: string, at: number, s
     page = answer.next;
   } while (page);
   const steps: Step[] = [];
-  const failed = await each(changed, async ({ agent, head, version }) => {
+  const failed = await each(changed, async ({ agent, version }) => {
+    const head = version?.version ?? 0;
     const { found } = await versionAt(namespace, agent, head, at, signal);
     if (found?.sha256 !== version?.sha256) steps.push({ agent, was: found, later: head - (found?.version ?? 0) });
   });

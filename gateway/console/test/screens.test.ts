@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { type Server, startServer } from "../../../sdk/typescript/src/testing";
+import { awaitUndelete } from "../../../sdk/typescript/test/copies";
 import { openBrowser, openConsole } from "./browser";
 
 let browser: Browser;
@@ -120,6 +121,24 @@ test("rolling back", async () => {
   assert.deepEqual(faults, []);
 });
 
+test("an undeleted agent shows its newest version, and rolls back", async () => {
+  await awaitUndelete(hawser);
+  const agent = hawser.agent("back/a");
+  for (const word of ["good", "bad"]) await agent.save({ word });
+  await agent.delete(); // which uses the number 3
+  await agent.undelete();
+  const { page, faults } = await openConsole(browser, hawser.url, "#/agents/back");
+  await page.getByRole("table").getByText("#2").waitFor();
+  await page.goto(`${hawser.url}/#/agent/back%2Fa?at=1`);
+  await page.getByRole("button", { name: "Roll back to this" }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByText("a new version 4 that is equal to version 1. The one version since").waitFor();
+  await dialog.getByRole("button", { name: "Roll back to this" }).click();
+  await page.getByRole("heading", { name: "Version 4" }).waitFor();
+  assert.deepEqual(await agent.load(), { word: "good" });
+  assert.deepEqual(faults, []);
+});
+
 // Claim: by keyboard alone a crew goes back to what it was at a time, whoever owns it. Younger agents stay, and can be
 // deleted. Each agent says who did it.
 test("a crew goes back to a time", async () => {
@@ -130,6 +149,9 @@ test("a crew goes back to a time", async () => {
   const time = 1000 * Math.ceil(Date.parse(created_at) / 1000); // people enter whole seconds
   while (Date.now() <= time) await new Promise((resolve) => setTimeout(resolve, time + 1 - Date.now()));
   for (const agent of [...crew, hawser.agent("team/young")]) await agent.save("bad");
+  await awaitUndelete(hawser);
+  await hawser.agent("team/young").delete(); // an undone delete is not a version
+  await hawser.agent("team/young").undelete();
 
   await page.getByRole("button", { name: "Roll back to a time" }).press("Enter");
   const dialog = page.getByRole("dialog");

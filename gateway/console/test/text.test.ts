@@ -26,17 +26,35 @@ test("commands quote strangers' names", () => {
     "!!",
     "a\u0085b",
     "a\u202eb\u2028",
+    "=ls",
+    "a\u00ad'; echo x; '",
+    "a\n\n",
   ]) {
     const line = command("printf", "%s\\0", ...about("research", name));
-    const words = execFileSync("bash", ["-c", line]).toString().split("\0");
+    const words = execFileSync("sh", ["-c", line]).toString().split("\0");
     assert.equal(words.at(-2), name, line);
   }
+});
+
+test("random words survive sh and bash, and are printable", () => {
+  const alphabet = Array.from("a7 '\"\\$`!*?~#;&|<>(){}[]%=-\n\n\r\t\x01\x1b\x7f\u0085\u00ad\u200d\u202e\u2028\ufeffü𝕏\u{e0041}");
+  let seed = 1;
+  const random = (n: number) => {
+    seed = (seed * 48271) % 2147483647;
+    return seed % n;
+  };
+  const word = () => Array.from({ length: random(8) }, () => alphabet[random(alphabet.length)]).join("");
+  const words = Array.from({ length: 300 }, word);
+  const line = command("printf", "%s\\0", ...words);
+  assert.doesNotMatch(line.replaceAll("\u200d", ""), /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u);
+  for (const shell of ["sh", "bash"]) assert.deepEqual(execFileSync(shell, ["-c", line]).toString().split("\0"), [...words, ""]);
+  assert.equal(command("x", "=ls", "a=b"), "x '=ls' a=b");
 });
 
 // Claim: a text cannot turn what stands after it, on a screen or in a command.
 test("the direction of writing stays", () => {
   assert.equal(upright("a\u202egnp.exe\u2067 \u05d0"), "a\\u202egnp.exe\\u2067 \u05d0");
-  assert.equal(command("x", "a\u202eb"), "x $'\\x61\\xe2\\x80\\xae\\x62'");
+  assert.equal(command("x", "a\u202eb"), `x 'a'"$(printf '\\342\\200\\256')"'b'`);
 });
 
 // Claim: any text after the # is a place, and an address leads back to what it was made of.

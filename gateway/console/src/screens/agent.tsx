@@ -40,7 +40,8 @@ export function AgentScreen({ place }: { place: Place }) {
   const odd = useOdd(namespace, name);
 
   const columns = useColumns();
-  const head = agent.data?.head ?? 0;
+  const head = agent.data?.version?.version ?? 0;
+  const next = (agent.data?.head ?? 0) + 1; // an undone delete has used a number too
   const asked = Number(place.query.at) || 0;
   const end = Number(place.query.end) || (asked > 0 && asked <= head - columns ? asked + Math.floor(columns / 2) : 0);
   const isLive = end === 0 || end >= head;
@@ -62,7 +63,7 @@ export function AgentScreen({ place }: { place: Place }) {
     if (!when || head === 0) return;
     const end = new AbortController();
     versionAt(namespace, name, head, Date.parse(when), end.signal).then(
-      ({ found, next }) => go(change(place, { at: String(found?.version ?? next), when: undefined, end: undefined }), true),
+      (at) => go(change(place, { at: String(at.found?.version ?? at.next), when: undefined, end: undefined }), true),
       () => {}, // the address stays as it is
     );
     return () => end.abort();
@@ -141,7 +142,7 @@ export function AgentScreen({ place }: { place: Place }) {
           head={head}
           isFollowing={asked === 0 && isLive && !when}
           hold={hold}
-          actions={(version) => <Actions place={place} version={version} head={head} claim={claim.data} />}
+          actions={(version) => <Actions place={place} version={version} head={head} next={next} claim={claim.data} />}
         />
       ) : (
         shown.data && asked > 0 && <p>Version {asked} is not there any more.</p>

@@ -270,7 +270,7 @@ function None({ namespace, prefix, find }: Omit<ListProps, "states" | "begun">) 
 function rowOf(agent: Listed): Row {
   return {
     agent: agent.agent,
-    head: agent.head,
+    head: agent.version?.version ?? 0,
     savedAt: agent.version?.created_at ?? agent.created_at,
     owner: agent.owner,
     inbox: agent.inbox,
