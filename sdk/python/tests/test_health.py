@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import ctypes
+import functools
 import math
 import subprocess
 import sys
@@ -139,6 +140,69 @@ def test_a_hang_fails_the_probes_and_moves_the_agent(
             woken.set()
             server.shutdown()
         assert first.result() == "by the second"
+
+
+def test_both_processes_log_the_end_of_a_step_limit(hawser, agent, caplog):
+    woken = threading.Event()
+
+    def hang(turn):
+        while not standby_reports():
+            turn.progress(60)
+            time.sleep(0.05)
+        turn.progress()
+        woken.wait()
+
+    def standby_reports():
+        found = hawser.call("GET", "health", query={"prefix": agent.name}).json()["instances"]
+        return [instance["state"] for instance in found] == ["healthy"] * 2
+
+    with ThreadPoolExecutor() as threads:
+        try:
+            first = threads.submit(hawser.run, agent.name, hang, start="", once=True, step_limit=2)
+            until(lambda: owner(agent))
+            hawser.run(agent.name, lambda _: Done, start="")
+        finally:
+            woken.set()
+        first.result()
+    for start in ("this process has lost", "this process takes over"):
+        assert any(line.startswith(start) and "no progress" in line for line in caplog.messages), caplog.messages
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the renewer is tested on Linux")
+def test_the_renewer_reports_the_end_of_a_step_limit(hawser, agent):
+    code = (
+        "import ctypes, sys, hawserdb\n"
+        "def step(turn): ctypes.PyDLL(None).read(0, ctypes.create_string_buffer(1), 1)\n"
+        "hawserdb.Hawser(sys.argv[1]).run(sys.argv[2], step, start='', step_limit=5, ttl=12)"
+    )
+    with subprocess.Popen([sys.executable, "-c", code, hawser.url, agent.name], stdin=subprocess.PIPE) as program:
+        try:
+            history = functools.partial(hawser.call, "GET", "cluster/history", query={"agent": agent.name})
+            until(lambda: any("no progress" in moment["text"] for moment in history().json()["moments"]))
+        finally:
+            program.kill()
+
+
+def test_reports_and_logs_hide_the_secrets_in_errors(hawser, agent, caplog):
+    fixed = threading.Event()
+
+    def fail():
+        raise ConnectionError("no answer from https://me:hunter22@db/x?key=hunter22")
+
+    def step(_):
+        return Done if fixed.is_set() else fail()
+
+    with ThreadPoolExecutor() as threads:
+        running = threads.submit(hawser.run, agent.name, step, start="", checks={"db": fail})
+        try:
+            until(lambda: {"problem", "waits_for"} <= owner(agent).keys())
+            report = owner(agent)
+        finally:
+            fixed.set()
+        running.result()
+    for text in (report["problem"], report["waits_for"], caplog.text):
+        assert "https://me:[hidden]@db" in text
+        assert "hunter22" not in text
 
 
 def block() -> None:

@@ -82,6 +82,13 @@ def test_addresses(case, monkeypatch, context):
     check()
 
 
+@pytest.mark.parametrize("prefix", ["Bearer ", "bearer\t", "Authorization: Bearer "])
+def test_the_error_names_a_bearer_prefix(prefix):
+    assert_refused(token=prefix + "SECRET")
+    with pytest.raises(Invalid, match='remove "Bearer"'):
+        Hawser(token=prefix + "SECRET")
+
+
 def test_other_errors_quote_no_secret(tmp_path, context):
     assert_refused(token_file=TOKEN)
     for data in (b"", b"# only a comment\n", TOKEN.encode() + b"\xe9", TOKEN.encode("utf-16")[:-1], TOKEN.encode() * 1000):

@@ -52,6 +52,20 @@ def credits_of(db: Hawser, *names: str) -> list[int]:
     return [db.agent(name).load()["credits"] for name in names]
 
 
+def test_an_undeleted_agent_votes(hawser, agent):
+    until(lambda: hawser._transport.call("GET", "cluster").json()["feature_level"] >= 3)
+    alice, bob = agent.name + "/a", agent.name + "/b"
+    handle = hawser.agent(alice)
+    handle.save({"credits": 100, "log": []})
+    handle.delete()
+    handle.undelete()
+    with wallet(hawser, alice), wallet(hawser, bob):
+        with pytest.raises(Aborted, match="no funds"):
+            hawser.transact({alice: 101, bob: -101}, timeout=LONG)
+        assert hawser.transact({alice: -30, bob: 30}, timeout=LONG) == {alice: 3, bob: 2}
+    assert credits_of(hawser, alice, bob) == [70, 130]
+
+
 def test_all_change_or_none(hawser: testing.Server, agent: Agent) -> None:
     alice, bob = agent.name + "/alice", agent.name + "/bob"
     with wallet(hawser, alice), wallet(hawser, bob):

@@ -10,6 +10,7 @@ import { type Hold, hold } from "./hold.js";
 import { sleep } from "./http.js";
 import { hang, Pulse, rule } from "./pulse.js";
 import { builtin } from "./runtime.js";
+import { scrub } from "./scrub.js";
 
 /** A check of this process. It fails by throwing or by returning false, and measures by returning a number or named numbers. */
 export type CheckFunction = (signal: AbortSignal) => unknown;
@@ -89,7 +90,7 @@ class Watch {
       );
       return found === false ? "it returned false" : "";
     } catch (error) {
-      return (error instanceof Error ? error.message || error.name : String(error)) || "it failed";
+      return scrub(String(error instanceof Error ? error.message || error.name : error)) || "it failed";
     }
   }
 }

@@ -7,7 +7,7 @@ import { random } from "./bytes.js";
 import type { Hawser } from "./client.js";
 import { HawserError, hasCode } from "./errors.js";
 import type { Call, Transport } from "./http.js";
-import { judged, Pulse } from "./pulse.js";
+import { hang, judged, Pulse, type Silence } from "./pulse.js";
 import { absent, tell } from "./renewer.js";
 import { json } from "./state.js";
 import { type End, type Moment, now, since, Times } from "./times.js";
@@ -53,6 +53,7 @@ const sure = 0.9; // the part of the TTL that is counted on, for clocks of other
 export const longPoll = 20_000;
 const mostRenewed = 4096; // leases in one request
 const mostReports = 1024;
+const unhealthyAfter = 3; // reports with a problem in a row, after which the leader counts an instance as unhealthy
 const queued = 60_000; // ms that a blocked process keeps its place in a queue: it must not hang with what it is granted
 const silent = 5000; // ms after which a wait without a timeout looks whether it waits for this process
 const mostLate = 3; // grants that come too late, after which a wait whose time is over ends
@@ -306,7 +307,9 @@ export class Keeper {
     for (;;) {
       for (const held of this.#holds.keys()) {
         held.judge();
-        if (held.signal.aborted) this.#holds.delete(held);
+        if (!held.signal.aborted) continue;
+        this.#holds.delete(held);
+        if (held.times.end === "stalled") void this.#reportStepLimit(held);
       }
       const owned = [...this.#holds.keys()];
       if (owned.length === 0) break;
@@ -320,7 +323,7 @@ export class Keeper {
   /** Returns the ms until the next renewal, or until the hold is over. */
   #rest(held: Hold): number {
     const next = Math.max(held.ttl / 6 - since(held.asked), this.#late * held.ttl - since(held.times.get("confirmed")));
-    return Math.min(next, held.left);
+    return Math.min(next, held.left, -since(held.times.get("due")));
   }
 
   /** Waits, but no longer than until something else is held. */
@@ -332,6 +335,19 @@ export class Keeper {
         resolve();
       };
     });
+  }
+
+  /**
+   * Reports a step that has exceeded its limit, so that the cluster records why the claim ends.
+   * A report counts only together with a renewal. The renewer sends this last renewal too, because the main thread may be blocked.
+   */
+  async #reportStepLimit({ lease, report, times, ttl }: Hold): Promise<void> {
+    const last: { silence?: Silence } = report?.() ?? {};
+    if (!last.silence || since(times.get("confirmed")) >= sure * ttl) return;
+    const final = { lease, ...judged(last), problem: hang([last.silence[0], 0]), yield: true };
+    const body = JSON.stringify({ leases: [lease], reports: Array(unhealthyAfter).fill(final) });
+    const call = { body, headers: { "Content-Type": json }, timeout: ttl / 6 };
+    await this.#transport.call("POST", "renew", call).catch(() => {}); // the lease ends without the reason
   }
 
   /** Renews leases in one request, which ends in time to notice that one is over. */

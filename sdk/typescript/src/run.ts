@@ -14,6 +14,7 @@ import type { Message } from "./message.js";
 import { answers, answerTo, Questions } from "./question.js";
 import type { IfChanged } from "./recorded.js";
 import { poll, type UnknownEffect, unknownEffect } from "./resolution.js";
+import { scrub } from "./scrub.js";
 import type { Saving, Sending } from "./several.js";
 import { decode, type Encoded, encode } from "./state.js";
 import { logLoss, logTakeover } from "./takeover.js";
@@ -469,7 +470,7 @@ export class Runner<S> {
       if (version.version === newest.version) continue;
       const older = await this.#load(own, version).catch(unusable);
       if (older instanceof Error) continue;
-      this.#log(`it goes back from version ${newest.version} to ${version.version}: ${found.message}`);
+      this.#log(`it goes back from version ${newest.version} to ${version.version}: ${scrub(found.message)}`);
       await own.pin(newest.version); // for people to look at
       await own.rollback(version.version);
       return older;
@@ -590,7 +591,8 @@ export class Runner<S> {
 
   /** Waits before the next attempt, longer each time that no step was done, and at least as long as a service requests. */
   async #rest(error: unknown, own?: Owned): Promise<void> {
-    const reason = error instanceof Error ? error.message || error.name : String(error);
+    // The health report reaches signals and the webhook.
+    const reason = scrub(error instanceof Error ? String(error.message || error.name) : String(error));
     const requested = retryAfterMs(error);
     this.#log(`it goes on in ${requested > lastPause ? `${Math.round(requested / 1000)} s` : "a moment"}: ${reason}`);
     this.#trouble = (isAbsent(error) ? `no agent ${error.agent}` : reason).slice(0, mostReason);

@@ -16,6 +16,15 @@ export function variable(name: string): string | undefined {
   }
 }
 
+/** Returns the names and values of all environment variables, or none if Deno denies access. */
+export function variables(): [string, string | undefined][] {
+  try {
+    return Object.entries(found?.env ?? {});
+  } catch {
+    return [];
+  }
+}
+
 /** Whether this is Node.js itself, whose fetch is a library named undici. */
 export const isNode = Boolean(found?.versions?.undici);
 

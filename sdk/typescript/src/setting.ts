@@ -33,6 +33,9 @@ function clean(text: string): string {
 export function parseToken(text: string, source: string): string {
   const token = clean(text);
   if (/^[!#-&(-~]*$/.test(token)) return token; // visible ASCII except quotes
+  if (/^(authorization:\s*)?bearer\s/i.test(token)) {
+    throw invalid(`${source} does not hold one token alone: remove "Bearer" and everything before it`);
+  }
   throw invalid(
     `${source} does not hold one token alone: it contains spaces, several lines, a stray quote or characters outside ASCII`,
   );

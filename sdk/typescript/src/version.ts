@@ -49,7 +49,7 @@ export interface AgentInfo {
   namespace: string;
   /** Its name. */
   agent: string;
-  /** The number of its newest version. */
+  /** The last number that was used. A delete uses a number too, so `version.version` can be lower. */
   head: number;
   /** How many versions it has. */
   versions: number;

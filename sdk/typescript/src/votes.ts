@@ -11,6 +11,7 @@ import { HawserError, hasCode, invalid } from "./errors.js";
 import { longPoll } from "./hold.js";
 import { sleep } from "./http.js";
 import { partOf } from "./message.js";
+import { scrub } from "./scrub.js";
 import { decode, decodeJson, type Encoded, encode } from "./state.js";
 import { isTransient } from "./transient.js";
 import { type AgentInfo, labelHeader, lastSave } from "./version.js";
@@ -225,7 +226,7 @@ export class Voter {
         if (hasCode(error, "ownership_lost", "lease_expired", "fenced")) own.hold.lose(error.detail);
         else if (!isTransient(error)) this.#failure = error;
         else {
-          this.#run.log(`it votes again in a moment: ${error}`);
+          this.#run.log(`it votes again in a moment: ${scrub(String(error))}`);
           await sleep(lastLook);
         }
       }
@@ -265,7 +266,7 @@ export class Voter {
     } catch (error) {
       const isNo = error instanceof VoteNo;
       if (!isNo && isTransient(error)) throw error;
-      if (!isNo) this.#run.log(`it votes no, because prepare has failed: ${error}`);
+      if (!isNo) this.#run.log(`it votes no, because prepare has failed: ${scrub(String(error))}`);
       const reason = isNo ? error.message : `prepare has failed with ${(error as Error)?.name}`;
       return this.#cast("POST", request.id, {}, JSON.stringify({ reason: reasonOf(reason) }));
     }
@@ -314,7 +315,8 @@ export class Voter {
       try {
         if (["PENDING", "PREPARED"].includes((await show(own.db, txn))?.state ?? "")) continue;
         const answer = await own.db.call("GET", `agents/${own.name}`);
-        const { head, version } = answer.json() as AgentInfo;
+        const { version } = answer.json() as AgentInfo;
+        const head = version?.version ?? 0; // after an undelete, the agent's `head` is the number of the delete
         if (head === own.head) return false;
         if (version?.txn !== txn) throw new HawserError({ code: "ownership_lost", retry: "never", detail: overtaken(head) });
         own.byTxn = [head, own.lastSave];

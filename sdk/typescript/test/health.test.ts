@@ -19,6 +19,7 @@ interface Instance {
   role: string;
   state: string;
   problem?: string;
+  waits_for?: string;
   metrics?: Record<string, number>;
 }
 
@@ -123,6 +124,42 @@ test("a step that hangs fails the probes, stays visible without its claim, and l
   assert.match(logged, /this process takes over: .*no progress/);
   wake();
   assert.deepEqual(await first, { by: "second" });
+});
+
+test("both processes log the end of a step limit", async () => {
+  const lines: string[] = [];
+  const options = { start: {}, once: true, log: (line: string) => lines.push(line) };
+  let isTaken = false;
+  const hang = async (turn: Turn<object>) => {
+    turn.progress(60_000);
+    await until(async () => (await instances("limited")).filter(({ state }) => state === "healthy").length === 2);
+    turn.progress();
+    await until(() => isTaken);
+  };
+  const first = hawser.run("limited", hang, { ...options, stepLimit: 2000 });
+  await until(async () => (await instances("limited")).length > 0);
+  await hawser.run("limited", () => done, options);
+  isTaken = true;
+  await first;
+  assert.match(lines.join("\n"), /not owned by this process any more: .*no progress/);
+  assert.match(lines.join("\n"), /this process takes over: .*no progress/);
+});
+
+test("reports and logs hide the secrets in errors", async () => {
+  const lines: string[] = [];
+  let isFixed = false;
+  const fail = () => {
+    throw new Error("no answer from https://me:hunter22@db/x?key=hunter22");
+  };
+  const options = { start: {}, checks: { db: fail }, isTransient: () => true, log: (line: string) => lines.push(line) };
+  const running = hawser.run("leaks", () => (isFixed ? done : fail()), options);
+  await until(async () => (await instances("leaks")).some(({ problem, waits_for }) => problem && waits_for));
+  const [report] = await instances("leaks");
+  isFixed = true;
+  await running;
+  for (const text of [report?.problem, report?.waits_for, lines[0]]) {
+    assert.match(text ?? "", /https:\/\/me:\[hidden\]@db\/x\?key=\[hidden\]$/);
+  }
 });
 
 test("checks measure, and one that fails moves the agent", async () => {

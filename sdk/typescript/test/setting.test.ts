@@ -98,3 +98,11 @@ test("other errors quote no secret", () => {
   writeFileSync(contexts, '{"url": SECRET}', { mode: 0o600 });
   assertRefused({ context: "c" });
 });
+
+test("the error names a Bearer prefix", () => {
+  rmSync(contexts, { force: true });
+  for (const prefix of ["Bearer ", "bearer\t", "Authorization: Bearer "]) {
+    assertRefused({ token: `${prefix}SECRET` });
+    assert.throws(() => new Hawser({ token: `${prefix}SECRET` }), /remove "Bearer"/);
+  }
+});

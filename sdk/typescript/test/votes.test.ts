@@ -8,6 +8,7 @@ import { after, before, test } from "node:test";
 import { done, type Step, type Turn, type TxnRequest, VoteNo } from "../src/index.js";
 import { type Server, startServer } from "../src/testing.js";
 import { isTransient } from "../src/transient.js";
+import { awaitUndelete } from "./copies.js";
 import { until } from "./relay.js";
 
 let hawser: Server;
@@ -46,6 +47,29 @@ test("all change or none", async () => {
   await assert.rejects(hawser.transact({ alice: null, bob: 1 }, long), { ...no, reason: "prepare has failed with TypeError" });
   await hawser.transact({ alice: -70, bob: 70 }, long);
   assert.deepEqual([await alice(), await bob()], [0, 200]);
+});
+
+test("an undeleted agent keeps its claim through an aborted transaction", async () => {
+  await awaitUndelete(hawser);
+  const agent = hawser.agent("undeleted");
+  await agent.save(options.start);
+  await agent.delete();
+  await agent.undelete();
+  const lines: string[] = [];
+  const running = hawser.run(agent.name, idle, { ...options, log: (line) => lines.push(line) });
+  const voteNo = async (_: Wallet, { id }: TxnRequest) => {
+    const show = async () => (await hawser.call("GET", `transactions/${id}`)).json() as { participants: { vote: string }[] };
+    await until(async () => (await show()).participants.some(({ vote }) => vote === "yes"));
+    throw new VoteNo("too late");
+  };
+  const refusing = hawser.run("refuser", idle, { ...options, prepare: voteNo });
+  await until(() => hawser.agent("refuser").newest());
+  await assert.rejects(hawser.transact({ undeleted: -30, refuser: 30 }, long), { reason: "too late" });
+  await hawser.transact({ undeleted: -1 }, long);
+  for (const name of ["undeleted", "refuser"]) await hawser.agent(name).send("end");
+  await refusing;
+  assert.equal((await running).credits, 99);
+  assert.deepEqual(lines, []);
 });
 
 test("a partner that is away is transient", async () => {

@@ -18,6 +18,7 @@ SURE = 0.9  # the part of the TTL that is counted on, for clocks of other speeds
 EVERY = 1 / 6  # the part of the TTL after which a lease is renewed
 MOST_RENEWED = 4096  # leases in one request
 MOST_REPORTS = 1024  # in one request
+UNHEALTHY_AFTER = 3  # reports with a problem in a row, after which the leader counts an instance as unhealthy
 
 if sys.platform == "linux":
     CLOCK = time.CLOCK_BOOTTIME
@@ -57,6 +58,18 @@ def renew(transport: Transport, leases: Sequence[str], reports: Sequence[Mapping
     except HawserError:
         return None
     return {loss["lease"]: loss["reason"] for loss in answer.json()["lost"]}
+
+
+def report_step_limit(transport: Transport, reports: Sequence[Mapping[str, Any] | None], limit: float) -> None:
+    """Report the steps that have exceeded their limits, so that the cluster records why their claims end.
+
+    A report counts only together with a renewal. This renewal is the last one for these leases.
+    """
+    final = [
+        {**report, "silence": (report["silence"][0], 0), "yield": True} for report in reports if report and report.get("silence")
+    ]
+    if final:
+        renew(transport, [report["lease"] for report in final], [report for report in final for _ in range(UNHEALTHY_AFTER)], limit)
 
 
 # The words of a slot. Each word has one writer, so neither process ever waits for the other.

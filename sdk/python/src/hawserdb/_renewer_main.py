@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any
 
 from ._http import Transport
-from ._lease import COVERED, DUE, ENDED, EVERY, MOST_RENEWED, OWN, SURE, Slot, now, renew
+from ._lease import COVERED, DUE, ENDED, EVERY, MOST_RENEWED, OWN, SURE, Slot, now, renew, report_step_limit
 from ._proof import Proof
 
 LATE = 1 / 4  # the part of the TTL without a renewal by the parent after which the renewer steps in
@@ -37,6 +37,7 @@ class Lease:
         self.id, self.report = told["lease"], told["report"]
         self.ttl: float = told["ttl"]
         self.cluster = json.dumps(told["cluster"])
+        self.is_over_limit = False  # and its last renewal has been sent
 
     def left(self, at: float) -> float:
         """Return the seconds for which the lease is sure."""
@@ -44,7 +45,9 @@ class Lease:
         return 0 if covered == ENDED else max(self.slot[OWN], covered) + SURE * self.ttl - at
 
     def needs_renewal(self, at: float) -> bool:
-        """Report whether the parent is late, and still wants the lease."""
+        """Report whether the parent is late, and still wants the lease or has not reported the end of a step's limit."""
+        if 0 < self.slot[DUE] <= at and self.report and not self.is_over_limit:
+            return at - self.slot[OWN] >= LATE * self.ttl and self.left(at) > 0
         is_late = at - self.slot[OWN] >= LATE * self.ttl and at - self.slot[COVERED] >= EVERY * self.ttl
         return is_late and at < self.slot[DUE] and self.left(at) > 0
 
@@ -65,6 +68,11 @@ class Cluster:
 
     def _renew(self, leases: list[Lease]) -> None:
         self._transport = self._transport or Transport(self._settings["urls"], timeout=0, proof=Proof(**self._settings["proof"]))
+        for lease in leases:
+            lease.is_over_limit = 0 < lease.slot[DUE] <= now()
+        stalled = [lease.report for lease in leases if lease.is_over_limit]
+        report_limit = min(EVERY * lease.ttl for lease in leases)
+        leases = [lease for lease in leases if not lease.is_over_limit]
         for i in range(0, len(leases), MOST_RENEWED):
             part, sent = leases[i : i + MOST_RENEWED], now()
             limit = min(min(lease.left(sent), lease.ttl / 3) for lease in part)
@@ -72,6 +80,7 @@ class Cluster:
             for lease in part:
                 if lost is not None and lease.slot[DUE]:
                     lease.slot[COVERED] = ENDED if lease.id in lost else sent
+        report_step_limit(self._transport, stalled, report_limit)
 
 
 def works(pid: int) -> bool:

@@ -17,6 +17,7 @@ MARKS = "\ufeff\ufffd\udcff\udcfe"  # a byte order mark, and that of UTF-16 when
 QUOTED_LINE = re.compile(r"""("[^"]*"|'[^']*')\s*(?:[#;].*)?""")
 COMMENT = re.compile(r"(?:^|\s)[#;].*")
 TOKEN = re.compile(r"[!#-&(-~]*")  # visible ASCII except quotes
+BEARER = re.compile(r"(?i)(?:authorization:\s*)?bearer\s")
 SECRET = re.compile(r"hwt_\w{16}|hawser-secret-1:|PRIVATE KEY-----")
 ADDRESS = re.compile(r"(?i)(?:https?://)?(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?/?")
 
@@ -44,6 +45,8 @@ def clean(text: str) -> str:
 def parse_token(text: str, source: str) -> str:
     """Return the token in a text, or "" if the text has none. ``source`` names the text in the error."""
     token = clean(text)
+    if BEARER.match(token):
+        raise Invalid(f'{source} does not hold one token alone: remove "Bearer" and everything before it')
     if not TOKEN.fullmatch(token):
         raise Invalid(
             f"{source} does not hold one token alone: it contains spaces, several lines, a stray quote or characters outside ASCII"

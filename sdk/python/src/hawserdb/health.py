@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 from . import _pulse
 from ._lease import hang, now
 from ._pulse import Pulse
+from ._scrub import scrub
 from .errors import HawserError
 from .hold import Hold, held
 
@@ -94,7 +95,7 @@ class _Watch:
             numbers = {key: value for key, value in values if isinstance(value, (int, float)) and not isinstance(value, bool)}
             self.metrics = {f"{self.name} {key}".strip(): value for key, value in numbers.items() if math.isfinite(value)}
         except Exception as error:
-            return str(error) or type(error).__name__
+            return scrub(str(error)) or type(error).__name__
         return "it returned False" if found is False else ""
 
     def problem(self) -> str:

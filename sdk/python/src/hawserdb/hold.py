@@ -14,7 +14,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from ._lease import COVERED, DUE, ENDED, EVERY, MOST_RENEWED, OWN, SURE, Slot, renew
+from ._lease import COVERED, DUE, ENDED, EVERY, MOST_RENEWED, OWN, SURE, Slot, renew, report_step_limit
 from ._lease import now as now
 from ._pulse import Pulse
 from ._renewer import renewer
@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from .client import Hawser
 
 log = logging.getLogger("hawserdb")
+
+STALLED = "what it was for shows no progress"
 
 TTL = 3.0
 LEAST_TTL, MOST_TTL = 0.5, 3600.0  # the limits of the nodes
@@ -90,7 +92,7 @@ class Hold:
     def _judge(self) -> None:
         """Note that the ownership is over if its time is, or if the work shows no progress."""
         if now() >= self._due:
-            self._lose("what it was for shows no progress")
+            self._lose(STALLED)
         elif self._covered() == ENDED:
             self._lose("the cluster ended it while this process was busy")
         elif self.left <= 0:
@@ -319,12 +321,17 @@ class Keeper:
             for i in range(0, len(owned), MOST_RENEWED):
                 self._renew(dict(owned[i : i + MOST_RENEWED]))
             with changed:
+                stalled = [hold for hold in self._holds.values() if hold._reason == STALLED]
                 self._holds = {lease: hold for lease, hold in self._holds.items() if not hold._reason}
+            if stalled:
+                limit = min(EVERY * hold.ttl for hold in [*stalled, *dict(holds).values()])  # the other holds need renewals
+                report_step_limit(self._transport, [hold._tell() for hold in stalled], limit)
+            with changed:
                 if not self._holds:
                     self._running = False
                     return
                 # In time for the next renewal, and to notice a hold that is over.
-                pause = min(min(began + EVERY * hold.ttl - now(), hold.left) for hold in self._holds.values())
+                pause = min(min(began + EVERY * hold.ttl - now(), hold.left, hold._due - now()) for hold in self._holds.values())
                 changed.wait(max(pause, 0.001))
 
     def _renew(self, holds: dict[str, Hold]) -> None:

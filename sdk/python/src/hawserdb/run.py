@@ -18,6 +18,7 @@ from . import _state
 from ._form import Form
 from ._lease import now
 from ._resolution import ResolutionWait, unknown_effect
+from ._scrub import scrub
 from ._takeover import log_loss, log_takeover
 from .agent import Owned
 from .effect import Policy, Scalar
@@ -490,7 +491,7 @@ class Runner(Generic[S]):
                 data = self._load(own, version)
             except (Corrupt, Invalid, VersionGone):
                 continue
-            log.error("agent %r goes back from version %d to %d: %s", own.name, newest.number, version.number, bad)
+            log.error("agent %r goes back from version %d to %d: %s", own.name, newest.number, version.number, scrub(str(bad)))
             own.pin(newest.number)  # for people to look at
             own.head = newest.number
             own.rollback(version.number)
@@ -577,8 +578,9 @@ class Runner(Generic[S]):
         """Wait before the next attempt, longer each time that no step was done, and at least as long as a service requests."""
         requested = retry_after(error)
         when = f"in {requested:.0f} s" if requested > LAST_PAUSE else "in a moment"
-        log.warning("agent %r goes on %s: %s", self._agent.name, when, error)
-        reason = f"no agent {error.agent}" if isinstance(error, NotFound) and error.agent else str(error)
+        message = scrub(str(error))  # the health report reaches signals and the webhook
+        log.warning("agent %r goes on %s: %s", self._agent.name, when, message)
+        reason = f"no agent {error.agent}" if isinstance(error, NotFound) and error.agent else message
         self._trouble = reason[:MOST_REASON] or type(error).__name__
         self._sleep(max(self._next_pause(), requested), own)
 

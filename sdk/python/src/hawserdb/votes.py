@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _state
 from ._form import Form
+from ._scrub import scrub
 from .calls import in_thread
 from .errors import Aborted, Conflict, Fenced, HawserError, Invalid, NotFound, OutcomeUnknown, OwnershipLost, VoteNo
 from .hold import LONG_POLL
@@ -197,7 +198,7 @@ class Voter:
                 if not is_transient(error):
                     self._failure = error
                     return
-                log.warning("agent %r votes again in a moment: %s", own.name, error)
+                log.warning("agent %r votes again in a moment: %s", own.name, scrub(str(error)))
                 time.sleep(LAST_LOOK)
             finally:
                 with self._changed:

@@ -1,0 +1,45 @@
+# Copyright 2026 The Hawser Authors
+# SPDX-License-Identifier: Apache-2.0
+
+"""Hides secrets in error messages. The TypeScript package implements the same rules."""
+
+from __future__ import annotations
+
+import os
+import re
+
+MOST_TEXT = 16_000  # characters of a message
+HIDDEN = "[hidden]"
+NAME = (
+    r"(?:password|passwd|passphrase|pwd|secret|token|credentials?|authorization|cookie|signature"
+    r"|(?:api|access|secret|private|account|subscription)[ _-]?key)"
+)
+SECRET_NAME = re.compile(rf"(?i)(?:{NAME}|_key)$")
+SECRETS = [  # the first group stays
+    re.compile(pattern)
+    for pattern in (
+        r"(?s)()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)",
+        r"(://[^\s/:@]*:)[^\s/]+(?=@)",
+        r"(://)[^\s/:@]{16,}(?=@)",
+        r"(?i)([?&](?:key|sig|code|auth)=)[^\s&'\"]+",
+        r"(?i)(\b(?:bearer|basic) )(?=[a-z]*[^a-z\s]|[a-z]{16})[\w.~+/=-]{6,}",
+        rf"(?i)({NAME}\\?['\"]?\s*[=:]\s*b?\\?(['\"]))(?:(?!\2).)+",
+        r"(?i)((?:authorization|cookie)\s*[=:]\s*)[^\s'\"][^\n'\"]*",
+        rf"(?i)((?:{NAME}|api key provided)['\"]?\s*[=:]\s*)(?!b?\\?['\"])[^\s&,;'\")}}]+",
+        rf"(?i)(--[\w-]{{0,30}}{NAME}(?:['\"], ['\"]| +))[^\s'\"]+",
+        rf"(?i)(\b{NAME} (?:is )?['\"]?)(?=[^\s'\"]*\d)[^\s'\"]{{8,}}",
+        r"()\b(?:hwt_|[sr]k[-_]|gh[pousr]_|github_pat_|glpat-|xox[a-z]-|hf_|whsec_|AKIA|ASIA|AIza)[\w-]{12,}",
+        r"()\beyJ[\w-]{8,}\.[\w-]+\.[\w-]*",
+    )
+]
+
+
+def scrub(text: str) -> str:
+    """Return a text without what looks like a secret, and without the secrets in the environment."""
+    for name, value in os.environ.items():
+        if len(value) >= 8 and SECRET_NAME.search(name) and not name.endswith("PWD"):
+            text = text.replace(value, HIDDEN)
+    text = text[: 2 * MOST_TEXT]
+    for pattern in SECRETS:
+        text = pattern.sub(rf"\1{HIDDEN}", text)
+    return text[:MOST_TEXT]
