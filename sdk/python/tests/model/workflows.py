@@ -199,9 +199,13 @@ class AsyncInterpreter(Interpreter):
         return self.report(key, value)
 
     async def do_block(self, key: str, _: Node) -> list[str]:
+        deadline = time.monotonic() + 1
+        while not (others := [ended for ended, run in POOL.in_flight.copy().items() if run != self.run.id]):
+            if time.monotonic() > deadline:
+                break
+            await asyncio.sleep(0.02)
         if BLOCKER.acquire(blocking=False):
             try:
-                others = [ended for ended, run in POOL.in_flight.copy().items() if run != self.run.id]
                 time.sleep(0.2)
                 is_stuck = not all(ended.wait(BLOCK_TIMEOUT) for ended in others)
             finally:
