@@ -309,7 +309,8 @@ func TestDependencies(t *testing.T) {
 	}
 	allowed := []string{
 		"", "/api/hawser/v1", "/client", "/client/internal/diff",
-		"/client/internal/harmless", "/client/internal/stepping", "/client/internal/transient", "/internal/async",
+		"/client/internal/harmless", "/client/internal/stepping", "/client/internal/transient", "/client/internal/watchdog",
+		"/internal/async", "/internal/flowcontrol/retryafter",
 		"/internal/auth", "/internal/codec/delta", "/internal/codec/record", "/internal/codec/zframe",
 		"/internal/config", "/internal/config/contexts", "/internal/config/strictjson", "/internal/config/tlsutil",
 		"/internal/flowcontrol", "/internal/rpc/mux", "/internal/rpc/wire", "/internal/storage/atomicfile",

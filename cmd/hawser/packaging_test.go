@@ -26,7 +26,7 @@ func packaged(t *testing.T, file string) string {
 
 // Claim: the packages find the files that they take from the checkout.
 func TestPackages_FilesExist(t *testing.T) {
-	files := regexp.MustCompile(`\b(packaging|docs)/\S+`).FindAllString(packaged(t, "nfpm.yaml"), -1)
+	files := regexp.MustCompile(`\b(deploy|docs)/\S+`).FindAllString(packaged(t, "nfpm.yaml"), -1)
 	if len(files) < 5 {
 		t.Errorf("only %q found in nfpm.yaml", files)
 	}

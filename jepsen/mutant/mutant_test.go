@@ -39,7 +39,7 @@ func TestMutants_FindTheirText(t *testing.T) {
 // Claim: whoever is to find a mutant exists: a checker of that name, a failure that a run
 // can report, a test beside the file. Else a mutant could not be found, or not be built.
 func TestMutants_FindersExist(t *testing.T) {
-	reports := sources(t, "../*.go") + sources(t, "../check/*.go") + sources(t, "../nemesis/*.go") + sources(t, "../testcluster/*.go") + sources(t, "../trial/*.go")
+	reports := sources(t, "../*.go") + sources(t, "../check/*.go") + sources(t, "../nemesis/*.go") + sources(t, "../testcluster/*.go") + sources(t, "../runner/*.go")
 	for _, m := range append(All(), Simulated()...) {
 		for _, name := range m.By {
 			if name != Ended && !strings.Contains(reports, name+`"`) {

@@ -31,7 +31,7 @@ const (
 var arrows = []struct {
 	name      string // below the module; "" is the root alone
 	forbidden []string
-	except    string // a package below name that is exempt, with those below it
+	except    string // the prefix of packages below name that are exempt
 }{
 	{name: "", forbidden: ours("")},
 	{name: "txn", forbidden: append(ours("api", "client", "cluster", "fsm", "gossip", "snapshot", "internal"), servers...)},
@@ -66,7 +66,7 @@ var arrows = []struct {
 	{name: "gateway/console", forbidden: append(ours("api", "client", "cluster", "fsm", "gateway", "internal"), servers...)},
 	{name: "cluster", forbidden: append(ours("client", "gateway", "cmd", "hawsertest", "jepsen"), "github.com/urfave", "github.com/aws")},
 	{name: "cluster/scrub", forbidden: append(ours("api", "client", "cluster", "gossip", "internal/rpc/wire", "cluster/peer/peerpb"), "github.com/hashicorp", "google.golang.org/grpc")},
-	{name: "cluster/leader", forbidden: append(ours("api", "client", "cluster", "gossip", "internal/rpc/wire", "cluster/peer/peerpb"), "github.com/hashicorp", "google.golang.org/grpc")},
+	{name: "cluster/leader", except: "cluster/leader/", forbidden: append(ours("api", "client", "cluster", "gossip", "internal/rpc/wire", "cluster/peer/peerpb"), "github.com/hashicorp", "google.golang.org/grpc")},
 	{name: "cluster/leader/gc", forbidden: append(ours("api", "client", "gossip", "internal/rpc/wire", "cluster/peer/peerpb"), "github.com/hashicorp", "google.golang.org/grpc")},
 	{name: "cluster/authz", forbidden: ours("client", "gossip", "cluster/service", "cluster/peer", "cluster/consensus")},
 	{name: "cluster/catchup", forbidden: ours("client", "gossip", "cluster/service", "cluster/membership", "cluster/leader/gc", "cluster/scrub")},

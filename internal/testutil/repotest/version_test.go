@@ -89,7 +89,7 @@ func TestVersion_SameInNpmPackages(t *testing.T) {
 func TestVersion_NestedModulesRequireARelease(t *testing.T) {
 	t.Chdir(root)
 	required := regexp.MustCompile(`(?m)^\s*github\.com/hawserdb/hawser v\S+\d{14}-([0-9a-f]{8})[0-9a-f]{4}$`)
-	for _, file := range []string{"sdk/eino/go.mod", "examples/postgres/go.mod", "bench/go.mod"} {
+	for _, file := range []string{"sdk/eino/go.mod", "examples/postgres/go.mod", "tools/bench/go.mod"} {
 		match := required.FindStringSubmatch(read(t, file))
 		if match == nil {
 			t.Fatalf("%s does not require the root module at the pseudo-version of a commit", file)
