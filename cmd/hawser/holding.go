@@ -98,8 +98,8 @@ Each decision names the failure: a crash, too little memory (HAWSER_SHED counts 
 build that fails to start, an outage of another service (never a quarantine), or a hang.
 COMMAND counts as hung if it has saved three times and then falls silent: it does not
 save, write to standard error or compute. The silence must last 20 s, and four times as
-long as any earlier silence. hawser then restarts COMMAND and allows it more time. A
-server that listens on a TCP port may be silent for ever.
+long as any earlier silence, or 10 minutes while an effect is open. hawser then restarts
+COMMAND and allows it more time. A server that listens on a TCP port may be silent for ever.
 
 Examples:
    hawser agent run researcher-7 -- env
