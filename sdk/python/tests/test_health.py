@@ -142,11 +142,12 @@ def test_a_hang_fails_the_probes_and_moves_the_agent(
         assert first.result() == "by the second"
 
 
-def test_both_processes_log_the_end_of_a_step_limit(hawser, agent, caplog):
+@pytest.mark.parametrize("has_standby", [True, False])
+def test_both_processes_log_the_end_of_a_step_limit(hawser, agent, caplog, has_standby):
     woken = threading.Event()
 
     def hang(turn):
-        while not standby_reports():
+        while has_standby and not standby_reports():
             turn.progress(60)
             time.sleep(0.05)
         turn.progress()
@@ -160,6 +161,7 @@ def test_both_processes_log_the_end_of_a_step_limit(hawser, agent, caplog):
         try:
             first = threads.submit(hawser.run, agent.name, hang, start="", once=True, step_limit=2)
             until(lambda: owner(agent))
+            until(lambda: has_standby or not hawser.call("GET", "claims/" + agent.name).json()["holders"])
             hawser.run(agent.name, lambda _: Done, start="")
         finally:
             woken.set()

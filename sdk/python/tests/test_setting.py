@@ -59,6 +59,7 @@ def test_token(case, tmp_path, monkeypatch, context):
     monkeypatch.setenv("HAWSER_TOKEN_FILE", f'"{file}"\r\n')
     for mark, encoding in ENCODINGS:
         file.write_bytes((mark + case["text"]).encode(encoding))
+        check_token(case, token=file.read_bytes())
         check_token(case, token_file=str(file))
         check_token(case, context="c")
         check_token(case)

@@ -346,7 +346,7 @@ export class Keeper {
     if (!last.silence || since(times.get("confirmed")) >= sure * ttl) return;
     const final = { lease, ...judged(last), problem: hang([last.silence[0], 0]), yield: true };
     const body = JSON.stringify({ leases: [lease], reports: Array(unhealthyAfter).fill(final) });
-    const call = { body, headers: { "Content-Type": json }, timeout: ttl / 6 };
+    const call = { body, headers: { "Content-Type": json }, timeout: ttl / 3 };
     await this.#transport.call("POST", "renew", call).catch(() => {}); // the lease ends without the reason
   }
 

@@ -30,8 +30,8 @@ function clean(text: string): string {
 }
 
 /** Returns the token in a text, or "" if the text has none. `source` names the text in the error. */
-export function parseToken(text: string, source: string): string {
-  const token = clean(text);
+export function parseToken(text: string | Uint8Array, source: string): string {
+  const token = clean(text instanceof Uint8Array ? decode(text) : text);
   if (/^[!#-&(-~]*$/.test(token)) return token; // visible ASCII except quotes
   if (/^(authorization:\s*)?bearer\s/i.test(token)) {
     throw invalid(`${source} does not hold one token alone: remove "Bearer" and everything before it`);

@@ -10,12 +10,17 @@ import { hang } from "./pulse.js";
 
 /** ms for each lookup: a log line must not hold up the agent. */
 const timeout = 2000;
+/** ms before an owner's last renewal, in which a problem explains its silence. */
+const lookback = 10_000;
 
 /** An entry of the cluster's history. */
 interface Moment {
   kind: string;
   text: string;
+  time: string;
   since?: string;
+  instance?: string;
+  reason?: string;
 }
 
 /** Logs the loss of a claim at once. A step that hangs never notices the loss. */
@@ -30,16 +35,25 @@ export function logLoss({ hold, signal }: Owned, log: (message: string) => void)
 /** Logs why the previous owner lost the agent, unless that owner released it. */
 export async function logTakeover({ db, hold, name, stop }: Owned, log: (message: string) => void): Promise<void> {
   if (hold.epoch <= 1 || !hold.lease) return;
-  const firstOwnerChange = async (since: string | undefined, until?: string) => {
+  const history = async (since: string | undefined, until?: string) => {
     const answer = await db.call("GET", "cluster/history", { query: { agent: name, since, until }, timeout, signal: stop });
-    return (answer.json() as { moments: Moment[] }).moments.find(({ kind }) => kind === "CLAIM_LOST" || kind === "TAKEN_OVER");
+    return (answer.json() as { moments: Moment[] }).moments;
+  };
+  const firstOwnerChange = async (since: string | undefined, until?: string) =>
+    (await history(since, until)).find(({ kind }) => kind === "CLAIM_LOST" || kind === "TAKEN_OVER");
+  /** Returns a clause with the problem that an owner reported before its lease expired, or "". */
+  const lastProblem = async (loss: Moment) => {
+    if (loss.reason !== "expired" || !loss.since) return "";
+    const moments = await history(new Date(Date.parse(loss.since) - lookback).toISOString(), loss.time).catch(() => []);
+    const last = moments.findLast(({ kind, instance }) => ["UNHEALTHY", "HEALTHY"].includes(kind) && instance === loss.instance);
+    return last?.kind === "UNHEALTHY" ? `; before that, ${last.text}` : "";
   };
   try {
     const claim = await db.call("GET", `claims/${name}`, { timeout, signal: stop });
     for (const { since } of (claim.json() as { holders: { since: string }[] }).holders) {
       let moment = await firstOwnerChange(since);
       if (moment?.kind === "TAKEN_OVER") moment = await firstOwnerChange(moment.since, since); // lost before the grant
-      if (moment) log(`this process takes over: ${moment.text}`);
+      if (moment) log(`this process takes over: ${moment.text}${await lastProblem(moment)}`);
     }
   } catch {} // a log line is not worth a retry
 }

@@ -126,24 +126,29 @@ test("a step that hangs fails the probes, stays visible without its claim, and l
   assert.deepEqual(await first, { by: "second" });
 });
 
-test("both processes log the end of a step limit", async () => {
-  const lines: string[] = [];
-  const options = { start: {}, once: true, log: (line: string) => lines.push(line) };
-  let isTaken = false;
-  const hang = async (turn: Turn<object>) => {
-    turn.progress(60_000);
-    await until(async () => (await instances("limited")).filter(({ state }) => state === "healthy").length === 2);
-    turn.progress();
-    await until(() => isTaken);
-  };
-  const first = hawser.run("limited", hang, { ...options, stepLimit: 2000 });
-  await until(async () => (await instances("limited")).length > 0);
-  await hawser.run("limited", () => done, options);
-  isTaken = true;
-  await first;
-  assert.match(lines.join("\n"), /not owned by this process any more: .*no progress/);
-  assert.match(lines.join("\n"), /this process takes over: .*no progress/);
-});
+for (const hasStandby of [true, false]) {
+  const name = hasStandby ? "with-standby" : "alone";
+  test(`both processes log the end of a step limit, ${name}`, async () => {
+    const lines: string[] = [];
+    const options = { start: {}, once: true, log: (line: string) => lines.push(line) };
+    let isTaken = false;
+    const hang = async (turn: Turn<object>) => {
+      turn.progress(60_000);
+      if (hasStandby) await until(async () => (await instances(name)).filter(({ state }) => state === "healthy").length === 2);
+      turn.progress();
+      await until(() => isTaken);
+    };
+    const first = hawser.run(name, hang, { ...options, stepLimit: 2000 });
+    await until(async () => (await instances(name)).length > 0);
+    const holders = async () => ((await hawser.call("GET", `claims/${name}`)).json() as { holders: object[] }).holders;
+    await until(async () => hasStandby || (await holders()).length === 0);
+    await hawser.run(name, () => done, options);
+    isTaken = true;
+    await first;
+    assert.match(lines.join("\n"), /not owned by this process any more: .*no progress/);
+    assert.match(lines.join("\n"), /this process takes over: .*no progress/);
+  });
+}
 
 test("reports and logs hide the secrets in errors", async () => {
   const lines: string[] = [];

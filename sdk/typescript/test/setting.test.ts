@@ -99,6 +99,11 @@ test("other errors quote no secret", () => {
   assertRefused({ context: "c" });
 });
 
+test("a token may be the bytes of a file", async () => {
+  const hawser = new Hawser({ url, token: Buffer.from(`\uFEFF${token}\r\n`, "utf16le") as never });
+  assert.equal((await hawser.call("GET", "cluster")).json(), `Bearer ${token}`);
+});
+
 test("the error names a Bearer prefix", () => {
   rmSync(contexts, { force: true });
   for (const prefix of ["Bearer ", "bearer\t", "Authorization: Bearer "]) {

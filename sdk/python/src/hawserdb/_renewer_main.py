@@ -71,7 +71,7 @@ class Cluster:
         for lease in leases:
             lease.is_over_limit = 0 < lease.slot[DUE] <= now()
         stalled = [lease.report for lease in leases if lease.is_over_limit]
-        report_limit = min(EVERY * lease.ttl for lease in leases)
+        report_limit = min(lease.ttl / 3 for lease in leases)
         leases = [lease for lease in leases if not lease.is_over_limit]
         for i in range(0, len(leases), MOST_RENEWED):
             part, sent = leases[i : i + MOST_RENEWED], now()

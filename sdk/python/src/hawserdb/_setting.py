@@ -42,9 +42,9 @@ def clean(text: str) -> str:
     return _unquote("\n".join(lines)).strip()
 
 
-def parse_token(text: str, source: str) -> str:
+def parse_token(text: str | bytes, source: str) -> str:
     """Return the token in a text, or "" if the text has none. ``source`` names the text in the error."""
-    token = clean(text)
+    token = clean(decode(text) if isinstance(text, bytes) else text)
     if BEARER.match(token):
         raise Invalid(f'{source} does not hold one token alone: remove "Bearer" and everything before it')
     if not TOKEN.fullmatch(token):

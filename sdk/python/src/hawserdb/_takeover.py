@@ -6,16 +6,19 @@
 from __future__ import annotations
 
 import contextlib
+import datetime
 import logging
 from typing import Any
 
 from ._lease import hang
 from .errors import HawserError
 from .hold import Hold
+from .version import moment as parse_time
 
 log = logging.getLogger("hawserdb")
 
 TIMEOUT = 2.0  # seconds for each lookup: a log line must not hold up the agent
+LOOKBACK = datetime.timedelta(seconds=10)  # before an owner's last renewal, in which a problem explains its silence
 
 
 def log_loss(hold: Hold, reason: str) -> None:
@@ -34,10 +37,25 @@ def log_takeover(hold: Hold) -> None:
             if moment and moment["kind"] == "TAKEN_OVER":  # the claim was lost before the grant
                 moment = _first_owner_change(hold, since=moment["since"], until=holder["since"])
             if moment:
-                log.warning("this process takes over agent %r: %s", hold.name, moment["text"])
+                log.warning("this process takes over agent %r: %s%s", hold.name, moment["text"], _last_problem(hold, moment))
+
+
+def _last_problem(hold: Hold, loss: Any) -> str:
+    """Return a clause with the problem that an owner reported before its lease expired, or ""."""
+    if loss.get("reason") != "expired" or not loss.get("since"):
+        return ""
+    with contextlib.suppress(HawserError):
+        moments = _history(hold, since=(parse_time(loss["since"]) - LOOKBACK).isoformat(), until=loss["time"])
+        changes = [m for m in moments if m["kind"] in ("UNHEALTHY", "HEALTHY") and m.get("instance") == loss.get("instance")]
+        if changes and changes[-1]["kind"] == "UNHEALTHY":
+            return f"; before that, {changes[-1]['text']}"
+    return ""
 
 
 def _first_owner_change(hold: Hold, **span: str) -> Any:
     """Return the first loss or takeover of the agent in the cluster's history, or None."""
-    moments = hold._db.call("GET", "cluster/history", query={"agent": hold.name, **span}, timeout=TIMEOUT).json()["moments"]
-    return next((moment for moment in moments if moment["kind"] in ("CLAIM_LOST", "TAKEN_OVER")), None)
+    return next((moment for moment in _history(hold, **span) if moment["kind"] in ("CLAIM_LOST", "TAKEN_OVER")), None)
+
+
+def _history(hold: Hold, **span: str) -> Any:
+    return hold._db.call("GET", "cluster/history", query={"agent": hold.name, **span}, timeout=TIMEOUT).json()["moments"]

@@ -324,7 +324,7 @@ class Keeper:
                 stalled = [hold for hold in self._holds.values() if hold._reason == STALLED]
                 self._holds = {lease: hold for lease, hold in self._holds.items() if not hold._reason}
             if stalled:
-                limit = min(EVERY * hold.ttl for hold in [*stalled, *dict(holds).values()])  # the other holds need renewals
+                limit = min(hold.ttl / 3 for hold in [*stalled, *dict(holds).values()])  # the other holds need renewals
                 report_step_limit(self._transport, [hold._tell() for hold in stalled], limit)
             with changed:
                 if not self._holds:
