@@ -71,7 +71,7 @@ func TestDeployments_NameSettings(t *testing.T) {
 		known[environmentName((&program{}).clusterStatus(), flag)] = true
 	}
 	for _, file := range []string{"compose.yaml", "agents.yaml", "hawser/values.yaml", "hawser/templates/nodes.yaml"} {
-		variables := regexp.MustCompile(`\bHAWSER_[A-Z_]+`).FindAllString(packaged(t, "../deploy/"+file), -1)
+		variables := regexp.MustCompile(`\bHAWSER_[A-Z_]+`).FindAllString(packaged(t, "../"+file), -1)
 		if len(variables) == 0 {
 			t.Errorf("%s sets no variable", file)
 		}
