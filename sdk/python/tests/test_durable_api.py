@@ -22,6 +22,7 @@ from runs import advance, idle_in
 from wait import until
 
 from hawserdb import AsyncHawser, Invalid, NotDone, durable
+from hawserdb._context import TrackedStep
 from hawserdb.calls import in_thread
 from hawserdb.durable import control, replay
 
@@ -105,6 +106,92 @@ def test_changed_arguments_of_a_decorated_step_ask_a_person(db, answer, result, 
     assert calls == ["a", "b"]
     durable.answer("a", answer)
     assert (advance(db, crawl, "a"), calls) == (result, [*made])
+
+
+@pytest.mark.usefixtures("impatient")
+def test_an_inserted_call_does_not_make_the_recorded_calls_run_again(db):
+    pages = ["a", "b"]
+
+    @durable.workflow
+    def crawl(run):
+        return [[fetch(page) for page in pages], run.ask("More?")]
+
+    advance(db, crawl, "a")
+    pages.insert(0, "new")
+    advance(db, crawl, "a")
+    durable.answer("a", "again", question="Step")
+    assert [*advance(db, crawl, "a").questions] == ["More?"]
+    durable.answer("a", "no")
+    assert (advance(db, crawl, "a"), calls) == ([pages, "no"], ["a", "b", "new"])
+
+
+class Account:
+    def __init__(self, owner):
+        self.owner, self.lock = owner, threading.Lock()
+
+    @durable.step
+    def charge(self):
+        return self.owner
+
+
+@pytest.mark.usefixtures("impatient")
+def test_calls_on_ordinary_objects_and_of_closures_keep_their_results_in_another_order(db):
+    owners = ["ann", "bob"]
+
+    def tool(owner):
+        return durable.step(lambda: owner)
+
+    @durable.workflow
+    def bill(run):
+        charged = {owner: [Account(owner).charge(), tool(owner)()] for owner in owners}
+        run.ask("Send?")
+        return charged
+
+    advance(db, bill, "a")
+    durable.answer("a", "yes")
+    owners.reverse()
+    assert advance(db, bill, "a") == {"ann": ["ann", "ann"], "bob": ["bob", "bob"]}
+
+
+def test_a_blocking_step_does_not_wait_for_a_branch_that_it_blocks(db):
+    errors = [ValueError("no page")]
+
+    @durable.step
+    def parse():
+        if errors:
+            raise errors.pop()
+
+    @durable.workflow
+    async def both(run):
+        async def branch():
+            return parse()
+
+        return await asyncio.gather(search("ropes"), branch())
+
+    with pytest.raises(ValueError, match="no page"):
+        advance(db, both, "a")
+    durable.retry("a")
+    assert in_thread(advance, db, both, "a").result(120) == [["ropes 1", 5, None], None]
+
+
+def test_a_task_that_outlives_its_step_calls_ordinary_functions(db):
+    tasks, may_call = [], asyncio.Event()
+
+    async def in_background():
+        await may_call.wait()
+        return await search("ropes")
+
+    async def connect():
+        tasks.append(asyncio.ensure_future(in_background()))
+
+    @durable.workflow
+    async def job(run):
+        if run.id == "first":
+            return await run.step("connect", connect)
+        may_call.set()
+        return await tasks[0]
+
+    assert [job.run("first"), job.run("second")] == [None, ["ropes 1", 5, None]]
 
 
 def test_a_new_field_with_a_default_does_not_stop_a_run(db):
@@ -345,3 +432,32 @@ def test_the_guide_runs(db, capsys):
         ended.result(120)
         idle_in("booking", "cancelled")
     assert (capsys.readouterr().out, calls) == (f"{['facts about ropes'] * 3}\n", ["room 7"])
+
+
+def test_a_retry_keeps_a_change_to_the_context_that_the_failed_step_had_recorded_for_another(db):
+    errors = [ValueError("no stock")]
+
+    @durable.workflow
+    def order(run):
+        context, changed, failed = {"price": 100}, threading.Event(), threading.Event()
+
+        def reserve():
+            if errors and changed.wait(120):
+                raise errors.pop()
+
+        def discount():
+            context["price"] = 60
+            changed.set()
+            failed.wait(120)
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            steps = [
+                pool.submit(TrackedStep(run, f.__name__, context=context).call, f.__name__, f, ()) for f in (reserve, discount)
+            ]
+            steps[0].add_done_callback(lambda _: failed.set())
+        return [step.result() for step in steps] and context
+
+    with pytest.raises(ValueError, match="no stock"):
+        advance(db, order, "a")
+    durable.retry("a")
+    assert advance(db, order, "a") == {"price": 60}

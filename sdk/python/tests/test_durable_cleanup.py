@@ -103,6 +103,27 @@ def test_the_cleanup_waits_for_the_step_that_was_running_and_undoes_it(db):
     assert calls == ["reserved", "room 7"]
 
 
+def test_a_changed_program_does_not_skip_the_cleanup_silently(db, monkeypatch):
+    monkeypatch.setattr("hawserdb.durable.replay.GRACE", 0)
+    keys, calls = ["reserve"], []
+
+    @durable.workflow
+    def booking(run):
+        for key in keys:
+            run.step(key, str)
+        run.on_cancel("release", calls.append, "released")
+        run.ask("Book it?")
+
+    advance(db, booking, "a")
+    durable.cancel("a")
+    keys.insert(0, "audit")
+    assert "has not come to 'reserve', so the cleanup may be incomplete" in str(advance(db, booking, "a"))
+    del keys[0]
+    with pytest.raises(durable.RunCancelled):
+        advance(db, booking, "a")
+    assert calls == ["released"]
+
+
 def test_on_cancel_is_refused_inside_of_a_step(db):
     with pytest.raises(Invalid, match="call it in the workflow itself"):
         durable.workflow(lambda run: run.step("outer", run.on_cancel, "undo", print)).run("a")

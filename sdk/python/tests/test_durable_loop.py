@@ -156,3 +156,27 @@ def test_an_exit_in_a_task_fails_only_its_run(db):
         with pytest.raises(durable.RunFailed, match="SystemExit"):
             job.start("a", True).result(timeout=120)
         assert job.start("b", False).result(timeout=120) == "fine"
+
+
+def test_a_run_that_cancels_all_tasks_does_not_fail_another(db):
+    attempts = []
+
+    async def call():
+        attempts.append(None)
+        await asyncio.sleep(3600 if len(attempts) == 1 else 0)
+        return "answer"
+
+    @durable.workflow
+    async def victim(run):
+        return await run.step("call", call)
+
+    @durable.workflow
+    async def tidy(run):
+        for task in asyncio.all_tasks() - {asyncio.current_task()}:
+            task.cancel()
+
+    with working(db, victim, tidy):
+        handle = victim.start("victim")
+        until(lambda: attempts)
+        tidy.start("tidy")
+        assert handle.result(timeout=120) == "answer"

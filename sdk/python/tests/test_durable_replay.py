@@ -11,12 +11,14 @@ import datetime
 import random
 import sys
 import threading
+from concurrent.futures import Future
 
 import pytest
 from runs import advance
 
 from hawserdb import durable
 from hawserdb.durable import replay
+from hawserdb.durable.run import Stopped
 
 DAY = datetime.timedelta(1)
 
@@ -304,3 +306,148 @@ def test_sleeps_of_parallel_branches_need_no_keys(db, service):
 
     assert [(advance(db, both, "a", days).state, [*service.log]) for days in (0, 3)] == [("sleeping", []), ("sleeping", [2])]
     assert (advance(db, both, "a", 5), service.log) == (None, [2, 4])
+
+
+async def pending_until(event):
+    while not event:
+        await asyncio.sleep(0.01)
+
+
+def test_a_timeout_that_cancels_no_step_expires_in_a_replay_too(db):
+    timeouts = []
+
+    @durable.workflow
+    async def quote(run):
+        task = asyncio.ensure_future(run.step("quote", lambda: pending_until(timeouts)))
+        try:
+            await asyncio.wait_for(asyncio.shield(task), 0.2)
+        except asyncio.TimeoutError:
+            timeouts.append("late")
+        await task
+        await run.ask("Publish?")
+
+    replayed(db, quote)
+    assert timeouts == ["late", "late"]
+
+
+def test_a_timeout_that_expired_between_steps_expires_at_the_same_place(db, service):
+    @durable.workflow
+    async def buy(run):
+        async def attempt():
+            await run.step("search", asyncio.sleep, 2)
+            await asyncio.sleep(2)
+            return await run.step("buy", service.note, "bought")
+
+        try:
+            return await asyncio.wait_for(attempt(), 3)
+        except asyncio.TimeoutError:
+            return await run.ask("Publish?")
+
+    assert (replayed(db, buy), service.log) == ("yes", [])
+
+
+@pytest.mark.parametrize("skip_time", [False, True])
+def test_a_timeout_around_long_sleeps_outlasts_the_process(db, service, skip_time):
+    @durable.workflow
+    async def wait(run):
+        async def poll():
+            while await run.step("poll", service.note, "polled"):
+                await run.sleep(2 * DAY)
+
+        with contextlib.suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(poll(), 3 * DAY.total_seconds())
+        return "timed out"
+
+    if skip_time:
+        assert wait.run("a", ttl=60, skip_time=True) == "timed out"
+    else:
+        first, second = (advance(db, wait, "a", days).wakes_at for days in (0, 2.001))
+        assert (round((second - first) / DAY), advance(db, wait, "a", 3.01)) == (1, "timed out")
+    assert service.log == ["polled"] * 2
+
+
+def test_a_branch_that_polls_does_not_keep_a_run_awake(db):
+    @durable.workflow
+    async def nap(run):
+        heartbeat = asyncio.ensure_future(pending_until([]))
+        await run.sleep(DAY)
+        heartbeat.cancel()
+
+    status = advance(db, nap, "a")
+    assert round((status.wakes_at - status.updated_at) / DAY) == 1
+
+
+def test_the_wait_for_a_removed_sleep_does_not_count_against_a_timeout(db, monkeypatch):
+    monkeypatch.setattr(replay, "MAX_LEAD", 4)
+    has_nap = [True]
+
+    @durable.workflow
+    async def job(run):
+        if has_nap[0]:
+            await run.sleep(0.01)
+        has_nap[0] = False
+        await run.ask("Publish?")
+        return await asyncio.wait_for(run.step("quick", str, "in time"), replay.GRACE)
+
+    monkeypatch.setattr("hawserdb.durable.steps.Step._commit", lambda *_, **__: None)  # a slow save would use up the timeout
+    assert replayed(db, job) == "in time"
+
+
+def test_a_shutdown_does_not_make_a_step_time_out(db, service):
+    draining, timeout = Future(), [0.01]
+
+    async def slow():
+        if not draining.done():
+            draining.set_result(None)
+        await asyncio.sleep(0.3)
+
+    @durable.workflow
+    async def both(run):
+        async def other():
+            await asyncio.to_thread(draining.result, 120)
+            with contextlib.suppress(asyncio.TimeoutError):
+                return await asyncio.wait_for(run.step("quick", str, "in time"), timeout[0])
+
+        return await asyncio.gather(run.step("slow", slow), other())
+
+    both.start("a")
+    with pytest.raises(Stopped), db.agent("runs/a").claim(ttl=60) as own:
+        both._continue(own, lambda execution: setattr(execution, "draining", draining))
+    timeout[0] = 120
+    assert advance(db, both, "a") == [None, "in time"]
+
+
+def test_a_retry_keeps_a_timeout_that_the_workflow_has_handled(db, service):
+    errors = [ValueError("no mail")]
+
+    def notify():
+        if errors:
+            raise errors.pop()
+
+    @durable.workflow
+    async def trip(run):
+        try:
+            await asyncio.wait_for(run.step("book", service.hang if errors else str), 0.1)
+        except asyncio.TimeoutError:
+            await run.step("notify", notify)
+            return "refunded"
+        return "booked"
+
+    with pytest.raises(ValueError, match="no mail"):
+        advance(db, trip, "a")
+    durable.retry("a")
+    assert advance(db, trip, "a") == "refunded"
+
+
+def test_a_much_longer_sleep_from_the_same_line_does_not_end_with_a_removed_one(db):
+    naps = [1, 14]
+
+    @durable.workflow
+    def trial(run):
+        for days in naps:
+            run.sleep(days * DAY)
+        return "ended"
+
+    advance(db, trial, "a")
+    del naps[0]
+    assert (advance(db, trial, "a", 13).state, advance(db, trial, "a", 15)) == ("sleeping", "ended")

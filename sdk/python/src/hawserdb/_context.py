@@ -55,14 +55,20 @@ def ignores_instructions(run: Run) -> bool:
 class _Contexts:
     """The tracked objects of one execution, and the changes that earlier executions have recorded."""
 
-    def __init__(self, records: Mapping[str, Mapping[str, Any]]) -> None:
+    def __init__(self, records: Mapping[str, Mapping[str, Any]], detached: Sequence[Mapping[str, Any]]) -> None:
         self.lock = threading.RLock()
         self.trackers: dict[int, _Tracker] = {}
         self.values = Values(keep_subclasses=True)
         self.saving: concurrent.futures.Future[None] | None = None  # done when the last step that ended has returned
         self.outer_steps = {record["in"] for record in records.values() if "in" in record}
-        parts = (part for record in records.values() for part in record.get("attached", {}).values())
+        parts = [part for record in records.values() for part in record.get("attached", {}).values()]
         self.recorded: dict[str, Change] = {change["id"]: change for part in parts for change in part.get("changes", ())}
+        # A step that runs again loses its attachment. The changes in it stay if other steps have built on them.
+        lost = {change["id"]: change for attached in detached for part in attached.values() for change in part["changes"]}
+        for needed in [part["last"] for part in parts] + [change["after"] for change in self.recorded.values()]:
+            while needed in lost:
+                self.recorded[needed] = lost.pop(needed)
+                needed = self.recorded[needed]["after"]
         self.successors = {change["after"]: change["id"] for change in self.recorded.values() if change["after"]}
         self.applied: set[str] = set()
 
@@ -208,8 +214,11 @@ class TrackedStep:
         self._attribution_time = 0.0
         self._has_returned = self._is_suspended = False
         # A weak map would not free an execution whose context refers to the run.
-        contexts = vars(execution).get("contexts") or vars(execution).setdefault("contexts", _Contexts(execution.journal.steps()))
-        self._contexts: _Contexts = contexts
+        with execution.lock:
+            if "contexts" not in vars(execution):
+                vars(execution)["contexts"] = _Contexts(execution.journal.steps(), execution.journal.about.get("detached", ()))
+        contexts: _Contexts = vars(execution)["contexts"]
+        self._contexts = contexts
         self._trackers: dict[str, _Tracker] = {}
         with contexts.lock:
             for name, root in roots.items():

@@ -9,8 +9,9 @@ A replay has to take the path that the workflow took, so the journal records wha
   journal keeps the order of delivery. An outcome is marked ``unseen`` until it is delivered.
 - A step whose caller is cancelled is marked ``cancelled``, with the age of its scope in seconds. In a
   replay the step waits until its caller is cancelled again. If that does not happen, it asks a person.
-- In a replay, timers can fire earlier than they did. So a recorded step defers a cancellation until its
-  turn, and then returns the outcome if the workflow had seen it.
+- The timers of the workflow fire at their recorded times; see :mod:`.timers`.
+- A timer can still fire early, as on the loop of an application. So a recorded step defers a
+  cancellation until its turn, and then returns the outcome if the workflow had seen it.
 """
 
 from __future__ import annotations
@@ -26,10 +27,11 @@ from typing import Any
 
 from ..aio import _call
 from ..calls import in_thread
-from .execution import TICK, Execution, inside
+from .execution import TICK, Execution, inside, setting
 from .futures import fire, wait_for_future
 from .journal import CHANGED, FORMAT, has_outcome, without
 from .replay import GRACE
+from .shared_loop import current_tenant
 from .steps import Ended, Step, StepCall
 from .stopped import Unwound
 
@@ -89,7 +91,8 @@ class Scheduler:
                 for task, step in self.working.items():
                     if step.is_interruptible():
                         task.cancel()
-            await asyncio.wait(self.working, timeout=TICK)
+            with setting(current_tenant, None):  # the timeout is not a timer of the workflow
+                await asyncio.wait(self.working, timeout=TICK)
 
 
 class AsyncStep(Step):
@@ -138,26 +141,61 @@ class AsyncStep(Step):
     async def _admit_in_order(self) -> bool:
         record = self._record or {}
         if "cancelled" in record:
-            await self._replay_cancellation(record["cancelled"])
+            await self._replay_cancellation(record)
         elif self._journal.format == FORMAT and has_outcome(record) and "unseen" not in record:
             self._defers = True
+            if "at" in record and not self._is_passed:
+                await self._await_turn(keep=True)
+                await self._advance_clock(record["at"])
         elif self._has_deferred_cancellation():
             raise asyncio.CancelledError
-        if is_to_call := await self.admit():
+        with self._execution.timers.paused():
+            is_to_call = await self.admit()
+        if is_to_call:
             self._defers = False
             if self._deferred:
                 raise self._deferred
         return is_to_call
 
-    async def _replay_cancellation(self, age: float) -> None:
+    async def _advance_clock(self, moment: float) -> None:
+        """Advance the run's clock, and let the workflow react to each recorded timer on the way."""
+        while self._execution.timers.advance(moment):
+            await self._settle()
+
+    async def _settle(self) -> None:
+        for _ in range(SETTLE_ITERATIONS // 2):  # each wait takes two
+            await self._wait(Future(), 0)
+
+    async def _pause(self, due: float) -> None:
+        if not self._outer:
+            await self._settle()  # the other side of a race sets its timer
+            self._execution.timers.note_pause()
+            await self._nap(0)
+        await super()._pause(due)
+
+    async def _nap(self, seconds: float) -> None:
+        if not self._outer:  # the run may have been suspended, or a test may have skipped time
+            await self._advance_clock(self._execution.timers.resume(self._execution.clock()))
+        await self._wait(Future(), seconds)
+
+    def _blocks_other_branches(self) -> bool:
+        return False
+
+    async def _check(self, *, is_interrupted: bool = False) -> None:
+        if self._execution.draining.done() and not self._outer and not self.waiter:
+            self._defers = True  # a timeout must not count the time for which the shutdown holds this step back
+        await super()._check(is_interrupted=is_interrupted)
+
+    async def _replay_cancellation(self, record: dict[str, Any]) -> None:
         """Wait until the caller is cancelled again. Return only if a person decides that the step continues."""
         execution, question = self._execution, f"{CHANGED}: it no longer cancels step {self.key!r}. Continue?"
         self._defers = True
         await self._await_turn(keep=True)
+        await self._advance_clock(record.get("at", 0))
         self._defers = False
         if self._deferred or self._has_deferred_cancellation():
             raise self._deferred or asyncio.CancelledError
-        end = execution.now() + age + GRACE  # no timer of the scope can be older than the scope
+        end = execution.now() + record["cancelled"] + GRACE  # no timer of the scope can be older than the scope
         while execution.now() < end and not self._journal.is_answered(question):
             await self._wait(Future(), TICK)
             await self._check()
@@ -177,14 +215,20 @@ class AsyncStep(Step):
     async def _deliver(self) -> None:
         """Wait until the workflow may see the outcome, and record that it has."""
         await self._scheduler.await_delivery(self._wait)
+        self._execution.timers.note_delivery()
         if self._deferred and (task := asyncio.current_task()):
             self._scheduler.deferred.add(task)
+        record, stamp = self._record or {}, self._stamp()
         if self.key not in self._scheduler.undelivered or not self._moves:
-            self._journal.drop_fields(self.key, "unseen")
+            if "unseen" in record:
+                self._journal.put(self.key, without(record, "unseen") | stamp)
             return
         del self._scheduler.undelivered[self.key]
-        self._journal.put(self.key, without(self._record or {}, "unseen", "after") | super()._order(), last=True)
+        self._journal.put(self.key, without(record, "unseen", "after") | super()._order() | stamp, last=True)
         self._journal.move_to_end(self._scheduler.undelivered)
+
+    def _stamp(self) -> dict[str, float]:
+        return {} if self._outer else self._execution.timers.stamp()
 
     def _order(self) -> dict[str, Any]:
         return super()._order() | ({"unseen": True} if self._journal.format == FORMAT else {})
@@ -205,10 +249,9 @@ class AsyncStep(Step):
         if not (self._parent and self._parent.is_over) and not execution.is_unwinding(self._outer):
             self._replay.last_cancelled.append(self.key)
             if "cancelled" not in (record := self._record or {}):
-                self._base["cancelled"] = math.ceil(self._replay.elapsed())
-                self._journal.put(
-                    self.key, self._base | without(record, "after") | {"cancelled": self._base["cancelled"]}, last=True
-                )
+                mark = {"cancelled": math.ceil(self._replay.elapsed()), **self._stamp()}
+                self._base |= mark
+                self._journal.put(self.key, self._base | without(record, "after") | mark, last=True)
         if self._call_task and self._attempt and self.is_interruptible():
             self._attempt.is_over = True
             self._call_task.cancel()

@@ -55,7 +55,8 @@ def _choose(run_id: str, questions: Questions, beginning: str) -> str:
     found = [beginning] if beginning in open_questions else [text for text in open_questions if text.startswith(beginning)]
     if len(found) != 1:
         asked = " | ".join(open_questions)
-        raise Invalid(f"{len(found)} questions of run {run_id!r} begin with {beginning!r}; name one of: {asked}")
+        which = f"begin with {beginning!r}" if beginning else "are open"
+        raise Invalid(f"{len(found)} questions of run {run_id!r} {which}; name one of: {asked}")
     return found[0]
 
 
@@ -167,7 +168,7 @@ def retry_each(prefix: str, hawser: Hawser) -> Iterator[str]:
 
 def cancel_each(prefix: str, reason: str, hawser: Hawser) -> Iterator[str]:
     """Cancel the runs below a prefix, and yield the id of each."""
-    if not prefix.strip("/"):
+    if not prefix or not prefix.strip("/"):
         raise Invalid("the prefix is empty, which would cancel every run; name the first segment of the ids")
     active = (run.id for run in inspection.list(prefix, hawser=hawser) if run.state != CANCELLING)
     return _change_each(active, lambda run_id: cancel(run_id, reason=reason, hawser=hawser))

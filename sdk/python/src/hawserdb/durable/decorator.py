@@ -5,17 +5,25 @@
 
 from __future__ import annotations
 
+import collections
 import concurrent.futures
 import contextlib
 import contextvars
+import dataclasses
+import decimal
+import enum
 import functools
 import inspect
+import itertools
 import threading
+import uuid
 from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar, cast, overload
 
+from .._names import program_of
 from .claim import log
 from .execution import inside, setting
+from .keys import Origin, short_digest
 from .policy import PAUSE, Policy
 from .run import Run
 from .steps import StepCall, flatten
@@ -23,11 +31,15 @@ from .steps import StepCall, flatten
 P = ParamSpec("P")
 T = TypeVar("T")
 
+SIMPLE = (str, int, float, decimal.Decimal, uuid.UUID, enum.Enum)
+MAX_ITEMS = 20  # of a list or dict that are searched for objects
+
 active_run: contextvars.ContextVar[Run | None] = contextvars.ContextVar("hawserdb active run", default=None)
 """The run in which the caller is."""
 executing: set[Run] = set()
 """The runs that this process is executing."""
 
+_modules: dict[str, set[str]] = collections.defaultdict(set)  # that have a step of each name
 _submitted_by: contextvars.ContextVar[contextvars.Context | None] = contextvars.ContextVar("hawserdb submitter", default=None)
 
 
@@ -66,7 +78,7 @@ def step(
 
     Args:
         function: A function or a coroutine function. It gets all arguments of a call.
-        name: The name in the run's records; by default the function's name. Keep it when you rename the function.
+        name: The name in the run's records; by default the function's qualified name. Keep it when you rename the function.
         once: As for :meth:`durable.Run.step`, and so are ``retries``, ``pause`` and ``timeout``.
 
     Returns:
@@ -85,7 +97,9 @@ def step(
 def _wrap(function: Callable[..., Any], given_name: str | None, policy: Policy) -> Callable[..., Any]:
     if not callable(function):
         raise TypeError(f"a step is a function, not {function!r}; to name it, write @durable.step(name=...)")
-    name = given_name or getattr(function, "__name__", type(function).__name__)
+    name = given_name or getattr(function, "__qualname__", type(function).__name__).rpartition("<locals>.")[2]
+    module = "" if given_name else program_of(str(getattr(function, "__module__", "")))
+    _modules[name].add(module)
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
         raise TypeError(f"step {name!r} is a generator function, whose items cannot be recorded; return a list")
     _patch_thread_pools()
@@ -95,7 +109,10 @@ def _wrap(function: Callable[..., Any], given_name: str | None, policy: Policy) 
         with contextlib.suppress(TypeError, ValueError):  # the call raises the error, unless a decorator supplies what is missing
             bound = inspect.signature(function).bind(*args, **kwargs)
             compared = flatten(bound.args, bound.kwargs)  # an argument is the same by name and by position
-        return StepCall(name, function, args, policy, kwargs, is_keyless=True, compared=compared)
+        origin = Origin(short_digest(module) if len(_modules[name]) > 1 else "", _state_of(function, [*args, *kwargs.values()]))
+        return StepCall(
+            name, function, args, policy, kwargs, is_keyless=True, compared=compared, origin=origin if any(origin) else None
+        )
 
     @functools.wraps(function)
     async def call_async(*args: Any, **kwargs: Any) -> Any:
@@ -116,11 +133,33 @@ def _wrap(function: Callable[..., Any], given_name: str | None, policy: Policy) 
     return call_async if inspect.iscoroutinefunction(inspect.unwrap(function)) or inspect.iscoroutinefunction(function) else call
 
 
+def _state_of(function: Callable[..., Any], arguments: list[Any]) -> str:
+    """Return a digest of the simple values in a function's closure and in the attributes of ordinary objects, such as ``self``."""
+    values = []
+    for cell in getattr(inspect.unwrap(function), "__closure__", None) or ():
+        with contextlib.suppress(ValueError):  # the variable is not set
+            values.append(cell.cell_contents)
+    objects = [*values, getattr(function, "__self__", None)]
+    for argument in arguments:
+        items = argument.values() if isinstance(argument, dict) else argument if isinstance(argument, (list, tuple)) else [argument]
+        objects += itertools.islice(items, MAX_ITEMS)
+    for item in objects:
+        if not (isinstance(item, SIMPLE) or callable(item) or inspect.ismodule(item) or dataclasses.is_dataclass(item)):
+            values += [getattr(item, slot, None) for slot in getattr(type(item), "__slots__", ())]
+            values += getattr(item, "__dict__", {}).values()
+    simple = [str(value)[:200] for value in values if isinstance(value, SIMPLE)]
+    return short_digest(repr(simple)) if simple else ""
+
+
 def _context_of_run(name: str) -> contextvars.Context | None:
     """Return a context that has the caller's run, or None outside a run."""
     context = contextvars.copy_context() if active_run.get() else _submitted_by.get()
     if not context and executing and threading.current_thread() is not threading.main_thread():
         _warn_of_thread(name)
+    attempt = context.get(inside) if context else None
+    if context and attempt and attempt.execution is cast("Run", context[active_run])._execution:
+        has_returned = attempt not in attempt.execution.attempts and not attempt.is_over
+        return None if has_returned else context  # a task that outlives its step, such as that of a client, belongs to no run
     return context
 
 

@@ -23,15 +23,16 @@ from .failure import members_of
 from .futures import fire
 from .handle import handle_as_none
 from .journal import FAILED, Journal, values_of
+from .policy import MAX_CAUSES
 from .replay import Replay
 from .stopped import Stopped
+from .timers import Timers
 
 T = TypeVar("T")
 
 TICK = 0.25  # seconds between two checks of the claim and the attempts
 LIMIT = 3600.0  # seconds for an attempt without a timeout
 SHORT, LONG = 1.0, 60.0  # seconds of a pause for which a run always keeps its thread, and for which it may
-MAX_CAUSES = 20  # errors in a chain that are inspected
 CLEANUP = "(cancel)"  # the scope of the cleanup steps
 
 
@@ -110,6 +111,7 @@ class Execution:
         self.is_to_replay = False  # the next attempt of a step needs a new execution
         self.error: Exception | None = None
         """Why it has stopped, if the caller of the run needs to know."""
+        self.timers = Timers(journal.about, self.now)
         records = journal.steps()
         # the steps that were running when the last process ended
         self._interrupted = {key for key, record in records.items() if "began" in record and "cancelled" not in record}
@@ -138,10 +140,19 @@ class Execution:
         """Report whether a scope is only replayed, to find the cleanup steps of a cancelled run."""
         return not outer and self.journal.needs_cleanup
 
-    def forget_cancellations(self, replay: Replay | None = None) -> None:
-        """Forget the last cancellations of a scope that has failed. The failure caused them, so a retry runs those steps."""
-        for key in (replay or self._replay).last_cancelled:
-            self.journal.drop_fields(key, "cancelled")
+    def forget_cancellations(self, error: BaseException | None, replay: Replay | None = None) -> None:
+        """Forget the cancellations that the error of a scope has caused, as in a task group, so that a retry runs those steps.
+
+        The cancellation by a timeout that the program has handled stays recorded.
+        """
+        if not isinstance(error, Exception) or members_of(error) or self.culprits(error) - self.cancelled:
+            for key in (replay or self._replay).last_cancelled:
+                self.journal.drop_fields(key, "cancelled")
+
+    def unreached(self) -> list[str]:
+        """Return the recorded steps of the workflow, except sleeps, that this replay has not reached."""
+        records = {key: self.journal.step(key) or {} for key in self._replay.ordered if key not in self._replay.seen}
+        return sorted(key for key, record in records.items() if not record.keys() & {"sleep", "cancelled"})
 
     def stop(self, error: Exception | None = None) -> NoReturn:
         """End the execution. No more steps begin, even if the program catches this or has a finally block."""
@@ -199,10 +210,14 @@ class Execution:
 
     def _suspend(self, wake: float) -> None:
         """Give up the thread until a time, if that is worth a replay."""
-        left = wake - self.clock()
+        since = self.clock()
+        left = min(wake - since, self.timers.seconds_left())
+        wake = min(wake, since + left)
         if self.clock.skips:
+            self.timers.suspend(since, wake)
             self.clock.skip_to(wake)
         elif left > LONG or (left > SHORT and self.is_in_the_way()):
+            self.timers.suspend(since, wake)
             self.wake = min(self.wake, wake)
             self.stop()
 

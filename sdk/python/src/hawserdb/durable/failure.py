@@ -23,8 +23,8 @@ from ..errors import Invalid
 
 log = logging.getLogger("hawserdb")
 
-MOST_TEXT = 16_000  # characters of a message, or of an attribute as JSON
-MOST_DEPTH = 4  # of errors that are attributes or causes of errors
+MAX_TEXT = 16_000  # characters of a message, or of an attribute as JSON
+MAX_DEPTH = 4  # of errors that are attributes or causes of errors
 HIDDEN = "[hidden]"
 NAME = (
     r"(?:password|passwd|passphrase|pwd|secret|token|credentials?|authorization|cookie|signature"
@@ -55,10 +55,10 @@ def scrub(text: str) -> str:
     for name, value in os.environ.items():
         if len(value) >= 8 and SECRET_NAME.search(name) and not name.endswith("PWD"):
             text = text.replace(value, HIDDEN)
-    text = text[: 2 * MOST_TEXT]
+    text = text[: 2 * MAX_TEXT]
     for pattern in SECRETS:
         text = pattern.sub(rf"\1{HIDDEN}", text)
-    return text[:MOST_TEXT]
+    return text[:MAX_TEXT]
 
 
 def _scrub_part(name: str, value: Any) -> Any:
@@ -94,10 +94,10 @@ def pack_error(error: BaseException, depth: int = 0, *, keep_subclasses: bool = 
     kept |= values.pack("message", message_of(error), "")
     attributes = {}
     for name, value in _attributes(error):
-        if isinstance(value, BaseException) and depth < MOST_DEPTH:
+        if isinstance(value, BaseException) and depth < MAX_DEPTH:
             kept.setdefault("errors", {})[name] = pack_error(value, depth + 1, keep_subclasses=keep_subclasses)
         with contextlib.suppress(Invalid):
-            if len(json.dumps(values.pack("", {name: value}, "", exact=True))) <= 2 * MOST_TEXT:
+            if len(json.dumps(values.pack("", {name: value}, "", exact=True))) <= 2 * MAX_TEXT:
                 attributes[name] = value
     kept |= values.pack("attributes", attributes, "", exact=True)
     with contextlib.suppress(Exception):

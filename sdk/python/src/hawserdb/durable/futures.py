@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 from collections.abc import Callable
 from concurrent.futures import Future, InvalidStateError
 from typing import Any, TypeVar, cast
@@ -31,7 +32,7 @@ async def wait_for_future(future: Future[Any], seconds: float | None) -> None:
             loop.call_soon_threadsafe(event.set)
 
     future.add_done_callback(wake)
-    timer = None if seconds is None else loop.call_later(seconds, event.set)
+    timer = None if seconds is None else loop.call_later(seconds, event.set, context=contextvars.Context())  # not a timer of a run
     try:
         await event.wait()
     finally:

@@ -126,6 +126,8 @@ def list(prefix: str = "", *, ended: bool = False, hawser: Hawser | None = None)
     Yields:
         The status of each run, in the order of the ids.
     """
+    if not isinstance(prefix, str):
+        raise TypeError(f"the prefix is the first segments of the ids, a text such as 'shop', not {prefix!r}")
     hawser = client_of(hawser)
     for found in hawser.agents((PREFIX + prefix).rstrip("/")):
         state = found.version.labels.get(STATUS) if found.version else None
@@ -260,7 +262,7 @@ def is_failure(question: str, choices: Sequence[Any]) -> bool:
 
 
 def _is_in_progress(record: Mapping[str, Any]) -> bool:
-    return not has_outcome(record) and ("began" in record or "cancelled" not in record)
+    return not has_outcome(record) and bool(record.keys() & {"began", "next", "unkept"}) and "cancelled" not in record
 
 
 def _describe(record: Mapping[str, Any]) -> str:

@@ -17,9 +17,10 @@ from .decorator import active_run, executing
 from .execution import CLEANUP, Attempt, Execution, inside, previous, setting
 from .futures import fire
 from .handle import run_client
+from .journal import CHANGED
 from .loops import LoopRunner
 from .run import AsyncRun, Run, current
-from .steps import StepCall
+from .steps import MAX_SHOWN, StepCall
 from .stopped import Stopped
 
 
@@ -94,6 +95,11 @@ def _unwinding(execution: Execution) -> Iterator[None]:
 @contextlib.contextmanager
 def _cleanup_of(run: Run) -> Iterator[list[StepCall]]:
     """Yield the cleanup steps of a run, the last one first. They have a scope of their own."""
+    if unreached := run._execution.unreached():
+        keys = ", ".join(map(repr, unreached[:MAX_SHOWN]))
+        run._execution.decide(f"{CHANGED}: it has not come to {keys}, so the cleanup may be incomplete. Continue?", ["continue"])
+        for key in unreached:
+            run._execution.journal.put(key, {**(run._execution.journal.step(key) or {}), "optional": True})
     scope = Attempt(run._execution, CLEANUP, 0, math.inf)
     with setting(inside, scope), setting(previous, ""):
         yield list(reversed(run._cleanup.values()))

@@ -159,6 +159,9 @@ class Journal:
         """Replace the record of a step. With ``last`` it moves to the end."""
         data = _encode(key) + b":" + _encode(step)
         with self._changing:
+            replaced = self._steps[key][0].get("attached") if key in self._steps else None
+            if replaced is not None and replaced != step.get("attached"):  # the attachments of other steps may refer to it
+                self.about["detached"] = [*self.about.get("detached", ()), replaced]
             if last:
                 self._steps.pop(key, None)
             self._steps[key] = (step, data)
@@ -173,11 +176,6 @@ class Journal:
         """Remove some fields from the record of a step."""
         if (record := self.step(key)) and record.keys() & set(names):
             self.put(key, without(record, *names))
-
-    def remove(self, key: str) -> None:
-        """Remove the record of a step."""
-        with self._changing:
-            del self._steps[key]
 
     def ask(self, question: str, choices: Sequence[Any]) -> dict[str, Any]:
         """Return the record of a question, and add it if it is new. Its id distinguishes it from earlier ones with its text."""
@@ -226,7 +224,9 @@ class Journal:
         labels |= {CANCELLING: "true"} if self.needs_cleanup else {}
         if status == WAITING:
             labels[QUESTION] = line_of(" | ".join(self.open_questions()))
-        elif status == OPEN and (running := {key: step for key, (step, _) in self._steps.items() if "began" in step}):
+        elif status == OPEN and (
+            running := {key: step for key, (step, _) in self._steps.items() if "began" in step and "cancelled" not in step}
+        ):
             untimed = [key for key, step in running.items() if TIMED not in step]
             labels |= {STEP: line_of(untimed[-1])} if untimed else {TIMED: "true"}
         return labels

@@ -24,6 +24,7 @@ MAX_COMPARED = 100  # recorded sleeps that one sleep is compared with
 MAX_MATCHED = 10  # recorded calls that are tried with older versions of the arguments' classes, which is slow
 SHORT = 60.0  # seconds of a sleep that a deploy can add or remove before a longer one without a question
 MAX_GROWTH = 10  # factor by which a computed duration may exceed that of a recorded short sleep
+MAX_DURATION = 1e9  # seconds; a larger number is a time since 1970
 SLEEP = "(sleep)"  # the family of sleeps without a key
 
 Record = Mapping[str, Any]
@@ -40,9 +41,20 @@ class SleepId(NamedTuple):
         """Report whether a changed program may have turned one sleep into the other."""
         return any(mine == theirs for mine, theirs in zip(self, other, strict=True))
 
+    def excess_over(self, other: SleepId) -> float:
+        """Return the seconds by which this duration exceeds another one, or 0 unless it is more than twice as long."""
+        return self.duration - other.duration if 2 * other.duration < self.duration < MAX_DURATION else 0
+
     def is_short_beside(self, other: SleepId) -> bool:
         """Report whether this sleep is short, and shorter than another sleep at the same place."""
         return self.follows == other.follows and self.duration <= SHORT and self.duration < other.duration
+
+
+class Origin(NamedTuple):
+    """Distinguishes calls of functions with one name whose arguments compare as equal."""
+
+    module: str  # a digest of the function's module, or empty if no function of another module has its name
+    state: str  # a digest of the simple values in its closure and in the arguments that are compared only by class
 
 
 def short_digest(text: str) -> str:
@@ -67,22 +79,40 @@ class KeyPool:
         self._by_family: dict[str, collections.deque[str]] = collections.defaultdict(collections.deque)
         self._by_identity: dict[tuple[str, str], collections.deque[str]] = collections.defaultdict(collections.deque)
         self._by_older_digest: dict[tuple[str, str], collections.deque[str]] = collections.defaultdict(collections.deque)
+        self._by_state: dict[tuple[str, str, str], collections.deque[str]] = collections.defaultdict(collections.deque)
         in_scope = (key for key, record in records.items() if record.get("in", "") == outer)
         for _, family, key in sorted((*self._parse(key), key) for key in in_scope):
             self._by_family[family].append(key)
             identity, *older = [SleepId(*records[key]["sleep"]).follows] if family == SLEEP else records[key]["args"].split(" ")
             self._by_identity[family, identity].append(key)
+            for digest in (identity, *older) if "origin" in records[key] else ():
+                self._by_state[family, digest, Origin(*records[key]["origin"]).state].append(key)
             for digest in older:
                 self._by_older_digest[family, digest].append(key)
 
-    def key_of_call(self, name: str, fingerprint: str, matches: Callable[[Record], bool]) -> str:
-        """Return the key of the first recorded call of a function with the same arguments, or else a new key."""
+    def key_of_call(self, name: str, fingerprint: str, origin: Origin | None, matches: Callable[[Record], bool]) -> str:
+        """Return the key of the first recorded call of a function with the same arguments, or else a new key.
+
+        A call with the same origin is preferred. The state of an origin is not required, because it may hold a counter or a time.
+        """
+
+        def is_in_module(key: str) -> bool:
+            recorded = self._records[key].get("origin", [""])[0]
+            return not (origin and origin.module and recorded) or recorded == origin.module
+
         digests = fingerprint.split(" ")  # old and new code may each have recorded some of several identical calls
-        queues = [self._by_older_digest.get((name, digests[0])), *(self._by_identity.get((name, digest)) for digest in digests)]
-        equal = [key for queue in queues if queue and (key := next(self._free(queue), ""))]
-        similar = itertools.islice(self._free(self._by_family[name]), MAX_MATCHED)
-        matching = (key for key in similar if matches(self._records[key]))
-        return min(equal, key=self._parse, default="") or next(matching, "") or self._new_key(name)
+        same_state = [self._by_state.get((name, digest, origin.state)) for digest in digests] if origin and origin.state else []
+        any_state = [self._by_older_digest.get((name, digests[0])), *(self._by_identity.get((name, digest)) for digest in digests)]
+        for queues in (same_state, any_state):
+            if equal := [key for queue in queues if queue and (key := next(filter(is_in_module, self._free(queue)), ""))]:
+                return min(equal, key=self._parse)
+        similar = itertools.islice(filter(is_in_module, self._free(self._by_family[name])), MAX_MATCHED)
+        return next((key for key in similar if matches(self._records[key])), "") or self._new_key(name)
+
+    def unfinished_calls(self, name: str) -> list[str]:
+        """Return the interrupted calls of a function that may be repeated, and that the program has not reached."""
+        began = (key for key in self._free(self._by_family[name]) if "began" in self._records[key])
+        return [key for key in began if not self._records[key].keys() & {"once", "unkept"}]
 
     def key_of_sleep(self, sleep: SleepId) -> str:
         """Return the key of a recorded sleep at the same place, with the same duration or line, or else a new key."""
@@ -102,7 +132,7 @@ class KeyPool:
         calls = ((*self._parse(key), key) for key in missing if key not in self._taken)
         return min((call for call in calls if call[1] == name), default=(0, "", ""))[2]
 
-    def changed_sleep(self, sleep: SleepId, *, is_at_end: bool) -> str:
+    def changed_sleep(self, sleep: SleepId, replaced: Container[str], *, is_at_end: bool) -> str:
         """Return a recorded sleep that the program has not reached and that resembles a new one, or an empty string.
 
         At the end of the journal a short sleep counts as removed, because sleeping in full costs little more.
@@ -110,7 +140,11 @@ class KeyPool:
         for key in self._free(self._by_family[SLEEP]):
             record = self._records[key]
             recorded = SleepId(*record["sleep"])
-            if record.keys() & {"handles", "cancelled"} or (is_at_end and recorded.is_short_beside(sleep)):
+            if (
+                key in replaced
+                or record.keys() & {"handles", "cancelled", "replaced"}
+                or (is_at_end and recorded.is_short_beside(sleep))
+            ):
                 continue
             if sleep.resembles(recorded):
                 return key

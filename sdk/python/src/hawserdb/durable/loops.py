@@ -20,7 +20,7 @@ import threading
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
-from .execution import Execution, inside, setting
+from .execution import Execution, setting
 from .shared_loop import BaseLoop, SharedLoop, Tenant, current_tenant
 
 T = TypeVar("T")
@@ -36,19 +36,25 @@ def run_on_default_loop(execution: Execution, workflow: Callable[[], Coroutine[A
 
     The main thread has a loop of its own, because scripts rely on Ctrl-C and on objects that are bound to that thread.
     """
-    tenant = Tenant(execution.journal.workflow_name, execution.id)
+    tenant = Tenant(execution)
     with setting(current_tenant, tenant):
         if threading.current_thread() is threading.main_thread():
-            return _run_on_main_thread(_as_tenant(tenant, workflow))
+            return _run_until_complete(_main_loop(os.getpid()), _as_tenant(tenant, workflow))
         with _creating:
             loop = _shared_loop(os.getpid())
         with loop.hosting(tenant) as execution.lag:
             return _submit(loop, lambda: _as_tenant(tenant, workflow))
 
 
-def run_on_new_loop(_: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
+def run_on_new_loop(execution: Execution, workflow: Callable[[], Coroutine[Any, Any, T]]) -> T:
     """Run a workflow on a loop that ends with it."""
-    return asyncio.run(workflow())
+    with contextlib.closing(BaseLoop()) as loop, setting(current_tenant, tenant := Tenant(execution)):
+        try:
+            return _run_until_complete(loop, _as_tenant(tenant, workflow))
+        finally:
+            if tasks := [task for task in asyncio.all_tasks(loop) if task.cancel()]:
+                loop.run_until_complete(asyncio.gather(*tasks, return_exceptions=True))
+            loop.run_until_complete(loop.shutdown_asyncgens())
 
 
 def runner_of(loop: asyncio.AbstractEventLoop) -> LoopRunner:
@@ -80,7 +86,7 @@ def _track_tenants(loop: asyncio.AbstractEventLoop) -> None:
 
     def create_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **kwargs: Any) -> asyncio.Task[Any]:
         task = asyncio.Task(coroutine, loop=loop, **kwargs)
-        if (tenant := current_tenant.get()) and not ((attempt := inside.get()) and attempt.execution.id == tenant.run_id):
+        if (tenant := current_tenant.get()) and tenant.is_outside_of_steps():
             tenant.tasks.add(task)
         return task
 
@@ -97,8 +103,7 @@ async def _as_tenant(tenant: Tenant, workflow: Callable[[], Coroutine[Any, Any, 
         tenant.close()
 
 
-def _run_on_main_thread(coroutine: Coroutine[Any, Any, T]) -> T:
-    loop = _main_loop(os.getpid())
+def _run_until_complete(loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T]) -> T:
     task = loop.create_task(coroutine)
     try:
         return loop.run_until_complete(task)

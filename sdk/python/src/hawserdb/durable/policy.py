@@ -15,6 +15,7 @@ from typing import Any
 
 from ..errors import Invalid, NotDone
 from ..transient import field, is_transient, retry_after
+from .failure import members_of
 
 RETRIES, PAUSE, MAX_PAUSE = 5, 1.0, 60.0
 MAX_CAUSES = 20  # errors in a chain that are inspected
@@ -68,5 +69,7 @@ def is_final(error: BaseException) -> bool:
             return not is_marked_transient
         if isinstance(cause, NotDone):
             return True
+        if members := members_of(cause):
+            return any(is_final(member) for member in members)
         cause = cause.__cause__
     return False

@@ -1,21 +1,24 @@
 # Copyright 2026 The Hawser Authors
 # SPDX-License-Identifier: Apache-2.0
 
-"""Tells the cluster which workflows a worker knows. The nodes report runs of other workflows."""
+"""Announces the workflows that a worker knows. The nodes report runs of other workflows."""
 
 from __future__ import annotations
 
+import concurrent.futures
 import contextlib
 import string
 import urllib.parse
 from collections.abc import Iterable
 
+from ..calls import in_thread
 from ..client import Hawser
 from ..errors import Busy
 from ..hold import Hold
 from .journal import PREFIX
 
 TTL = 10.0
+RELEASE_TIMEOUT = 2.0
 CAPACITY = 1000  # the most holders of a lock; further workers need not hold it
 LENGTH = 400  # characters of a workflow's name in the name of its lock
 
@@ -45,6 +48,5 @@ class Presence:
                 self._holds[name] = hold
 
     def close(self) -> None:
-        """Give the locks back."""
-        for hold in self._holds.values():
-            hold.release()
+        """Release the locks, but do not wait long for a cluster that is down. The locks expire anyway."""
+        concurrent.futures.wait([in_thread(hold.release) for hold in self._holds.values()], RELEASE_TIMEOUT)

@@ -66,6 +66,7 @@ class Replay:
         self._reached: set[str] = set()
         self._given_up: set[str] = set()  # named in "after", and not reached in time
         self._missing: set[str] = set()
+        self._lost: set[str] = set()  # have lost their turn
         kept = settled(records)
         expected = {
             key: record
@@ -113,6 +114,10 @@ class Replay:
         """Report whether an outcome has waited in vain for the program to reach a step or a question."""
         return name in self._given_up
 
+    def has_lost_turn(self, key: str) -> bool:
+        """Report whether the program has reached a recorded step only after its turn."""
+        return key in self._lost
+
     def is_in_old_part(self) -> bool:
         """Report whether steps that 0.1.0 recorded are still to come. Until then a repeated key means the first step."""
         return bool(self._old)
@@ -145,6 +150,7 @@ class Replay:
                     return self._wait(key)
                 if "cancelled" not in self._records[first]:  # a task can be cancelled before it reaches its step
                     self._missing.add(first)
+                self._lost.add(first)
                 self._pass(first)
             if self._due and self._is_early(key):
                 return self._wait(key)

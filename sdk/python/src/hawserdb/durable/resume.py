@@ -5,9 +5,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import concurrent.futures
 import contextlib
+import dis
 import inspect
+import itertools
 import math
 import threading
 import time
@@ -25,7 +28,7 @@ from .journal import CANCELLED, CHANGED, DIED, DONE, FAILED, FORMAT, MAX_DEATHS,
 from .late import CLEANUP_WAIT
 from .loops import LoopRunner
 from .monitor import monitored
-from .policy import FAILURES, Policy, is_final
+from .policy import FAILURES, RETRIES, Policy, is_final
 from .stopped import Stopped
 
 MAX_REASON = 500  # characters of an error in a question
@@ -66,10 +69,11 @@ def resume(
             failures += 1
             if not isinstance(error, FAILURES):
                 raise  # it counts as a death
-            execution.forget_cancellations()
+            execution.forget_cancellations(error)
+            execution.timers.forget_last()
             if _is_interrupted(execution, error):
                 break
-            if execution.culprits(error) or not BODY.repeats(error, failures):
+            if not _is_retried(execution, error, failures):
                 _fail(execution, error)
                 raise
             log.warning("run %r failed outside of its steps, and is retried: %s", execution.id, describe(error))
@@ -86,6 +90,13 @@ def resume(
     raise execution.error or Stopped
 
 
+def _is_retried(execution: Execution, error: BaseException, failures: int) -> bool:
+    """Report whether the workflow is called again after an error."""
+    if isinstance(error, asyncio.CancelledError):  # another run on the loop may have cancelled all tasks
+        return failures <= RETRIES and not execution.culprits(error) - execution.cancelled
+    return not execution.culprits(error) and BODY.repeats(error, failures)
+
+
 def _is_interrupted(execution: Execution, error: BaseException) -> bool:
     """Report whether a shutdown may have caused an error of the workflow."""
     if is_final(error) or execution.culprits(error):
@@ -97,7 +108,10 @@ def _is_interrupted(execution: Execution, error: BaseException) -> bool:
 def _mentions_cleanup(function: Callable[..., Any]) -> bool:
     """Report whether a workflow may call ``on_cancel``. A run can be cancelled during the step before its first such call."""
     code = getattr(inspect.unwrap(function), "__code__", None)
-    return code is not None and "on_cancel" in code.co_names
+    if code is None or "on_cancel" not in code.co_names:
+        return False
+    owners = (first.argval for first, second in itertools.pairwise(dis.get_instructions(code)) if second.argval == "on_cancel")
+    return any(code.co_varnames[0] in (owner if isinstance(owner, tuple) else (owner,)) for owner in owners)
 
 
 def _await_former_owner(journal: Journal) -> None:

@@ -23,7 +23,7 @@ from .claim import log
 from .execution import TICK, Execution, previous
 from .futures import wait_for_future
 from .journal import FORMAT
-from .keys import SleepId, short_digest
+from .keys import MAX_DURATION, SleepId, short_digest
 from .policy import PAUSE, Policy
 from .steps import Step, StepCall
 from .stopped import Stopped, Unwound
@@ -38,7 +38,6 @@ __all__ = ["AsyncRun", "Run", "Stopped"]
 P = ParamSpec("P")
 T = TypeVar("T")
 When = float | datetime.timedelta | datetime.datetime
-MAX_SECONDS = 1e9  # a larger number is probably a time since 1970
 LAST_DAY = datetime.datetime(9999, 1, 1, tzinfo=datetime.timezone.utc).timestamp()
 
 current: contextvars.ContextVar[AsyncRun | None] = contextvars.ContextVar("hawserdb run", default=None)
@@ -263,7 +262,7 @@ def _seconds_of(when: When) -> float:
     if isinstance(when, datetime.datetime):
         return min(when.timestamp(), LAST_DAY)
     seconds = when.total_seconds() if isinstance(when, datetime.timedelta) else when
-    if not (isinstance(seconds, (int, float)) and -math.inf < seconds < MAX_SECONDS):
+    if not (isinstance(seconds, (int, float)) and -math.inf < seconds < MAX_DURATION):
         raise Invalid(f"a wait takes seconds from now (up to 30 years), a timedelta or a datetime, not {when!r}")
     return float(seconds)
 
@@ -345,7 +344,7 @@ class AsyncRun:
             return self.sync._ask(question, choices, timeout, default)
         except Unwound:
             replay, _ = self.sync._execution.scope()
-            while turn := replay.turn("? " + question):  # other branches register their cleanup first
+            while turn := replay.turn("? " + short_digest(question)):  # other branches register their cleanup first
                 await wait_for_future(turn, TICK)
             await self.sync._scheduler().await_delivery(wait_for_future)
             raise

@@ -23,6 +23,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import contextvars
+import functools
 import pathlib
 import sys
 import threading
@@ -34,6 +35,8 @@ from types import FrameType
 from typing import Any
 
 from .claim import log
+from .execution import Execution, inside, previous
+from .journal import FORMAT
 
 MIN_BLOCK = 0.05  # seconds of a callback after which the loop's clock stops
 LOGGED_BLOCK = 0.5  # seconds of a callback after which the log names its workflow
@@ -52,12 +55,17 @@ Callback = tuple[Callable[..., object], tuple[Any, ...], contextvars.Context]
 class Tenant:
     """One execution of a workflow on a loop that outlives it."""
 
-    def __init__(self, workflow: str, run_id: str) -> None:
-        self.workflow, self.run_id = workflow, run_id
+    def __init__(self, execution: Execution) -> None:
+        self.execution, self.workflow, self.run_id = execution, execution.journal.workflow_name, execution.id
         self.tasks: weakref.WeakSet[asyncio.Task[Any]] = weakref.WeakSet()
         self.held: list[Callback] | None = None  # its callbacks that wait while it is detached
         # With one executor for all runs, the blocking steps of one run could starve the others.
         self.executor: concurrent.futures.Executor | None = concurrent.futures.ThreadPoolExecutor(thread_name_prefix="asyncio")
+
+    def is_outside_of_steps(self) -> bool:
+        """Report whether the caller is the workflow's own code, and not the function of a step."""
+        attempt = inside.get()
+        return attempt is None or attempt.execution is not self.execution
 
     def close(self) -> None:
         """Let the threads of the execution exit."""
@@ -70,7 +78,19 @@ current_tenant: contextvars.ContextVar[Tenant | None] = contextvars.ContextVar("
 
 
 class BaseLoop(_PlatformLoop):
-    """A loop on which each tenant has its own default executor."""
+    """A loop on which each tenant has its own default executor and its own timers."""
+
+    def call_at(  # type: ignore[override]
+        self, when: float, callback: Callable[..., object], *args: Any, context: contextvars.Context | None = None
+    ) -> asyncio.TimerHandle:
+        """Schedule a callback for a time."""
+        context = contextvars.copy_context() if context is None else context
+        tenant = context.get(current_tenant)
+        if not (tenant and tenant.is_outside_of_steps() and tenant.execution.journal.format == FORMAT):
+            return super().call_at(when, callback, *args, context=context)
+        self.get_debug()  # attaches a detached thread
+        call_at = functools.partial(super().call_at, context=context)
+        return tenant.execution.timers.schedule(call_at, self.time, when, lambda: callback(*args), previous.get() or "")
 
     def run_in_executor(self, executor: Any, func: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:  # type: ignore[override]
         """Call a function on a thread."""
@@ -206,13 +226,13 @@ class SharedLoop(BaseLoop):
         self._call, self._clock = None, (self._lag(), None)
 
     def _monitor(self) -> None:
-        previous, polls = None, 0
+        last, polls = None, 0
         while True:
             with self._changed:
                 self._changed.wait_for(lambda: self._tenants)
             time.sleep(POLL_INTERVAL)
             call = self._call
-            previous, polls = call, polls + 1 if call is previous else 0
+            last, polls = call, polls + 1 if call is last else 0
             if call and polls >= DETACH_POLLS:
                 self._log_block(call.tenant, sys._current_frames().get(call.thread))
                 if self._detach(call):

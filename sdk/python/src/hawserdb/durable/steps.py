@@ -19,6 +19,7 @@ Step waits by blocking, so its coroutines never suspend. AsyncStep waits on the 
 
 from __future__ import annotations
 
+import asyncio
 import concurrent.futures
 import contextlib
 import functools
@@ -37,10 +38,11 @@ from .claim import log
 from .execution import LIMIT, TICK, Attempt, Execution, previous
 from .failure import describe, message_of, pack_error, unpack_error
 from .journal import CHANGED, FORMAT, TIMED, has_outcome, in_doubt, is_old_record, without
-from .keys import SleepId
+from .keys import Origin, SleepId
 from .late import record_outcome
 from .policy import FAILURES, Policy, is_final
 from .replay import GRACE
+from .shared_loop import current_tenant
 from .stopped import Stopped, Unwound
 
 MAX_SHOWN = 3  # keys in a question
@@ -59,6 +61,7 @@ class StepCall:
     kwargs: Mapping[str, Any] = field(default_factory=dict)
     is_keyless: bool = False  # the key is only the function's name, and the arguments identify the step
     compared: Sequence[Any] | None = None  # the values that a replay compares, if they are not the arguments as given
+    origin: Origin | None = None  # distinguishes calls whose compared arguments are equal
     sleep: SleepId | None = None  # identifies a sleep without a key
 
     def __post_init__(self) -> None:
@@ -75,6 +78,10 @@ def flatten(args: Sequence[Any], kwargs: Mapping[str, Any]) -> list[Any]:
     return [*args, *(part for name in sorted(kwargs) for part in (f"{name}=", kwargs[name]))]
 
 
+def _changed_arguments(key: str) -> str:
+    return f"Step {key!r} was recorded with other arguments. Keep its result, or run it again?"
+
+
 class Step:
     """One step of one execution. Call admit, then work if admit returns True, then leave and outcome."""
 
@@ -89,12 +96,14 @@ class Step:
             "lead": self._replay.lead(),
             **({"in": self._outer} if self._outer else {}),
             **({"handles": handles} if (handles := execution.handled()) else {}),
+            **({"origin": list(call.origin)} if call.origin else {}),
             **({"sleep": list(call.sleep)} if call.sleep else {}),
         }
         self._error: BaseException | None = None  # as the function raised it
         self._moves = True  # the outcome goes to the end of the journal, unless it replaces an earlier outcome
         self._attempt: Attempt | None = None
         self._is_cancelled = False  # by asyncio
+        self._is_approved = False  # a person has decided that this new step runs
         with execution.lock:
             self._take(self._find_key() if call.is_keyless or call.sleep else self._number_key())
             execution.count += 1
@@ -123,7 +132,9 @@ class Step:
     def _find_key(self) -> str:
         if self._call.sleep:
             return self._replay.keys.key_of_sleep(self._call.sleep)
-        return self._replay.keys.key_of_call(printable(self._call.key), self._base["args"], self._has_same_arguments)
+        return self._replay.keys.key_of_call(
+            printable(self._call.key), self._base["args"], self._call.origin, self._has_same_arguments
+        )
 
     def _number_key(self) -> str:
         """Return the key of the record. A key that is used again with the same arguments gets a number."""
@@ -164,11 +175,14 @@ class Step:
         if self._record is None:
             await self._adopt_changed_record()
         if (record := self._record) is None:
-            self._check_program()
+            if not self._is_approved:
+                self._check_program()
             return True
+        self._extend_sleep(record)
+        record = self._record or record
         if "after" in record and self._replay.has_given_up(record["after"][0]):
             self._journal.put(self.key, record := without(record, "after"))
-        if self.key not in self._replay.ordered:  # it had no turn in this replay, and gets one in the next
+        if self.key not in self._replay.ordered or self._replay.has_lost_turn(self.key):  # it gets a new turn in the next replay
             record = without(record, "optional", "handles")
             record |= {"handles": self._base["handles"]} if "handles" in self._base else {}
             self._journal.put(self.key, record, last=True)
@@ -176,8 +190,7 @@ class Step:
             if self._has_same_arguments(record):
                 return False
             self._moves = False
-            question = f"Step {self.key!r} was recorded with other arguments. Keep its result, or run it again?"
-            if execution.decide(question, ["keep", "again"]) == "keep":
+            if execution.decide(_changed_arguments(self.key), ["keep", "again"]) == "keep":
                 self._journal.put(self.key, {**record, **self._base})
                 return False
         elif doubt := self._doubt(record):
@@ -190,41 +203,67 @@ class Step:
 
     async def _await_turn(self, *, keep: bool = False) -> None:
         await self._check()
-        while turn := self._replay.turn(self.key, keep=keep):
+        while not self._blocks_other_branches() and (turn := self._replay.turn(self.key, keep=keep)):
             await self._wait(turn, TICK)
             await self._check()
+
+    def _blocks_other_branches(self) -> bool:
+        """Report whether this step blocks an event loop on which the run has other tasks, so that it cannot wait for them."""
+        if asyncio._get_running_loop() is None:
+            return False
+        tenant = current_tenant.get()
+        return sum(not task.done() for task in (tenant.tasks if tenant and tenant.tasks else asyncio.all_tasks())) > 1
 
     async def _check(self, *, is_interrupted: bool = False) -> None:
         """Stop if this step must not continue. During a shutdown, the steps inside of a running step continue."""
         execution = self._execution
         if execution.draining.done() and (is_interrupted or not self._outer):
             # Stopping unwinds the workflow, which may close clients that running steps still use.
-            while execution.attempts and not self._outer and not execution.journal.claim.over.done():
+            while execution.attempts and not (self._outer or self._journal.claim.over.done() or self._blocks_other_branches()):
                 await self._wait(Future(), TICK / 5)
             execution.stop()
         execution.check()
 
     async def _adopt_changed_record(self) -> None:
-        """Take over the record that a step without a key would have found if the program had not changed."""
+        """Take over the record that a step without a key would have found, if a person says that it is the same step."""
         key = ""
         if self._call.sleep:
             key = "" if self._is_added else await self._changed_sleep(self._call.sleep)
-        elif self._call.is_keyless and (missing := self._replay.replaced_by(self._base.get("handles", ()))):
-            with self._execution.lock:
-                key = self._replay.keys.changed_call(printable(self._call.key), missing)
+        elif self._call.is_keyless:
+            key = self._changed_call()
         if key:
             self._replay.accept([key])
             with self._execution.lock:
                 self._execution.running.discard(self.key)
                 self._take(key)
 
+    def _changed_call(self) -> str:
+        """Ask a person whether this new call is a missing call of the same function, and return that one's key if it is."""
+        name, missing = printable(self._call.key), self._replay.replaced_by(self._base.get("handles", ()))
+        with self._execution.lock:
+            key, stale = self._replay.keys.changed_call(name, missing), self._replay.keys.unfinished_calls(name)
+        for other in stale:  # an interrupted call with other arguments is not running, even if no branch reaches it again
+            if in_doubt(other) not in self._journal.questions:
+                self._journal.drop_fields(other, "began")
+                self._execution.note_outcome(other)
+        if not key or not has_outcome(record := self._journal.step(key) or {}):
+            return key
+        if self._execution.decide(_changed_arguments(key), ["keep", "again"]) == "keep":
+            self._journal.put(key, {**record, **self._base})
+            return key
+        # The call may have been inserted, so the record stays for a later call with its arguments.
+        self._journal.put(key, {**record, "optional": True})
+        self._replay.accept([key])
+        self._is_approved = True
+        return ""
+
     async def _changed_sleep(self, sleep: SleepId) -> str:
         """Ask a person whether this new sleep is a recorded one, and return that one's key if it is."""
-        keys, since = self._replay.keys, self._replay.elapsed()
+        keys, since, replaced = self._replay.keys, self._replay.elapsed(), set[str]()
         while True:
             is_at_end = not self._missing_steps()
             with self._execution.lock:
-                key = keys.changed_sleep(sleep, is_at_end=is_at_end)
+                key = keys.changed_sleep(sleep, replaced, is_at_end=is_at_end)
             if not key or not (record := self._journal.step(key)):
                 return ""
             question = f"Sleep {key!r} was recorded with another duration or at another place. Keep its end, or sleep again?"
@@ -236,10 +275,14 @@ class Step:
                 self._journal.put(key, {**record, **self._base})
                 return key
             else:
-                self._journal.remove(key)
+                self._journal.put(key, {**record, "optional": True, "replaced": True})  # the program may still reach it
                 self._replay.accept([key])
-                with self._execution.lock:
-                    self._replay.seen[key] = 1, ""
+                replaced.add(key)
+
+    def _extend_sleep(self, record: dict[str, Any]) -> None:
+        """Extend a sleep in progress if the program asks for a much longer one. One source line can serve several sleeps."""
+        if self._call.sleep and "next" in record and (more := self._call.sleep.excess_over(SleepId(*record["sleep"]))):
+            self._journal.put(self.key, {**record, "next": record["next"] + more, "sleep": self._base["sleep"]})
 
     def _missing_steps(self) -> list[str]:
         """Return the recorded steps, except sleeps, that the program has not reached."""
@@ -304,12 +347,17 @@ class Step:
                 execution.stop()
 
     async def _pause(self, due: float) -> None:
+        if self._is_cancelled:
+            return
         with contextlib.closing(self._execution.pause(self.key, due)) as pause:
             for seconds in pause:
-                await self._wait(Future(), seconds)
+                await self._nap(seconds)
                 if self._is_cancelled:
                     return
         await self._check(is_interrupted=due > self._execution.clock())
+
+    async def _nap(self, seconds: float) -> None:
+        await self._wait(Future(), seconds)
 
     async def _stop_if_interrupted(self, error: BaseException, *, is_last: bool) -> None:
         """Stop without an outcome if a shutdown may have caused an error. The next owner treats the attempt as after a crash."""
@@ -328,8 +376,9 @@ class Step:
         with execution.attempt(self.key, self.policy.timeout or LIMIT) as self._attempt:
             ended = await self._invoke()
         attempt = self._attempt
-        if attempt.replay and (isinstance(ended, Future) or ended is None or ended[1] is not None):
-            execution.forget_cancellations(attempt.replay)
+        error = ended[1] if isinstance(ended, tuple) else None
+        if attempt.replay and error is not None:
+            execution.forget_cancellations(error, attempt.replay)
         if ended is None:
             return None
         if isinstance(ended, Future):  # the call has timed out, and may continue
@@ -417,6 +466,7 @@ class Step:
                 error.__traceback__ = self._error.__traceback__
                 vars(error).update(vars(self._error))
         execution.note_error(self.key, error)
+        self._replay.last_cancelled = []  # this error did not cause them
         raise error
 
     def _plain_call(self) -> Ended:

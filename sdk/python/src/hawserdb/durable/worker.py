@@ -210,7 +210,9 @@ class Worker:
             pass
         except BaseException as error:  # of the workflow
             is_outage = isinstance(error, HawserError) and error.retry != "never"
-            if is_outage:
+            if self._stopped.is_set() and isinstance(error, KeyboardInterrupt):
+                log.warning("run %r was interrupted by the shutdown", name)
+            elif is_outage:
                 log.warning("run %r is tried again in a moment: %s", name, error)
             else:
                 log.exception("run %r has failed", name)
@@ -304,7 +306,7 @@ class Worker:
 
 def _release(execution: Execution) -> None:
     """Give up a run whose steps have outlasted the grace period. The next owner treats them as after a crash."""
-    steps = ", ".join(repr(attempt.key) for attempt in list(execution.attempts)) or "none"
-    log.warning("run %r is released at the end of the grace period; steps that are still running: %s", execution.id, steps)
+    steps = ", ".join(map(repr, sorted(execution.running))) or "none"
+    log.warning("run %r is released at the end of the grace period; steps without a saved outcome: %s", execution.id, steps)
     execution.journal.claim.linger = RELEASE_TIMEOUT
     execution.abandon(WAITING if execution.is_waiting else OPEN)
