@@ -64,8 +64,12 @@ def test_repeats_no_recorded_step_when_killed(hawser: testing.Server, outside: O
     print(f"{kills} kills, {len(runs)} runs, {len(outside.calls)} steps, {again} calls repeated that were not recorded")  # noqa: T201
 
 
-def test_a_stopped_worker_ends_its_step(hawser: testing.Server, outside: Outside) -> None:
-    outside.hook = lambda _: os.kill(outside.caller, signal.SIGTERM)
+def test_a_stopped_worker_ends_its_step(hawser: testing.Server, outside: Outside, capfd: pytest.CaptureFixture[str]) -> None:
+    def stop(_: str) -> None:
+        os.kill(outside.caller, signal.SIGTERM)
+        until(lambda: "takes no new runs" in capfd.readouterr().err)
+
+    outside.hook = stop
     with command("work", "orders", "--ttl", "30") as worker:
         orders.chain.start("stopped", 2)
         assert worker.wait(120) == 0

@@ -24,19 +24,19 @@ def run_until_signal(worker: Worker, greeting: str) -> None:
     received: list[int] = []
 
     def on_signal(number: int, _: object) -> None:
-        received.append(number)  # a handler interrupts any code of the main thread, so it takes no lock
         for each in SIGNALS:
             signal.signal(each, signal.SIG_DFL)
+        worker.stop()  # at once, so that no further step begins; the main thread holds none of the worker's locks
+        received.append(number)
 
     _restore_in_children({number: signal.signal(number, on_signal) for number in SIGNALS})
     log.info("%s", greeting)
     ended = threading.Event()
     outcome = in_thread(worker.run)
     outcome.add_done_callback(lambda _: ended.set())
-    while not received and not ended.wait(POLL_INTERVAL):
+    while not (received or ended.wait(POLL_INTERVAL)):
         pass
     if received:
-        worker.stop()
         log.info("%s: the worker takes no new runs, and lets its running steps finish", signal.Signals(received[0]).name)
     outcome.result()
 
