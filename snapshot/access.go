@@ -12,10 +12,10 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// maxAccess is the most tokens of an archive, and the most rules.
+// maxAccess limits the number of tokens in an archive, and separately the number of rules.
 const maxAccess = 1 << 14
 
-// Token is a token of the cluster without its secret: nobody can call the cluster with it.
+// Token is an access token without its secret, so it cannot be used to call the cluster.
 type Token struct {
 	ID [8]byte
 	// SHA256 is the hash of the secret.
@@ -25,7 +25,7 @@ type Token struct {
 	Expires int64
 }
 
-// Rule gives an identity a role for some agents.
+// Rule grants an identity a role on a set of agents.
 type Rule struct {
 	Identity string
 	// Role is 1 for read, 2 for write, 3 for operate and 4 for admin.
@@ -34,20 +34,21 @@ type Rule struct {
 	Namespace, Prefix string
 }
 
-// Enforcement says that the cluster enforced its rules.
+// Enforcement records that the cluster enforced its access rules.
 type Enforcement struct{}
 
-// Access is who may do what in a cluster. Its items come first in archives whose [Header] has Access set.
+// Access holds a cluster's tokens and rules. Its items come first in archives whose [Header] has
+// Access set.
 type Access struct {
 	Tokens   []Token
 	Rules    []Rule
 	Enforced bool
 }
 
-// IsZero reports whether there is no token and no rule.
+// IsZero reports whether a has no tokens, has no rules and is not enforced.
 func (a Access) IsZero() bool { return a.Equal(Access{}) }
 
-// Equal reports whether both have the same items in the same order.
+// Equal reports whether a and b have the same items in the same order.
 func (a Access) Equal(b Access) bool {
 	return a.Enforced == b.Enforced && slices.Equal(a.Tokens, b.Tokens) && slices.Equal(a.Rules, b.Rules)
 }
@@ -70,7 +71,8 @@ func (a Access) Each(yield func(Item) error) error {
 	return nil
 }
 
-// Add adds an item, and reports whether it is one of access. Errors match hawser.ErrCorrupt.
+// Add adds item to a if it is a token, a rule or an [Enforcement], and reports whether it was.
+// Errors match hawser.ErrCorrupt.
 func (a *Access) Add(item Item) (bool, error) {
 	switch item := item.(type) {
 	case *Token:
@@ -92,8 +94,8 @@ func checkAccess(tokens, rules uint64) error {
 	return nil
 }
 
-// Access returns the tokens and rules of the archive, none unless its [Header] has Access set.
-// Errors match hawser.ErrCorrupt, or are those of the reader.
+// Access returns the archive's tokens and rules. The result is empty unless the [Header] has Access
+// set. Errors match hawser.ErrCorrupt or come from the underlying reader.
 func (a *Archive) Access() (found Access, err error) {
 	s := a.scan(frameCluster, a.begin, a.trailer.agents)
 	for isAccess := a.header.Access; isAccess; {
@@ -111,7 +113,7 @@ func (a *Archive) Access() (found Access, err error) {
 	return found, nil
 }
 
-// addAccess counts an item of access in, if an archive with this header may have it.
+// addAccess counts an access item. It fails if header h does not allow such items.
 func (s *Summary) addAccess(h Header, item Item) error {
 	if !h.Access {
 		return corruptItem("a %s is in archives of format %d only", item.itemType(), accessFormat)

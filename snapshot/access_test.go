@@ -23,8 +23,8 @@ func accessHeader() Header {
 	return Header{Generation: 1, Revision: 2, CreatedAt: testHeader.CreatedAt, Work: true, Access: true, Continues: [16]byte{0: 7, 15: 9}}
 }
 
-// An archive of format 3 that an earlier build wrote is still read, also after a purge. Its other items
-// come without those of access. A failure is a bug, never a reason to rewrite the file.
+// A format 3 archive from an earlier build is still readable, also after a purge, and Encoded omits
+// its access items. A failure is a bug; never regenerate the file.
 func TestGolden_Access(t *testing.T) {
 	want := testAccess
 	want.Enforced = true
@@ -65,7 +65,8 @@ func TestGolden_Access(t *testing.T) {
 	}
 }
 
-// Tokens and rules are well formed, come first, and are in whole archives of format 3 only.
+// Tokens and rules must be well formed, must come first, and are allowed only in whole archives of
+// format 3.
 func TestAccess_Refused(t *testing.T) {
 	token, older := &testAccess.Tokens[0], accessHeader()
 	older.Access = false

@@ -17,16 +17,16 @@ import (
 type Archive struct {
 	r       io.ReaderAt
 	header  Header
-	begin   int64 // of the first frame
+	begin   int64 // offset of the first frame
 	trailer trailer
-	work    int64 // offset of the first frame of work, which end at the summary
+	work    int64 // offset of the first work frame; work frames end at the summary
 	summary Summary
 	blocks  []block
 }
 
-// Open reads what is at both ends of an archive of size bytes: header, trailer,
-// summary, and the index of the table. Errors match hawser.ErrCorrupt,
-// hawser.ErrUnimplemented for a newer format, or are those of r.
+// Open opens an archive of size bytes. It reads only the header, the trailer, the summary and the
+// table's index. Errors match hawser.ErrCorrupt, match hawser.ErrUnimplemented for a newer format,
+// or come from r.
 func Open(r io.ReaderAt, size int64) (*Archive, error) {
 	a := &Archive{r: r}
 	if size > maxOffset {
@@ -65,24 +65,24 @@ func Open(r io.ReaderAt, size int64) (*Archive, error) {
 	return a, nil
 }
 
-// Header says where the archive comes from.
+// Header returns the archive's header.
 func (a *Archive) Header() Header { return a.header }
 
-// Summary returns the totals that the archive states.
+// Summary returns the totals recorded in the archive.
 func (a *Archive) Summary() Summary { return a.summary }
 
-// SHA256 names the archive: it is the hash of all of it but its trailer, as the
-// trailer states it. [Archive.Verify] compares it with the bytes.
+// SHA256 returns the hash that identifies the archive, as recorded in the trailer. It covers the
+// whole file except the trailer. [Archive.Verify] checks it against the bytes.
 func (a *Archive) SHA256() hawser.Hash { return a.trailer.sha }
 
 // Size returns the length of the file.
 func (a *Archive) Size() int64 { return a.trailer.size }
 
-// Agents returns the entries of the agents of a namespace, in ascending order.
-// Prefix holds whole segments: "crew" finds crew and crew/a, not crewman;
-// "crew/" finds crew/a only; empty finds all. An empty namespace is all of them
-// and takes no prefix. Only the blocks of the table concerned are read. Deleted
-// agents are among them. The sequence ends with its first error.
+// Agents returns the entries of a namespace's agents, including deleted agents, in ascending order.
+// The prefix matches whole name segments: "crew" matches crew and crew/a but not crewman, "crew/"
+// matches only crew/a, and an empty prefix matches all. An empty namespace selects all namespaces,
+// and the prefix is then ignored. Only the table blocks in range are read. The sequence ends after
+// its first error.
 func (a *Archive) Agents(namespace, prefix string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		for _, r := range ranges(namespace, prefix) {
@@ -93,7 +93,7 @@ func (a *Archive) Agents(namespace, prefix string) iter.Seq2[Entry, error] {
 	}
 }
 
-// keyRange is all keys from from on, below below; "" is no bound.
+// keyRange is the half-open key range [from, below). An empty string means no bound.
 type keyRange struct{ from, below string }
 
 func ranges(namespace, prefix string) []keyRange {
@@ -111,7 +111,7 @@ func ranges(namespace, prefix string) []keyRange {
 	return found
 }
 
-// between yields the entries of a range and reports whether to go on.
+// between yields the entries in r and reports whether iteration should continue.
 func (a *Archive) between(r keyRange, yield func(Entry, error) bool) bool {
 	i := max(a.blockAfter(r.from)-1, 0)
 	for ; i < len(a.blocks) && (r.below == "" || a.blocks[i].first < r.below); i++ {
@@ -133,7 +133,7 @@ func (a *Archive) between(r keyRange, yield func(Entry, error) bool) bool {
 	return true
 }
 
-// blockAfter returns the first block that begins after a key.
+// blockAfter returns the index of the first block whose first key is greater than key.
 func (a *Archive) blockAfter(key string) int {
 	return sort.Search(len(a.blocks), func(i int) bool { return a.blocks[i].first > key })
 }
@@ -154,8 +154,8 @@ func (a *Archive) block(i int) ([]Entry, error) {
 	return parseTable(payload, b, end, a.trailer.agents, after)
 }
 
-// Agent returns the entry of one agent, deleted or not. An agent that is not
-// in the archive is hawser.ErrNotFound.
+// Agent returns the entry of one agent, deleted or not. It returns hawser.ErrNotFound if the agent
+// is not in the archive.
 func (a *Archive) Agent(id hawser.AgentID) (Entry, error) {
 	k := key(id)
 	for e, err := range a.Agents(id.Namespace, id.Name) {
@@ -165,7 +165,7 @@ func (a *Archive) Agent(id hawser.AgentID) (Entry, error) {
 		if key(e.ID) == k {
 			return e, nil
 		}
-		break // the first one is it, or it is not there
+		break // only the first entry can match
 	}
 	return Entry{}, &hawser.Error{Code: hawser.CodeNotFound, Op: "agent", Key: id.String(), Msg: "it is not in this archive"}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// An archive gives back its header, every item in order, and every version's
-// bytes, and verifies.
+// An archive returns its header, every item in order and every version's bytes, and passes
+// verification.
 func TestArchive_RoundTrips(t *testing.T) {
 	s := newSample()
 	a := open(t, pack(t, s.items))
@@ -72,7 +72,7 @@ func TestArchive_RoundTrips(t *testing.T) {
 	}
 }
 
-// Versions can be asked for in any order, also against the order of the file.
+// Versions can be read in any order, not only in file order.
 func TestHistory_AnyOrder(t *testing.T) {
 	s := newSample()
 	a := open(t, pack(t, s.items))
@@ -102,7 +102,7 @@ func TestHistory_AnyOrder(t *testing.T) {
 	}
 }
 
-// The table has what is in the archive, and a prefix finds whole segments.
+// The table lists the archive's agents, and a prefix matches whole name segments.
 func TestArchive_Agents(t *testing.T) {
 	a := open(t, pack(t, newSample().items))
 	for _, tc := range []struct {
@@ -146,7 +146,7 @@ func TestArchive_Agents(t *testing.T) {
 	}
 }
 
-// An archive of nothing is an archive.
+// An archive without items is valid.
 func TestArchive_Empty(t *testing.T) {
 	a := open(t, pack(t, nil))
 	for e, err := range a.Agents("", "") {
@@ -157,8 +157,7 @@ func TestArchive_Empty(t *testing.T) {
 	}
 }
 
-// The writer refuses items that no reader could make sense of, and says the
-// same again afterwards.
+// The writer rejects inconsistent items, and the error is sticky.
 func TestWriter_RefusesWhatDoesNotFit(t *testing.T) {
 	key := func(segment uint64, position uint32) *Content {
 		s := &sample{}
@@ -206,7 +205,7 @@ func TestWriter_RefusesWhatDoesNotFit(t *testing.T) {
 	}
 }
 
-// A writer whose disk is full says so and goes on saying it.
+// A write error, such as a full disk, is sticky.
 func TestWriter_RepeatsErrors(t *testing.T) {
 	s := newSample()
 	size := len(pack(t, s.items))
@@ -242,13 +241,13 @@ func (f *fullDisk) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Diff names what was added, removed and changed, and nothing else.
+// Diff returns exactly the agents that were added, removed or changed.
 func TestDiff(t *testing.T) {
 	before := newSample()
 	after := newSample()
 	removed, changed := false, false
 	items := after.items[:0]
-	for _, item := range after.items { // zed goes; crewman gets another end
+	for _, item := range after.items { // remove zed, and change the head of crewman
 		if a, ok := item.(*Agent); ok {
 			removed, changed = a.ID.Name == "zed", a.ID.Name == "crewman"
 			if a.ID.Name == "crewman" {
@@ -291,8 +290,8 @@ func TestDiff(t *testing.T) {
 	}
 }
 
-// Many forks of one agent cost no more to verify than what is in the file: what
-// they share is read once, not once for each. Method: the bytes read.
+// Verifying many forks of one agent reads their shared section once, not once per fork. The test
+// counts the bytes read.
 func TestVerify_ManyForks(t *testing.T) {
 	s := newSample()
 	s.items = nil
@@ -324,7 +323,7 @@ func TestVerify_ManyForks(t *testing.T) {
 	}
 }
 
-// Claim: a verification whose caller leaves ends, with the caller's error and no report.
+// A canceled verification returns the context's error and no report.
 func TestVerify_CallerLeaves(t *testing.T) {
 	a := open(t, small(t))
 	ctx, leave := context.WithCancel(t.Context())

@@ -20,18 +20,17 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// longKey returns one of many keys of the longest kind, of which nearly all is
-// the same: they pack to nothing.
+// longKey returns the i-th key of maximum length. The keys are nearly identical, so they compress
+// very well.
 func longKey(i int) string {
 	return fmt.Sprintf("%s\x00%s%010d", strings.Repeat("n", maxName), strings.Repeat("x", maxName-10), i)
 }
 
-// An index that packs to nothing but holds gigabytes of names is refused before
-// they are in memory.
+// A tiny compressed index that expands to gigabytes of names is rejected before they are allocated.
 func TestHostile_LongIndex(t *testing.T) {
 	const blocks = 10_000
 	f := newForge()
-	f.file = append(f.file, make([]byte, blocks*minFrame)...) // sections that nobody looks at
+	f.file = append(f.file, make([]byte, blocks*minFrame)...) // sections that are never read
 	f.trailer.table = int64(len(f.file))
 	f.file = append(f.file, make([]byte, blocks*minFrame)...)
 	f.trailer.index = int64(len(f.file))
@@ -54,8 +53,8 @@ func TestHostile_LongIndex(t *testing.T) {
 	}
 }
 
-// A block of the table whose names share nearly everything, and are gigabytes
-// together, is refused before they are in memory.
+// A table block whose prefix-compressed names expand to gigabytes is rejected before they are
+// allocated.
 func TestHostile_LongNamesInABlock(t *testing.T) {
 	const agents = 5_000
 	f := newForge()
@@ -78,7 +77,7 @@ func TestHostile_LongNamesInABlock(t *testing.T) {
 	}
 }
 
-// The longest names that a writer may be given make blocks that a reader takes.
+// Readers accept the blocks that a writer produces for names of maximum length.
 func TestTable_LongNames(t *testing.T) {
 	var items []Item
 	for i := range 3000 {
@@ -90,8 +89,8 @@ func TestTable_LongNames(t *testing.T) {
 	}
 }
 
-// Segments take more memory than their contents, and count so; those without any
-// take none. A writer refuses what a reader would.
+// Segments weigh more than contents in the index limit, and empty segments use no memory. The
+// writer enforces the same limit as the reader.
 func TestHostile_ManySegments(t *testing.T) {
 	var r runs
 	for i := range uint64(1000) {
@@ -129,8 +128,7 @@ func TestHostile_ManySegments(t *testing.T) {
 	}
 }
 
-// Contents that claim or hold more than they may cost a version, and little
-// memory.
+// An oversized content loses its version but allocates little memory.
 func TestHostile_BombsInContents(t *testing.T) {
 	enc, err := zstd.NewWriter(nil, zstd.WithSingleSegment(true), zstd.WithEncoderCRC(false))
 	if err != nil {
@@ -155,7 +153,7 @@ func TestHostile_BombsInContents(t *testing.T) {
 	}
 }
 
-// frames returns where the frames of a file begin, and where the last one ends.
+// frames returns the offsets of a file's frames, followed by the end of the last frame.
 func frames(t *testing.T, file []byte) []int64 {
 	t.Helper()
 	a := open(t, file)
@@ -171,14 +169,13 @@ func frames(t *testing.T, file []byte) []int64 {
 	return at
 }
 
-// reseal gives a file another trailer, whose checksum is right.
+// reseal replaces a file's trailer with t and a valid checksum.
 func reseal(file []byte, t trailer) []byte {
 	t.size = int64(len(file) + trailerSize)
 	return appendTrailer(slices.Clip(file), t)
 }
 
-// A file that lacks frames is refused or found bad, also when its trailer was
-// made for what is left.
+// Missing frames are detected, even if the trailer was rewritten to match the rest of the file.
 func TestHostile_FramesMissing(t *testing.T) {
 	file := pack(t, newSample().items)
 	at := frames(t, file)
@@ -204,8 +201,7 @@ func TestHostile_FramesMissing(t *testing.T) {
 	}
 }
 
-// Offsets in the trailer that lead elsewhere are refused, whatever its checksum
-// says.
+// Wrong offsets in the trailer are rejected, even with a valid checksum.
 func TestHostile_TrailerOffsets(t *testing.T) {
 	file := small(t)
 	body := len(file) - trailerSize

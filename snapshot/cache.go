@@ -4,33 +4,32 @@
 package snapshot
 
 const (
-	// cachedFrames is how many unpacked frames are kept: a path may go through
-	// the frames of several agents, back and forth.
+	// cachedFrames is the number of decompressed frames to cache. A delta chain may alternate
+	// between the frames of several agents.
 	cachedFrames = 4
-	// cachedContents bounds the index entries that are kept of sections which
-	// several agents need: 32 MiB.
+	// cachedContents limits the cached index entries of shared sections to 32 MiB.
 	cachedContents = 1 << 22
 )
 
-// cache keeps what one agent after another needs: many agents may be forks of
-// one, and each needs that one's section. It is not safe for concurrent use.
+// cache holds section indexes and frames for reuse across agents: many agents may be forks of one
+// agent, and each needs that agent's section. It is not safe for concurrent use.
 type cache struct {
-	sections map[int64][]run // by offset; never changed once they are here
-	contents int             // in sections
+	sections map[int64][]run // by offset; immutable once cached
+	contents int             // total index entries in sections
 	frames   [cachedFrames]cachedFrame
-	oldest   int // in frames
+	oldest   int // index in frames of the next one to evict
 }
 
-// cachedFrame is an unpacked frame.
+// cachedFrame is a decompressed frame.
 type cachedFrame struct {
-	offset  int64 // 0 for none
-	next    int64 // offset of the frame after it
+	offset  int64 // 0 for an unused slot
+	next    int64 // offset of the next frame
 	payload []byte
 }
 
 func newCache() *cache { return &cache{sections: map[int64][]run{}} }
 
-// frame returns a frame of an agent, which ends at end or before.
+// frame returns the agent frame at offset, which must not extend past end.
 func (c *cache) frame(a *Archive, offset, end int64) (cachedFrame, error) {
 	for _, f := range c.frames {
 		if f.offset == offset && f.next <= end {
@@ -47,8 +46,7 @@ func (c *cache) frame(a *Archive, offset, end int64) (cachedFrame, error) {
 	return f, nil
 }
 
-// keep remembers the index of a section. When there is no room it forgets all
-// others first.
+// keep caches the index of a section. If the cache is full, keep clears it first.
 func (c *cache) keep(offset int64, runs []run) {
 	n := contentsIn(runs)
 	if n > cachedContents {

@@ -10,19 +10,18 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Change is what became of an agent from one archive to another.
+// Change describes how an agent differs between two archives.
 type Change struct {
 	ID hawser.AgentID
-	// Old and New are nil where the agent has no live version. When both are
-	// there, their heads differ.
+	// Old and New are nil if the agent has no live version in that archive. If both are set, their
+	// heads differ.
 	Old, New *Entry
 }
 
-// Diff compares the tables of two archives and returns the agents that were
-// added, removed or changed, in ascending order. An agent has changed when its
-// head has another number or another content; that versions below it were
-// removed is no change. Nothing but the tables is read. The sequence ends with
-// its first error.
+// Diff compares the tables of two archives and returns the agents that were added, removed or
+// changed, in ascending order. An agent has changed if its head has a different number or content;
+// removing older versions is not a change. Diff reads only the tables. The sequence ends after its
+// first error.
 func Diff(from, to *Archive) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		before, stopBefore := iter.Pull2(live(from))
@@ -50,7 +49,7 @@ func Diff(from, to *Archive) iter.Seq2[Change, error] {
 	}
 }
 
-// compare takes the lower of two entries, or both if they are of one agent.
+// compare consumes the entry with the lower key, or both entries if they describe the same agent.
 func compare(old Entry, oldOK bool, next Entry, nextOK bool) (c Change, tookOld, tookNew bool) {
 	switch {
 	case !nextOK || oldOK && key(old.ID) < key(next.ID):
@@ -63,7 +62,7 @@ func compare(old Entry, oldOK bool, next Entry, nextOK bool) (c Change, tookOld,
 	return Change{ID: old.ID, Old: &old, New: &next}, true, true
 }
 
-// live returns the agents that have a version.
+// live returns the agents that have a live version.
 func live(a *Archive) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		for e, err := range a.Agents("", "") {

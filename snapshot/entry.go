@@ -11,51 +11,51 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Entry is an agent in the table of an archive.
+// Entry describes one agent in an archive's table.
 type Entry struct {
 	ID hawser.AgentID
-	// Head is the newest number of the chain, Live that of the head version,
-	// 0 for a deleted agent.
+	// Head is the highest number in the agent's chain. Live is the number of the head version, or 0
+	// for a deleted agent.
 	Head, Live uint64
 	// Versions counts the versions in the archive.
 	Versions uint64
-	// ContentBytes are the sizes of the versions together.
+	// ContentBytes is the total size of the versions.
 	ContentBytes int64
-	// Oldest and Newest are when the versions with the lowest and the highest
-	// number were made, to the millisecond; zero when there is none.
+	// Oldest and Newest are the creation times, to the millisecond, of the versions with the lowest
+	// and the highest number. They are zero if there are no versions.
 	Oldest, Newest time.Time
-	// Fingerprint is the beginning of the head version's SHA-256.
+	// Fingerprint is the first 8 bytes of the head version's SHA-256.
 	Fingerprint [8]byte
 
-	offset, length int64  // of the section
-	needs          []span // sections of other agents with contents that this one needs
+	offset, length int64  // location of the agent's section
+	needs          []span // other agents' sections that hold contents this agent needs
 }
 
-// span is a part of the file.
+// span is a byte range of the file.
 type span struct{ offset, length int64 }
 
-// StoredBytes is what the agent's section takes in the file. Contents that it
-// shares with an agent before it are in that one's.
+// StoredBytes returns the size of the agent's section in the file. Contents shared with an earlier
+// agent count toward that agent's section.
 func (e Entry) StoredBytes() int64 { return e.length }
 
-// Offset is where the agent's section begins in the file.
+// Offset returns the file offset of the agent's section.
 func (e Entry) Offset() int64 { return e.offset }
 
 const (
-	// A block of the table is closed when it has so many bytes, unpacked.
+	// blockTarget is the uncompressed size at which a table block is closed.
 	blockTarget = 48 << 10
-	// maxNeeds is the most sections of others that an agent may need: more
-	// than contents on the path of a version, because only a fork shares.
+	// maxNeeds limits the number of other sections that an agent may depend on. Only forks share
+	// contents, so it suffices that the limit exceeds the length of a version's delta chain.
 	maxNeeds = 1024
 	maxKey   = 2*maxName + 1
-	// maxBlockKeys is the most bytes of all keys of a block. They are told apart
-	// by what they do not share, so that a short block may have long ones.
+	// maxBlockKeys limits the total length of a block's keys. Keys are prefix-compressed, so a
+	// small block can expand to very long keys.
 	maxBlockKeys = 8 << 20
-	// maxIndex is the most bytes of the index, unpacked.
+	// maxIndex is the maximum uncompressed size of the index.
 	maxIndex = 64 << 20
 )
 
-// key orders agents as the items are: by namespace, then name.
+// key returns an agent's sort key. Like items, keys sort by namespace, then name.
 func key(id hawser.AgentID) string { return id.Namespace + "\x00" + id.Name }
 
 func splitKey(key string) (hawser.AgentID, bool) {
@@ -63,8 +63,8 @@ func splitKey(key string) (hawser.AgentID, bool) {
 	return hawser.AgentID{Namespace: namespace, Name: name}, found && len(key) <= maxKey && validName(namespace) && validName(name)
 }
 
-// appendEntry appends e; before is the key of the entry before it in the
-// block and newest its Newest, in milliseconds.
+// appendEntry appends the encoding of e. before is the key of the previous entry in the block, and
+// newest is that entry's Newest in milliseconds.
 func appendEntry(dst []byte, e *Entry, before string, newest int64) []byte {
 	k := key(e.ID)
 	shared := commonPrefix(before, k)
@@ -81,11 +81,11 @@ func appendEntry(dst []byte, e *Entry, before string, newest int64) []byte {
 	for _, s := range e.needs {
 		dst = appendUvarints(dst, uint64(e.offset-s.offset), uint64(s.length))
 	}
-	return append(dst, 0) // further numbers: none yet
+	return append(dst, 0) // number of extension fields: none yet
 }
 
-// entry reads what appendEntry wrote; offset is where the section begins and
-// first where the first section of all does.
+// entry decodes an entry written by appendEntry. offset is the start of the entry's section, and
+// first is the start of the archive's first section.
 func (r *itemReader) entry(before string, newest, offset, first int64) (e Entry, k string) {
 	shared := r.below(maxKey)
 	suffix := r.string()
@@ -112,7 +112,7 @@ func (r *itemReader) entry(before string, newest, offset, first int64) (e Entry,
 	}
 	e.needs = r.needs(offset, first)
 	for range r.below(maxFurther) {
-		r.uvarint() // a tag, and a number that a later version understands
+		r.uvarint() // skip the tag and value of an extension field
 		r.uvarint()
 	}
 	return e, k
@@ -147,7 +147,7 @@ func (r *itemReader) varint() int64 {
 	return v
 }
 
-// between returns the time at so many unix milliseconds.
+// between converts Unix milliseconds to a time, and fails if they are out of range.
 func (r *itemReader) between(millis int64) time.Time {
 	if millis < 0 || millis > maxMillis {
 		r.fail("it holds an absurd time")

@@ -13,23 +13,23 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/zframe"
 )
 
-// frameKind says what a frame holds. Kinds are stored: append only.
+// frameKind identifies the contents of a frame. The values are stored, so only append.
 type frameKind uint8
 
 const (
 	frameCluster frameKind = iota + 1 // items that belong to no agent
 	frameAgent                        // items of one agent
 	frameTable                        // one block of the table
-	frameIndex                        // some of the index of the table's blocks
+	frameIndex                        // part of the index of table blocks
 	frameSummary
-	frameWork // items of the work of agents
+	frameWork // work items
 )
 
 const (
 	rawFrame, zstdFrame = 1, 2
 
 	frameHeader = 16
-	// maxFrame is the most bytes that a frame unpacks to.
+	// maxFrame is the maximum uncompressed size of a frame.
 	maxFrame = 1 << 20
 	// minFrame is the shortest frame: a header and one byte.
 	minFrame = frameHeader + 1
@@ -37,8 +37,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// appendFrame appends payload, 1 to maxFrame bytes, as the frame that begins at
-// offset in the file.
+// appendFrame appends a frame that holds payload (1 to maxFrame bytes) and will be written at
+// offset.
 func appendFrame(dst []byte, kind frameKind, offset int64, payload []byte) []byte {
 	begin := len(dst)
 	dst = packFrame(dst, kind, payload)
@@ -46,14 +46,14 @@ func appendFrame(dst []byte, kind frameKind, offset int64, payload []byte) []byt
 	return dst
 }
 
-// packFrame is appendFrame for a frame whose place is not known yet; placeFrame
-// says it.
+// packFrame is like appendFrame for a frame whose offset is not known yet. The caller completes the
+// frame with [placeFrame].
 func packFrame(dst []byte, kind frameKind, payload []byte) []byte {
 	begin := len(dst)
 	dst = append(dst, byte(kind), zstdFrame, 0, 0)
 	dst = append(dst, make([]byte, frameHeader-4)...)
 	dst = zframe.Pack(dst, payload, zframe.Fast)
-	if len(dst)-begin-frameHeader >= len(payload) { // packed before, mostly
+	if len(dst)-begin-frameHeader >= len(payload) { // usually already compressed
 		dst = append(dst[:begin+frameHeader], payload...)
 		dst[begin+1] = rawFrame
 	}
@@ -68,8 +68,8 @@ func placeFrame(packed []byte, offset int64) {
 	binary.BigEndian.PutUint32(packed[12:], sum)
 }
 
-// frameChecksum covers the place of the frame too, so that one that was moved
-// or doubled is noticed.
+// frameChecksum computes a frame's checksum. It includes the offset, so that a moved or duplicated
+// frame is detected.
 func frameChecksum(head []byte, offset int64, stored []byte) uint32 {
 	var place [8]byte
 	binary.BigEndian.PutUint64(place[:], uint64(offset))
@@ -87,8 +87,8 @@ type frameInfo struct {
 	checksum uint32
 }
 
-// parseFrameHeader checks what a header can say at all; end is the length of
-// what the frame must lie in, from its own first byte.
+// parseFrameHeader decodes and validates a frame header. end is the number of bytes available for
+// the frame, counted from its first byte.
 func parseFrameHeader(head []byte, offset, end int64) (frameInfo, error) {
 	h := frameInfo{
 		kind: frameKind(head[0]), encoding: head[1], checksum: binary.BigEndian.Uint32(head[12:]),
@@ -110,10 +110,10 @@ func parseFrameHeader(head []byte, offset, end int64) (frameInfo, error) {
 	return h, nil
 }
 
-// length is how many bytes the frame takes in the file.
+// length returns the size of the frame in the file.
 func (h frameInfo) length() int64 { return frameHeader + int64(h.stored) }
 
-// open checks the frame's bytes and unpacks them. The result may alias stored.
+// open verifies the frame's checksum and decompresses it. The result may alias stored.
 func (h frameInfo) open(head []byte, offset int64, stored []byte) ([]byte, error) {
 	if got := frameChecksum(head, offset, stored); got != h.checksum {
 		return nil, corruptAt(offset, "a frame has checksum %08x, expected %08x", got, h.checksum)
@@ -128,8 +128,8 @@ func (h frameInfo) open(head []byte, offset int64, stored []byte) ([]byte, error
 	return out, nil
 }
 
-// readFrame reads the frame at offset, which must end at end or before. It
-// returns the payload, which is the caller's own, and where the next begins.
+// readFrame reads the frame at offset, which must not extend past end. It returns the payload,
+// which the caller owns, and the offset of the next frame.
 func readFrame(r io.ReaderAt, kind frameKind, offset, end int64) (payload []byte, next int64, err error) {
 	h, head, err := readFrameHeader(r, offset, end)
 	if err != nil {
@@ -159,20 +159,19 @@ func readFrameHeader(r io.ReaderAt, offset, end int64) (frameInfo, []byte, error
 	return h, head, err
 }
 
-// readAt fills b. A file that is shorter than it said is corrupt; any other
-// error is that of r.
+// readAt fills b from offset. It reports a short file as corrupt and wraps any other error from r.
 func readAt(r io.ReaderAt, b []byte, offset int64) error {
 	n, err := r.ReadAt(b, offset)
 	switch {
 	case n == len(b):
 		return nil
-	case err == nil || err == io.EOF: // an io.ReaderAt says exactly that
+	case err == nil || err == io.EOF: // io.ReaderAt returns io.EOF unwrapped
 		return corruptAt(offset, "the file ends after %d of %d bytes", n, len(b))
 	}
 	return fmt.Errorf("read %d bytes at offset %d: %w", len(b), offset, err)
 }
 
-// String returns the kind in words.
+// String describes the kind for error messages.
 func (k frameKind) String() string {
 	switch k {
 	case frameCluster:
@@ -191,7 +190,7 @@ func (k frameKind) String() string {
 	return fmt.Sprintf("frame of the unknown kind %d", uint8(k))
 }
 
-// corruptAt returns an error that names a place in the file.
+// corruptAt returns a corruption error that includes a file offset.
 func corruptAt(offset int64, format string, args ...any) error {
 	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "archive", Err: fmt.Errorf("at offset %d: "+format, append([]any{offset}, args...)...)}
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// expected reports whether an error is one that hostile bytes may cause.
+// expected reports whether malformed input may legitimately cause err.
 func expected(err error) bool {
 	return err == nil || errors.Is(err, hawser.ErrCorrupt) || errors.Is(err, hawser.ErrUnimplemented) || errors.Is(err, hawser.ErrTooLarge)
 }
 
-// A header that is read writes the same bytes again.
+// An accepted header encodes to the same bytes.
 func FuzzHeader(f *testing.F) {
 	f.Add(encodeHeader(testHeader))
 	f.Add(encodeHeader(Header{Namespace: "a", Prefix: "b/c"}))
@@ -31,8 +31,7 @@ func FuzzHeader(f *testing.F) {
 	})
 }
 
-// A frame that is read holds as many bytes as it says, and no more than a frame
-// may.
+// An accepted frame has the size that it declares, within the frame limit.
 func FuzzFrame(f *testing.F) {
 	f.Add(appendFrame(nil, frameAgent, 0, []byte("short")), true)
 	f.Add(appendFrame(nil, frameAgent, 0, bytes.Repeat([]byte("long and packed "), 100)), true)
@@ -48,8 +47,8 @@ func FuzzFrame(f *testing.F) {
 	})
 }
 
-// A block of the table that is read is as long as the index says, and its
-// entries are in order and within their sections.
+// An accepted table block has the length given in the index, and its entries are sorted and within
+// their sections.
 func FuzzTable(f *testing.F) {
 	a := open(f, small(f))
 	for i, b := range a.blocks {
@@ -81,7 +80,7 @@ func FuzzTable(f *testing.F) {
 	})
 }
 
-// An index that is read has blocks in order that cover the table.
+// The blocks of an accepted index are sorted and cover the table.
 func FuzzIndex(f *testing.F) {
 	a := open(f, small(f))
 	payload, _, err := readFrame(a.r, frameIndex, a.trailer.index, a.trailer.summary)
@@ -105,7 +104,7 @@ func FuzzIndex(f *testing.F) {
 	})
 }
 
-// A trailer that is read has its offsets in order, and writes the same bytes.
+// An accepted trailer has ordered offsets and encodes to the same bytes.
 func FuzzTrailer(f *testing.F) {
 	file := small(f)
 	f.Add(file[len(file)-trailerSize:], int64(len(file)))
@@ -123,7 +122,7 @@ func FuzzTrailer(f *testing.F) {
 	})
 }
 
-// A summary is read or refused; what is known of it comes back.
+// The known fields of an accepted summary survive a round trip.
 func FuzzSummary(f *testing.F) {
 	f.Add(encodeSummary(open(f, small(f)).summary))
 	f.Add([]byte{99, 1, 0, 0})
@@ -138,8 +137,7 @@ func FuzzSummary(f *testing.F) {
 	})
 }
 
-// Whatever the bytes of a file, it is verified without a panic; and what was
-// changed is noticed unless nothing was.
+// Verification never panics, and detects every modification of the file.
 func FuzzArchive(f *testing.F) {
 	file := small(f)
 	f.Add(file, 0, byte(0))

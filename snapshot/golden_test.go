@@ -16,9 +16,8 @@ var rewrite = flag.Bool("rewrite", false, "write the golden archive instead of r
 
 const goldenFile = "testdata/golden.hawser"
 
-// An archive of this format that an earlier build wrote is still read, version
-// by version. After the first release a failure is a bug, never a reason to
-// rewrite the file.
+// Every version in a format 1 archive from an earlier build is still readable. A failure is a bug;
+// never regenerate the file.
 func TestGolden(t *testing.T) {
 	if *rewrite {
 		if err := os.WriteFile(goldenFile, small(t), 0o600); err != nil {
@@ -39,7 +38,7 @@ func TestGolden(t *testing.T) {
 	versions := 0
 	for ref, want := range newSample().states {
 		if ref.Agent.Name == "crewman" || ref == (hawser.VersionRef{Agent: id("zed"), Number: 2}) {
-			continue // too large for a file of the tree; marked as bad
+			continue // too large to check in, so marked as bad
 		}
 		e, err := a.Agent(ref.Agent)
 		if err != nil {

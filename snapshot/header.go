@@ -13,41 +13,40 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Format is the number of the first format. Archives whose [Header] has Work set are of
-// format 2, and with Access of format 3. This package reads and writes all three.
+// Format is the number of the first archive format. An archive has format 2 if its [Header] has
+// Work set, and format 3 if it has Access set. This package reads and writes all three.
 const Format = 1
 
-// workFormat is the format of archives that hold the work of agents, accessFormat of those that
-// also hold tokens and rules.
+// workFormat adds work items to the first format, and accessFormat also adds tokens and rules.
 const workFormat, accessFormat = 2, 3
 
 const (
-	// magic shows at once when a file was sent as text: its first byte is no
-	// ASCII, and the line breaks in it would be changed.
+	// magic reveals a file that was transferred in text mode: its first byte is not ASCII, and its
+	// line breaks would be converted.
 	magic = "\x89HAWS\r\n\x1a"
-	// minHeader is up to the strings; maxHeader keeps the first read small.
+	// minHeader is the size of the header's fixed prefix. maxHeader keeps the first read small.
 	minHeader, maxHeader = 8 + 2 + 2 + 4, 16 << 10
 )
 
-// Header says where an archive comes from.
+// Header describes the origin and scope of an archive.
 type Header struct {
 	ClusterID [16]byte
-	// Generation and Revision are the cluster's: everything in the archive is
-	// as it was at that revision.
+	// Generation and Revision identify the cluster state that the whole archive reflects.
 	Generation hawser.Generation
 	Revision   hawser.Revision
-	// CreatedAt is to the nanosecond; without a location it is UTC.
+	// CreatedAt has nanosecond precision. Its location is not stored, so it is read back as UTC.
 	CreatedAt time.Time
-	// Namespace is empty when all namespaces were asked for, Prefix when all
-	// agents of the namespace were.
+	// Namespace is empty if the archive covers all namespaces. Prefix is empty if it covers all
+	// agents of the namespace.
 	Namespace, Prefix string
-	// Work says that the archive also holds the work of agents: messages, effects,
-	// transactions and cuts.
+	// Work indicates that the archive also holds work items: messages, effects, transactions and
+	// cuts.
 	Work bool
-	// Access says that the archive also holds tokens and rules: see [Archive.Access]. It needs Work
-	// and all namespaces.
+	// Access indicates that the archive also holds tokens and rules; see [Archive.Access]. It
+	// requires Work and an empty Namespace.
 	Access bool
-	// Continues is the cluster whose place this cluster has taken, zero for none or unknown.
+	// Continues is the ID of the cluster that this cluster replaced, or zero if there is none or it
+	// is unknown.
 	Continues [16]byte
 }
 
@@ -64,7 +63,7 @@ func (h Header) format() uint16 {
 	return Format
 }
 
-// Whole reports whether the archive was made of everything that the cluster had.
+// Whole reports whether the archive covers all namespaces.
 func (h Header) Whole() bool { return h.Namespace == "" }
 
 // encodeHeader returns magic, format, flags, length, the fields and a CRC-32C.
@@ -72,7 +71,7 @@ func encodeHeader(h Header) []byte {
 	dst := []byte(magic)
 	dst = binary.BigEndian.AppendUint16(dst, h.format())
 	dst = binary.BigEndian.AppendUint16(dst, 0) // flags
-	dst = binary.BigEndian.AppendUint32(dst, 0) // length, below
+	dst = binary.BigEndian.AppendUint32(dst, 0) // length, filled in below
 	dst = append(dst, h.ClusterID[:]...)
 	dst = appendUvarints(dst, uint64(h.Generation), uint64(h.Revision), uint64(h.CreatedAt.UnixNano()))
 	dst = appendString(appendString(dst, h.Namespace), h.Prefix)
@@ -113,7 +112,7 @@ func newerFormat(format uint16) error {
 	}
 }
 
-// parseHeader reads a header whose length is known.
+// parseHeader decodes the header that b holds in full.
 func parseHeader(b []byte) (Header, error) {
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if got := crc32.Checksum(body, castagnoli); got != sum {

@@ -16,43 +16,43 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// History is one agent of an archive with an index of the contents that its
-// versions need. It is not safe for concurrent use.
+// History provides access to one agent's versions in an archive. It holds an index of the contents
+// that the versions need. It is not safe for concurrent use.
 type History struct {
 	archive *Archive
 	entry   Entry
-	agent   *Agent // nil if it is damaged
-	runs    []run  // by segment, then position
+	agent   *Agent // nil if the item is damaged
+	runs    []run  // sorted by segment, then position
 
-	segments, own uint64 // segments and contents in the section itself
+	segments, own uint64 // number of segments and contents in the agent's own section
 
-	versions place // of the first version, 0 if there is none
-	damage   error // the first; nil if all of it could be read
+	versions place // position of the first version, or 0
+	damage   error // first corruption found, or nil
 	state    rebuilt
 	cache    *cache
 }
 
-// run is some consecutive contents of a segment, in one section.
+// run indexes consecutive contents of one segment within one section.
 type run struct {
 	segment, parent uint64
 	parentPosition  uint32
-	first           uint32 // of the segment
-	from            uint32 // position of the first one here
-	end             int64  // of the section
+	first           uint32 // first position of the segment
+	from            uint32 // first position of this run
+	end             int64  // end offset of the section
 	contents        []place
 }
 
 const (
-	// maxContents bounds the index of a section, and of all those that an agent
-	// needs beside its own: 256 MiB each. A segment counts as many contents.
+	// maxContents limits the index of an agent's own section, and separately that of all other
+	// sections it needs, to 256 MiB each. A segment counts as segmentWeight contents.
 	maxContents    = 1 << 25
 	segmentWeight  = 8
 	tooManyInIndex = "more than %d contents, of which a segment counts as %d,"
 )
 
-// History reads the agent's section and those that it shares contents with. A
-// damaged section is an error that matches hawser.ErrCorrupt; what can still be
-// read of it is in the history then. With any other error it is nil.
+// History reads the agent's section and the sections that it shares contents with. If a section is
+// damaged, History returns the readable part together with an error that matches hawser.ErrCorrupt.
+// With any other error the history is nil.
 func (a *Archive) History(e Entry) (*History, error) {
 	var first error
 	h, err := a.history(e, newCache(), func(_ int64, err error) {
@@ -70,10 +70,9 @@ func (a *Archive) History(e Entry) (*History, error) {
 	return h, nil
 }
 
-// history is History, but goes on behind damage as far as it can. damaged is
-// called with each fault and the offset of its frame, but not again for a
-// section that is in the cache. The error that it returns is one of the reader
-// below.
+// history is like History, but continues past corruption where it can. It calls damaged with each
+// corruption and the offset of its frame, except for sections that are already cached. It returns
+// only errors from the underlying reader.
 func (a *Archive) history(e Entry, c *cache, damaged func(offset int64, err error)) (*History, error) {
 	h := &History{archive: a, entry: e, cache: c}
 	total := 0
@@ -103,8 +102,8 @@ func (a *Archive) history(e Entry, c *cache, damaged func(offset int64, err erro
 	return h, nil
 }
 
-// index returns where the contents of a section are. Whether the items fit
-// together is checked, too; of an own section also that none is missing.
+// index returns the locations of the contents in section s and checks that the items are
+// consistent. For the agent's own section it also checks that no item is missing.
 func (h *History) index(s span, own bool, damaged func(int64, error)) ([]run, error) {
 	scan := h.archive.scan(frameAgent, s.offset, s.offset+s.length)
 	found := runs{end: s.offset + s.length}
@@ -140,7 +139,7 @@ func (h *History) index(s span, own bool, damaged func(int64, error)) ([]run, er
 	}
 }
 
-// note counts an item of the agent's own section.
+// note records an item of the agent's own section.
 func (h *History) note(item Item, p place) {
 	switch item := item.(type) {
 	case *Agent:
@@ -156,9 +155,9 @@ func (h *History) note(item Item, p place) {
 	}
 }
 
-// runs gathers those of one section.
+// runs collects the runs of one section.
 type runs struct {
-	end   int64 // of the section
+	end   int64 // end offset of the section
 	list  []run
 	count int
 }
@@ -168,7 +167,7 @@ func (r *runs) note(item Item, p place) error {
 	case *Segment:
 		r.count += segmentWeight
 		if n := len(r.list); n > 0 && len(r.list[n-1].contents) == 0 {
-			r.list = r.list[:n-1] // its contents are damaged: nothing is found in it
+			r.list = r.list[:n-1] // drop a segment whose contents were all damaged
 		}
 		r.list = append(r.list, run{
 			segment: item.ID, parent: item.Parent, parentPosition: item.ParentPosition, first: item.First, end: r.end,
@@ -183,11 +182,10 @@ func (r *runs) note(item Item, p place) error {
 	return nil
 }
 
-// content adds a content to the run that came last, or to one after it if
-// damage lies between.
+// content adds c to the last run, or starts a new run if damage has left a gap.
 func (r *runs) content(c *Content, p place) {
 	if len(r.list) == 0 || r.list[len(r.list)-1].segment != c.Segment {
-		return // its segment is damaged: nobody can say what it follows
+		return // the segment item is damaged, so the delta base is unknown
 	}
 	last := &r.list[len(r.list)-1]
 	switch {
@@ -203,7 +201,7 @@ func (r *runs) content(c *Content, p place) {
 	last.contents = append(last.contents, p)
 }
 
-// contentsIn counts what an index takes memory for.
+// contentsIn returns the memory weight of an index, in contents.
 func contentsIn(runs []run) int {
 	n := len(runs) * segmentWeight
 	for i := range runs {
@@ -212,7 +210,7 @@ func contentsIn(runs []run) int {
 	return n
 }
 
-// find returns the run that has a content.
+// find returns the run that contains the given content.
 func (h *History) find(segment uint64, position uint32) (*run, bool) {
 	i := sort.Search(len(h.runs), func(i int) bool {
 		r := &h.runs[i]
@@ -225,7 +223,7 @@ func (h *History) find(segment uint64, position uint32) (*run, bool) {
 	return r, r.segment == segment && int(position-r.from) < len(r.contents)
 }
 
-// step is a content on the path of a version.
+// step is one content in the delta chain of a version.
 type step struct {
 	segment  uint64
 	position uint32
@@ -233,8 +231,8 @@ type step struct {
 	end      int64
 }
 
-// path returns the contents from a keyframe to the given one. It goes back at
-// most record.MaxChain times, wherever the numbers in the file point to.
+// path returns the delta chain from a keyframe to the given content. It follows at most
+// record.MaxChain links, even if the file contains a cycle.
 func (h *History) path(segment uint64, position uint32) ([]step, error) {
 	var path []step
 	for len(path) < record.MaxChain {
@@ -256,7 +254,7 @@ func (h *History) path(segment uint64, position uint32) ([]step, error) {
 	return nil, corruptItem("content %d of segment %d is not within %d of a keyframe", position, segment, record.MaxChain)
 }
 
-// Agent returns the agent's item, the zero value if that is damaged.
+// Agent returns the agent's item, or the zero value if the item is damaged.
 func (h *History) Agent() Agent {
 	if h.agent == nil {
 		return Agent{}
@@ -264,8 +262,7 @@ func (h *History) Agent() Agent {
 	return *h.agent
 }
 
-// Versions returns the versions in the archive, oldest first. The sequence ends
-// with its first error.
+// Versions returns the agent's versions, oldest first. The sequence ends after its first error.
 func (h *History) Versions() iter.Seq2[*Version, error] {
 	return func(yield func(*Version, error) bool) {
 		if h.versions == 0 {
@@ -292,9 +289,9 @@ func (h *History) Versions() iter.Seq2[*Version, error] {
 	}
 }
 
-// Version returns a version, the head for 0. One that is not there is
-// hawser.ErrNotFound, or hawser.ErrCorrupt if it may have been where the
-// archive is damaged; a deleted agent has none.
+// Version returns the version with the given number, or the head if number is 0. For a missing
+// version it returns hawser.ErrNotFound, or hawser.ErrCorrupt if the version may have been in a
+// damaged part of the archive. A deleted agent has no versions.
 func (h *History) Version(number uint64) (*Version, error) {
 	number = cmp.Or(number, h.entry.Live)
 	for v, err := range h.Versions() {

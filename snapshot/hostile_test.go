@@ -35,7 +35,7 @@ func small(t testing.TB) []byte {
 	return pack(t, items)
 }
 
-// openAndVerify opens and verifies a file and returns what is wrong with it.
+// openAndVerify opens and verifies a file and returns the first problem.
 func openAndVerify(t testing.TB, file []byte) error {
 	t.Helper()
 	a, err := Open(bytes.NewReader(file), int64(len(file)))
@@ -49,7 +49,7 @@ func openAndVerify(t testing.TB, file []byte) error {
 	return r.Err()
 }
 
-// A file that is cut short anywhere is refused when it is opened.
+// Open rejects a file that is truncated at any point.
 func TestHostile_Truncated(t *testing.T) {
 	file := small(t)
 	for n := range file {
@@ -83,8 +83,8 @@ func TestHostile_FlippedBits(t *testing.T) {
 	}
 }
 
-// A damaged frame is named by its offset and its agent, and the versions that
-// it costs are named; those of other agents are not among them.
+// The report gives the offset and agent of a damaged frame, and lists the lost versions but no
+// others.
 func TestVerify_NamesTheDamage(t *testing.T) {
 	file := pack(t, newSample().items)
 	a := open(t, file)
@@ -111,7 +111,8 @@ func TestVerify_NamesTheDamage(t *testing.T) {
 		t.Errorf("a version that was in a damaged frame: %v", err)
 	}
 
-	// crew/a holds what both share: both lose versions, crew/b only the first.
+	// The section of crew/a holds the shared contents, so both agents lose versions; crew/b loses
+	// only the first.
 	file[e.offset+frameHeader+20] ^= 4
 	shared, err := a.Agent(id("crew/a"))
 	if err != nil {
@@ -145,7 +146,7 @@ func TestVerify_GoesOnBehindDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file[e.offset+frameHeader+300_000] ^= 1 // in the second version of several frames
+	file[e.offset+frameHeader+300_000] ^= 1 // in the second version, which spans several frames
 	r := verify(t, open(t, file))
 	if len(r.Bad) == 0 || len(r.Bad) >= 12 || r.Versions != uint64(len(s.states)) || r.First.Offset != e.offset {
 		t.Errorf("%d bad, %d versions, %+v", len(r.Bad), r.Versions, r.First)
@@ -171,8 +172,8 @@ func contentsOf(items []Item) map[int][]byte {
 	return states
 }
 
-// forge makes an archive out of parts that no writer makes: every checksum is
-// right. Sections are frames of an agent.
+// forge builds archives that no writer would produce, with valid checksums. Each section is one
+// agent frame.
 type forge struct {
 	file    []byte
 	trailer trailer
@@ -185,7 +186,7 @@ func newForge() *forge {
 	return f
 }
 
-// section adds a frame of items and returns where it begins.
+// section adds a frame of items and returns its location.
 func (f *forge) section(items ...Item) span {
 	var payload []byte
 	for _, item := range items {
@@ -197,7 +198,7 @@ func (f *forge) section(items ...Item) span {
 	return span{offset, int64(len(f.file)) - offset}
 }
 
-// table adds a block, as it is, and its entry of the index.
+// table adds a raw table block and its index entry.
 func (f *forge) table(payload []byte, first string, agents uint64, sections int64) {
 	if f.trailer.table == 0 {
 		f.trailer.table = int64(len(f.file))
@@ -226,8 +227,7 @@ func (f *forge) seal(s Summary) []byte {
 	return appendTrailer(f.file, f.trailer)
 }
 
-// Tables that overlap, double, leave gaps or are out of order are refused,
-// whatever their checksums say.
+// Tables with overlaps, duplicates, gaps or a wrong order are rejected, even with valid checksums.
 func TestHostile_Tables(t *testing.T) {
 	one := func(name string, s span) Entry {
 		return Entry{ID: id(name), Head: 1, offset: s.offset, length: s.length}
@@ -286,8 +286,8 @@ func TestHostile_Tables(t *testing.T) {
 	}
 }
 
-// A name in the items is data, whatever it holds, though no cluster takes it; one that
-// cannot be part of a key is refused.
+// The reader treats names as opaque data, even names that a cluster would reject. It rejects only
+// names that cannot be part of a key.
 func TestHostile_Names(t *testing.T) {
 	for name, good := range map[string]bool{"../../etc/passwd": true, "/abs": true, "": false, "a\x00b": false, "a\x1b[2J": false, strings.Repeat("x", 5000): false} {
 		f := newForge()
@@ -301,8 +301,7 @@ func TestHostile_Names(t *testing.T) {
 	}
 }
 
-// Segments whose parents lead nowhere, or round in circles, cost a bounded
-// number of steps.
+// Missing or cyclic segment parents cost a bounded number of steps.
 func TestHostile_Cycles(t *testing.T) {
 	delta := func(segment uint64, position uint32) *Content {
 		c, _ := record.EncodeDelta([]byte("abcdef"), []byte("abcdefg"))
@@ -311,7 +310,7 @@ func TestHostile_Cycles(t *testing.T) {
 	v := &Version{Version: hawser.Version{Number: 1, Size: 1, State: hawser.VersionLive}, Kind: hawser.RequestSave, Segment: 2, Position: 0}
 	agent := &Agent{ID: id("a"), Head: 1, Live: 1, Versions: 1}
 	f := newForge()
-	// 2 follows 1, and 1 is there again with a parent further up: itself.
+	// Segment 2 follows segment 1, which appears again as its own ancestor.
 	s := f.section(agent,
 		&Segment{ID: 1, First: 0, Shared: true}, delta(1, 0), delta(1, 1),
 		&Segment{ID: 2, Parent: 1, ParentPosition: 1, First: 0}, delta(2, 0), v)
@@ -321,7 +320,7 @@ func TestHostile_Cycles(t *testing.T) {
 		t.Error(err)
 	}
 
-	h := &History{runs: []run{ // as no section can say it, for ids of parents are lower
+	h := &History{runs: []run{ // built by hand, because a section requires lower IDs for parents
 		{segment: 1, parent: 2, parentPosition: 1, first: 1, from: 1, contents: []place{1}},
 		{segment: 2, parent: 1, parentPosition: 1, first: 1, from: 1, contents: []place{1}},
 	}}
@@ -330,8 +329,7 @@ func TestHostile_Cycles(t *testing.T) {
 	}
 }
 
-// Frames that claim or hold more than a frame may are refused before memory is
-// taken for them.
+// Oversized frames are rejected before memory is allocated for them.
 func TestHostile_Bombs(t *testing.T) {
 	enc, err := zstd.NewWriter(nil, zstd.WithSingleSegment(true), zstd.WithEncoderCRC(false))
 	if err != nil {
@@ -368,7 +366,7 @@ func allocates(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// A file of another kind and one of a newer format are told apart.
+// A file that is not an archive and an archive of a newer format produce different errors.
 func TestHostile_OtherFormats(t *testing.T) {
 	file := small(t)
 	zip := "PK\x03\x04 and so on, a zip file"

@@ -7,25 +7,24 @@ import (
 	"io"
 )
 
-// block is what the index says of a block of the table.
+// block is the index entry of a table block.
 type block struct {
 	first  string // key of its first entry
-	offset int64  // of its frame
+	offset int64  // offset of its frame
 	length int64
-	// sections is where the section of its first agent begins.
+	// sections is the offset of the section of the block's first agent.
 	sections int64
 	agents   uint64
 }
 
-// appendBlock appends the index entry of a block whose sections take so many
-// bytes.
+// appendBlock appends the index entry of b. sections is the total size of the block's sections.
 func appendBlock(dst []byte, b block, sections int64) []byte {
 	return appendUvarints(appendString(dst, b.first), uint64(b.length), b.agents, uint64(sections))
 }
 
-// readIndex reads the whole index and checks that blocks and sections lie
-// without a gap where the trailer says. The number of blocks is bounded by the
-// length of the table, their names by maxIndex.
+// readIndex reads the whole index and checks that the blocks and sections exactly cover the ranges
+// given in the trailer. The table's length bounds the number of blocks, and maxIndex bounds their
+// keys.
 func readIndex(r io.ReaderAt, t trailer) ([]block, error) {
 	x := indexReader{t: t, next: block{offset: t.table, sections: t.agents}}
 	for at, bytes := t.index, 0; at < t.summary; {
@@ -47,11 +46,11 @@ func readIndex(r io.ReaderAt, t trailer) ([]block, error) {
 	return x.blocks, nil
 }
 
-// indexReader takes frame after frame of the index.
+// indexReader decodes the index one frame at a time.
 type indexReader struct {
 	t      trailer
 	blocks []block
-	next   block // where the next block begins; first is the last key
+	next   block // offsets of the next block; its first field holds the previous key
 }
 
 func (x *indexReader) frame(payload []byte, at int64) error {
@@ -75,8 +74,8 @@ func (x *indexReader) frame(payload []byte, at int64) error {
 	return nil
 }
 
-// encodeTable returns a block of the table: the number of entries, then these.
-// Their sections lie one after another.
+// encodeTable encodes a table block: the number of entries, then the entries. Their sections must
+// be contiguous.
 func encodeTable(entries []Entry) []byte {
 	dst := appendUvarints(nil, uint64(len(entries)))
 	before, newest := "", int64(0)
@@ -91,8 +90,8 @@ func encodeTable(entries []Entry) []byte {
 	return dst
 }
 
-// parseTable reads block b; sections is where its sections end, first where
-// those of all blocks begin, and after the first key of the next block or "".
+// parseTable decodes block b. sections is the end offset of the block's sections, first is the
+// offset of the archive's first section, and after is the first key of the next block, or "".
 func parseTable(payload []byte, b block, sections, first int64, after string) ([]Entry, error) {
 	r := &itemReader{b: payload}
 	n := r.count(6)

@@ -10,19 +10,18 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Item is one thing that an archive holds: a pointer to one of the item types
-// of this package. Items come in this order, which FORMAT.md describes:
-// those of [Access], policies, floors, and then agent by agent, in ascending order of namespace
-// and name, the agent, the segments that it needs and that were not there
-// before, each with its contents, and its versions, oldest first. After all
-// agents comes their work: see [Header].
+// Item is one record of an archive: a pointer to one of this package's item types. Items appear in
+// the following order, which FORMAT.md describes. First come the items of [Access], then policies,
+// then floors. The agents follow in ascending order of namespace and name. Each agent is followed
+// by the segments that it needs and that have not appeared yet, each with its contents, and then by
+// its versions, oldest first. Work items follow the last agent; see [Header].
 type Item interface {
 	itemType() itemType
 	appendBody(dst []byte) []byte
 	parseBody(r *itemReader)
 }
 
-// itemType is the first byte of an encoded item: append only.
+// itemType is the first byte of an encoded item. The values are stored, so only append.
 type itemType uint8
 
 const (
@@ -34,7 +33,7 @@ const (
 	typePart
 	typeVersion
 
-	// Items of the work of agents, of format 2.
+	// Work items, added in format 2.
 	typeInbox
 	typeMessage
 	typeSession
@@ -43,81 +42,80 @@ const (
 	typeTransaction
 	typeCut
 
-	// Items of access, of format 3.
+	// Access items, added in format 3.
 	typeToken
 	typeRule
 	typeEnforcement
 )
 
-// MaxItem is the most bytes of one encoded item.
+// MaxItem is the maximum size of an encoded item in bytes.
 const MaxItem = record.PartSize + 64<<10
 
 // Policy is a retention policy.
 type Policy struct{ hawser.Policy }
 
-// Floor is where new agents of a namespace start, because the tombstones of
-// others were removed.
+// Floor is the number and epoch above which new agents of a namespace start, because the tombstones
+// of deleted agents were removed.
 type Floor struct {
 	Namespace string
-	// Number is the newest number, and Epoch the newest epoch, that one of
-	// those others may have had.
+	// Number and Epoch are the highest number and epoch that any of the removed agents may have
+	// had.
 	Number, Epoch uint64
 }
 
-// Agent is an agent, with live versions or deleted.
+// Agent describes a live or deleted agent.
 type Agent struct {
 	ID hawser.AgentID
-	// Head is the newest number of the chain, Live that of the head version, 0
-	// for a deleted agent. Floor is the number of the last delete: every
-	// version is above it.
+	// Head is the highest number in the agent's chain. Live is the number of the head version, or 0
+	// for a deleted agent. Floor is the number of the last delete; all versions are above it.
 	Head, Live, Floor uint64
 	Epoch             uint64
-	// Versions is how many Version items follow.
+	// Versions is the number of Version items that follow.
 	Versions uint64
 	// Created and Deleted are unix nanoseconds, 0 for never.
 	Created, Deleted int64
 }
 
-// Segment is a run of contents at consecutive positions. Its contents follow.
-// A segment that several agents need comes again with a later one of them, when
-// that one needs more of it; then only the further contents follow.
+// Segment is a run of contents at consecutive positions; its Content items follow it. A shared
+// segment appears again with a later agent that needs more of it, followed only by the additional
+// contents.
 type Segment struct {
-	// ID orders segments: a parent has a lower one.
+	// ID orders segments: a parent's ID is lower than its child's.
 	ID uint64
-	// Parent and ParentPosition name the content that the first delta follows;
-	// 0 when the first content is a keyframe.
+	// Parent and ParentPosition identify the base content of the first delta. They are 0 if the
+	// first content is a keyframe.
 	Parent         uint64
 	ParentPosition uint32
 	// First is the position of the first content.
 	First uint32
-	// Shared says that versions of several agents may refer to it.
+	// Shared indicates that versions of several agents may refer to the segment.
 	Shared bool
 }
 
-// Content is the next content of the segment that came last. Upload is not
-// kept. When Parts is not 0 there is no Data, and so many Part items follow.
+// Content is the next content of the preceding segment. Its Upload field is not stored. If Parts is
+// not 0, Data is empty and that number of Part items follows.
 type Content struct {
 	Segment  uint64
 	Position uint32
 	record.Content
 }
 
-// Part is the next part of the content that came last.
+// Part is the next part of the preceding content.
 type Part struct {
 	Index uint32
-	// Data has record.PartSize bytes, in the last part at most so many.
+	// Data has record.PartSize bytes, except that the last part may be shorter.
 	Data []byte
 }
 
-// Version is a version of the agent that came last.
+// Version is a version of the preceding agent.
 type Version struct {
-	// Version has no Agent.
+	// The Agent field of Version is not set.
 	hawser.Version
-	// Kind, Nonce and Expect are of the request that made it.
+	// Kind, Nonce and Expect describe the request that created the version.
 	Kind   hawser.RequestKind
 	Nonce  hawser.Nonce
 	Expect *uint64
-	// Segment and Position say which content it has.
+	// Segment and Position locate the version's content.
 	Segment  uint64
 	Position uint32
 }
@@ -130,16 +128,15 @@ func (*Content) itemType() itemType { return typeContent }
 func (*Part) itemType() itemType    { return typePart }
 func (*Version) itemType() itemType { return typeVersion }
 
-// AppendItem appends the encoded item, which [ParseItem] reads when it is well
-// formed. It does not keep it.
+// AppendItem appends the encoding of item to dst. [ParseItem] decodes it if the item is well
+// formed. AppendItem does not retain item.
 func AppendItem(dst []byte, item Item) []byte {
 	return item.appendBody(append(dst, byte(item.itemType())))
 }
 
-// ParseItem reads one encoded item. What it accepts it accepts in one form
-// only, and is well formed in itself; how items fit together is for the reader
-// of several to check. The Data of the result alias b. It allocates no more
-// than a small multiple of len(b). Errors match hawser.ErrCorrupt.
+// ParseItem decodes one item. It accepts only the canonical encoding of a well-formed item; the
+// caller must check that several items are consistent with each other. Data fields of the result
+// alias b. ParseItem allocates at most a small multiple of len(b). Errors match hawser.ErrCorrupt.
 func ParseItem(b []byte) (Item, error) {
 	if len(b) > MaxItem {
 		return nil, corruptItem("it has %d bytes, the most is %d", len(b), MaxItem)
@@ -163,7 +160,7 @@ func ParseItem(b []byte) (Item, error) {
 	return item, nil
 }
 
-// itemTypes has the name and the maker of each type of item.
+// itemTypes maps each item type to its name and constructor.
 var itemTypes = map[itemType]struct {
 	name string
 	make func() Item
@@ -187,7 +184,7 @@ var itemTypes = map[itemType]struct {
 	typeEnforcement: {"enforcement", func() Item { return new(Enforcement) }},
 }
 
-// String returns the type in a word.
+// String returns the name of the type.
 func (t itemType) String() string {
 	if known, ok := itemTypes[t]; ok {
 		return known.name

@@ -13,12 +13,12 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Bounds of the format. They are part of it, unlike the limits of package
-// hawser: machines of different versions must agree on what they refuse.
+// These limits are part of the format, unlike the limits of package hawser, because state machines
+// of different versions must reject the same items.
 const (
 	maxName     = 4096
 	maxPosition = 1 << 31
-	// maxItemParts leaves room above record.MaxParts, which a later level may raise.
+	// maxItemParts exceeds record.MaxParts, which a later feature level may raise.
 	maxItemParts = 1 << 12
 )
 
@@ -104,7 +104,7 @@ func (c *Content) parseBody(r *itemReader) {
 	c.Data = nil
 }
 
-// partsOf is how many parts so many bytes make.
+// partsOf returns the number of parts needed for size bytes.
 func partsOf(size uint64) uint64 { return (size + record.PartSize - 1) / record.PartSize }
 
 func (p *Part) appendBody(dst []byte) []byte {

@@ -11,9 +11,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// itemReader reads the body of an item. The first fault sticks; all later
-// reads return zero values. It never allocates by a length that it read before
-// it has seen so many bytes.
+// itemReader decodes the body of an item. The first failure is sticky, and all later reads return
+// zero values. It never allocates for a length prefix that exceeds the remaining input.
 type itemReader struct {
 	b     []byte
 	fault string
@@ -54,7 +53,7 @@ func (r *itemReader) fixed32() uint32 {
 	return 0
 }
 
-// uvarint takes the shortest form only, so that a value has one encoding.
+// uvarint accepts only the shortest form, so that each value has one encoding.
 func (r *itemReader) uvarint() uint64 {
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 || n > 1 && r.b[n-1] == 0 {
@@ -86,7 +85,7 @@ func (r *itemReader) below(limit uint32) uint32 {
 
 func (r *itemReader) position() uint32 { return r.below(maxPosition) }
 
-// flags reads a byte with so many bits.
+// flags reads a byte in which only the given number of low bits may be set.
 func (r *itemReader) flags(bits int) byte {
 	b := r.byte()
 	r.check(b>>bits == 0, "it has an unknown flag")
@@ -102,15 +101,15 @@ func (r *itemReader) string() string {
 	return string(r.take(int(n)))
 }
 
-// name reads what may be part of a key.
+// name reads a string that must be valid as part of a key.
 func (r *itemReader) name() string {
 	s := r.string()
 	r.check(validName(s), "it holds a name that is not valid")
 	return s
 }
 
-// validName reports whether s may be part of a key. That it is a good name is
-// for others to check.
+// validName reports whether s may be part of a key. It does not apply the API's naming rules; see
+// [CheckNames].
 func validName(s string) bool {
 	for i := range len(s) {
 		if s[i] < ' ' {

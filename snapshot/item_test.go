@@ -76,7 +76,7 @@ func testItems() []Item {
 	}
 }
 
-// endsOpen reports whether the last field of an item takes all that there is.
+// endsOpen reports whether the item's last field consumes the rest of the input.
 func endsOpen(item Item) bool {
 	switch item.(type) {
 	case *Part, *Message, *Effect:
@@ -85,7 +85,7 @@ func endsOpen(item Item) bool {
 	return false
 }
 
-// Every item comes back as it was, and has one encoding.
+// Every item survives a round trip and has a single encoding.
 func TestItem_RoundTrips(t *testing.T) {
 	expiring := &Policy{hawser.Policy{Namespace: "default", Retention: hawser.Retention{ExpireAfter: math.MaxInt64}}}
 	for _, item := range append(testItems(), expiring) {
@@ -99,8 +99,7 @@ func TestItem_RoundTrips(t *testing.T) {
 	}
 }
 
-// An item that is cut short anywhere, or goes on, is refused, unless its last
-// field takes all that there is.
+// A truncated or extended item is rejected, unless its last field consumes the rest of the input.
 func TestParseItem_RefusesOtherLengths(t *testing.T) {
 	for _, item := range testItems() {
 		encoded := AppendItem(nil, item)
@@ -119,7 +118,7 @@ func TestParseItem_RefusesOtherLengths(t *testing.T) {
 	}
 }
 
-// What cannot be is refused, with words that say what is wrong.
+// Invalid items are rejected with a message that names the problem.
 func TestParseItem_RefusesNonsense(t *testing.T) {
 	id := hawser.AgentID{Namespace: "default", Name: "a"}
 	version := func(change func(*Version)) *Version {
@@ -199,8 +198,7 @@ func swappedLabels() []byte {
 	return b
 }
 
-// FuzzParseItem: any bytes are refused or are the one encoding of what they
-// hold, without a panic.
+// ParseItem never panics, and accepts only canonical encodings.
 func FuzzParseItem(f *testing.F) {
 	for _, item := range testItems() {
 		if encoded := AppendItem(nil, item); len(encoded) < 1000 {

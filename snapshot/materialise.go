@@ -14,17 +14,16 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// rebuilt is the state at a content: the next one is mostly a delta to it.
+// rebuilt caches the state at one content, because the next content read is usually a delta to it.
 type rebuilt struct {
-	segment  uint64 // 0 for none
+	segment  uint64 // 0 if nothing is cached
 	position uint32
 	state    []byte
 }
 
-// Materialise rebuilds a version of the agent and compares its size and its
-// SHA-256. The result must not be changed: the next call may start from it.
-// Errors match hawser.ErrCorrupt and hawser.ErrTooLarge, or are those of the
-// reader below.
+// Materialise rebuilds version v and verifies its size and SHA-256. The caller must not modify the
+// result, because the next call may use it as a base. Errors match hawser.ErrCorrupt or
+// hawser.ErrTooLarge, or come from the underlying reader.
 func (h *History) Materialise(v *Version) ([]byte, error) {
 	state, err := h.rebuild(v.Segment, v.Position)
 	if err != nil {
@@ -39,7 +38,7 @@ func (h *History) Materialise(v *Version) ([]byte, error) {
 	return state, nil
 }
 
-// rebuild returns the state at a content.
+// rebuild returns the state at the given content.
 func (h *History) rebuild(segment uint64, position uint32) ([]byte, error) {
 	path, err := h.path(segment, position)
 	if err != nil {
@@ -52,7 +51,7 @@ func (h *History) rebuild(segment uint64, position uint32) ([]byte, error) {
 			break
 		}
 	}
-	h.state = rebuilt{} // let go of it, should it not be needed
+	h.state = rebuilt{} // release the cached state in case it is not the base
 	for _, s := range path {
 		state, err := h.apply(at, s)
 		if err != nil {
@@ -64,7 +63,7 @@ func (h *History) rebuild(segment uint64, position uint32) ([]byte, error) {
 	return at.state, nil
 }
 
-// apply returns the state after one more content.
+// apply applies the content of step s to the state at, and returns the new state.
 func (h *History) apply(at rebuilt, s step) ([]byte, error) {
 	c, err := h.load(s)
 	if err != nil {
@@ -86,10 +85,10 @@ func (h *History) apply(at rebuilt, s step) ([]byte, error) {
 	return delta.Apply(at.state, ops, hawser.MaxStateSize)
 }
 
-// mostParts is the most parts that a state of the longest size can have.
+// mostParts is the number of parts that a state of the maximum size can need.
 const mostParts = (hawser.MaxStateSize+hawser.MaxStateSize/256)/record.PartSize + 1
 
-// load returns a content with all its data.
+// load reads the content of step s and joins its parts.
 func (h *History) load(s step) (record.Content, error) {
 	scan, err := h.open(s)
 	if err != nil {
@@ -120,7 +119,7 @@ func (h *History) load(s step) (record.Content, error) {
 	return c.Content, nil
 }
 
-// open returns a scanner at a content.
+// open returns a scanner positioned at the content of step s.
 func (h *History) open(s step) (*scanner, error) {
 	offset := s.place.frame()
 	f, err := h.cache.frame(h.archive, offset, s.end)

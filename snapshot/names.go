@@ -11,10 +11,10 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// CheckNames returns an error that matches hawser.ErrCorrupt unless the names in an item
-// are spelled as the API spells them. A cluster takes no other ones from an archive. It
-// is not part of [ParseItem], which replicas must agree on: what the normal form of a name
-// is depends on the Unicode tables that a program was built with.
+// CheckNames returns an error that matches hawser.ErrCorrupt unless the names in item are valid and
+// normalized as the API requires. A cluster imports no other names. The check is separate from
+// [ParseItem], on which replicas must agree, because normalization depends on the Unicode tables
+// that a program was built with.
 func CheckNames(item Item) error {
 	switch item := item.(type) {
 	case *Policy:
@@ -69,7 +69,7 @@ func CheckNames(item Item) error {
 	return nil
 }
 
-// checkOptional is checkAgent, but for a name that may be empty.
+// checkOptional is like checkAgent, but allows an empty name.
 func checkOptional(id hawser.AgentID) error {
 	if id.Name == "" {
 		return nil

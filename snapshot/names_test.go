@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: an archive whose bytes are right and that holds a name which no cluster takes is
-// not good, and the report says whose it is.
+// An intact archive with a name that a cluster would reject fails verification, and the report
+// names the agent.
 func TestVerify_Names(t *testing.T) {
 	state := []byte("a state")
 	ref := hawser.VersionRef{Agent: id("../x"), Number: 1}

@@ -3,10 +3,10 @@
 
 package snapshot
 
-// order checks the order of policies, floors and agents, and that items of access precede them.
+// order checks that policies, floors and agents are sorted, and that access items precede them.
 type order struct {
-	stage itemType // the last of the three that came
-	last  string   // its key
+	stage itemType // type of the last policy, floor or agent
+	last  string   // key of that item
 }
 
 func (o *order) take(item Item) error {

@@ -41,7 +41,7 @@ func (s *sample) text(n int) []byte {
 	return b[:n]
 }
 
-// noise returns n bytes that do not pack.
+// noise returns n incompressible bytes.
 func (s *sample) noise(n int) []byte {
 	b := make([]byte, n)
 	for i := range b {
@@ -113,8 +113,8 @@ func newSample() *sample {
 		last := states[len(states)-1]
 		states = append(states, append(bytes.Clone(last), s.text(60)...))
 	}
-	// crew/a forked crew/b at its third version and comes first: it brings what
-	// both need. crew/b brings the rest.
+	// crew/a was forked from the third version of crew/b and sorts first, so its section holds the
+	// shared contents. The section of crew/b holds the rest.
 	a := s.agent("crew/a", 2)
 	s.run(Segment{ID: 7, Shared: true}, nil, 0, states[:3]...)
 	own := append(bytes.Clone(states[2]), "and another end"...)

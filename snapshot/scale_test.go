@@ -23,20 +23,19 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// scaleEnv is how many agents TestScale makes, 20,000 when it is not set. The
-// claim is about 1000000, which takes half a minute and 10 GB of disk.
+// scaleEnv names the variable that sets the number of agents in TestScale (default 20,000). The
+// full-scale run uses 1000000, which takes half a minute and 10 GB of disk.
 const scaleEnv = "HAWSER_TEST_ARCHIVE_AGENTS"
 
-// What makes 10 GB of content out of 10^6 agents.
+// With these values, 10^6 agents hold 10 GB of content.
 const (
 	scaleVersions = 3
 	scaleState    = 10_000 / scaleVersions
 )
 
-// Looking at the table of a large archive reads at most 1 % of the file and
-// needs little memory, and looking at some agents reads almost nothing. Method:
-// an archive of agents with incompressible states of 10 KB each, read through a
-// counter.
+// Listing a large archive reads at most 1% of the file and needs little memory, and looking up a
+// few agents reads almost nothing. The test counts the bytes read from an archive with 10 KB of
+// incompressible state per agent.
 func TestScale(t *testing.T) {
 	testutil.Medium(t)
 	agents := 20_000
@@ -102,8 +101,7 @@ func TestScale(t *testing.T) {
 	}
 }
 
-// writeScale writes an archive of agents whose states do not pack, and returns
-// their bytes.
+// writeScale writes an archive of agents with incompressible states and returns their total size.
 func writeScale(t *testing.T, out io.Writer, agents int) int64 {
 	t.Helper()
 	w, err := NewWriter(out, testHeader)
@@ -180,7 +178,7 @@ func (c *countingReader) ReadAt(p []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// heapWatch is the most heap in use above what was there at the start.
+// heapWatch tracks peak heap use above the initial level.
 type heapWatch struct{ before, most uint64 }
 
 func watchHeap() *heapWatch {
@@ -202,7 +200,7 @@ func (h *heapWatch) mib() float64 {
 	return max(0, (float64(h.most)-float64(h.before))/(1<<20))
 }
 
-// An archive is the same bytes whenever it is made of the same items.
+// The same items always produce the same bytes.
 func TestWriter_IsDeterministic(t *testing.T) {
 	if !bytes.Equal(pack(t, newSample().items), pack(t, newSample().items)) {
 		t.Error("two archives of the same items differ")

@@ -11,18 +11,18 @@ import (
 	"iter"
 )
 
-// place is where an item lies: the offset of its frame in the file, and its
-// own within the unpacked frame.
+// place is the position of an item. It combines the file offset of the frame with the item's offset
+// in the decompressed frame.
 type place int64
 
-const placeBits = 20 // of the offset within a frame, which is below maxFrame
+const placeBits = 20 // bits for the offset within a frame, which is below maxFrame
 
 func placeOf(frame int64, at int) place { return place(frame<<placeBits | int64(at)) }
 
 func (p place) frame() int64 { return int64(p) >> placeBits }
 func (p place) at() int      { return int(p & (1<<placeBits - 1)) }
 
-// maxOffset is the longest file whose places fit.
+// maxOffset is the largest file size whose item positions fit in an int64.
 const maxOffset = 1 << (63 - placeBits)
 
 // scanner reads the items of consecutive frames.
@@ -30,20 +30,20 @@ type scanner struct {
 	a    *Archive
 	kind frameKind
 	next int64 // offset of the next frame
-	end  int64 // of the last one
+	end  int64 // end offset of the last frame
 
-	payload []byte // of the frame that is open
-	frame   int64  // its offset
-	at      int    // next item in it
+	payload []byte // payload of the current frame
+	frame   int64  // offset of the current frame
+	at      int    // offset of the next item in payload
 }
 
 func (a *Archive) scan(kind frameKind, begin, end int64) *scanner {
 	return &scanner{a: a, kind: kind, next: begin, end: end}
 }
 
-// item returns the next item, io.EOF after the last. Items are not changed
-// later and may be kept. After a frame that is damaged it goes on with the next
-// one, if the damaged one says where that is.
+// item returns the next encoded item, or io.EOF after the last. The caller may retain the bytes.
+// After a damaged frame, the next call continues with the following frame if the damaged frame's
+// header is readable.
 func (s *scanner) item() ([]byte, place, error) {
 	if s.at >= len(s.payload) {
 		if s.next >= s.end {
@@ -71,7 +71,7 @@ func (s *scanner) item() ([]byte, place, error) {
 	return s.payload[from:s.at:s.at], p, nil
 }
 
-// parsed is item, parsed.
+// parsed returns the next item, decoded.
 func (s *scanner) parsed() (Item, place, error) {
 	encoded, p, err := s.item()
 	if err != nil {
@@ -84,14 +84,13 @@ func (s *scanner) parsed() (Item, place, error) {
 	return item, p, nil
 }
 
-// inFrame says where the item is that err is about, and keeps its code.
+// inFrame adds an item's position to err and preserves its code.
 func inFrame(p place, err error) error {
 	return fmt.Errorf("at offset %d, byte %d of the frame: %w", p.frame(), p.at(), err)
 }
 
-// Items returns the items of an agent: the agent, the segments that no agent
-// before it has brought, with their contents, and its versions. The sequence
-// ends with its first error.
+// Items returns the items of an agent's section: the agent, the segments and contents that no
+// earlier section holds, and the versions. The sequence ends after its first error.
 func (a *Archive) Items(e Entry) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		s := a.scan(frameAgent, e.offset, e.offset+e.length)
@@ -104,9 +103,9 @@ func (a *Archive) Items(e Entry) iter.Seq2[Item, error] {
 	}
 }
 
-// Encoded returns all items of the archive in order, encoded, as an import
-// takes them, except those of [Archive.Access]. They are not checked beyond their frames; [Archive.Verify] does
-// that. The sequence ends with its first error.
+// Encoded returns all items except those of [Archive.Access], in order and in the encoded form that
+// an import accepts. It checks only the frames; [Archive.Verify] checks the items. The sequence
+// ends after its first error.
 func (a *Archive) Encoded() iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
 		for _, s := range []*scanner{

@@ -11,17 +11,17 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// section checks that the items of one agent, in order, fit together: all that
-// can be said without what other agents have. It keeps the last of each.
+// section validates the sequence of one agent's items, as far as that is possible without other
+// sections. It keeps only the last item of each type.
 type section struct {
 	agent    *Agent
 	segment  *Segment
-	content  *Content // the last
-	contents uint64   // of the segment
-	parts    uint32   // of the content
-	bytes    int64    // of those
-	crc      uint32   // of those
-	version  *Version // the last
+	content  *Content // last content
+	contents uint64   // contents seen in the current segment
+	parts    uint32   // parts seen of the current content
+	bytes    int64    // total size of those parts
+	crc      uint32   // running checksum of those parts
+	version  *Version // last version
 	versions uint64
 }
 

@@ -9,31 +9,29 @@ import (
 	"sort"
 )
 
-// held says where contents of a segment are: some consecutive ones, in one
-// section.
+// held locates consecutive contents of a segment within one section.
 type held struct {
 	segment, parent uint64
 	parentPosition  uint32
-	first           uint32 // of the segment
-	from, to        uint32 // positions that are here
+	first           uint32 // first position of the segment
+	from, to        uint32 // the section holds positions [from, to)
 	shared          bool
-	section         span // the length is known when the section ends
+	section         span // set when the section ends
 }
 
-// shared finds the sections that an agent needs beside its own. It remembers
-// the segments of sections that hold a shared one; no other section is ever
-// needed by somebody else.
+// shared determines which other sections an agent depends on. It remembers only sections that
+// contain a shared segment, because other agents never need the rest.
 type shared struct {
-	known  map[uint64][]held // by segment, in the order of the file
-	own    []held            // of the section being written, by segment
-	wanted map[uint64]uint32 // contents that are not there, up to a position
+	known  map[uint64][]held // by segment, in file order
+	own    []held            // segments of the current section, sorted by ID
+	wanted map[uint64]uint32 // by segment, the highest position needed from other sections
 }
 
 func newShared() *shared {
 	return &shared{known: map[uint64][]held{}, wanted: map[uint64]uint32{}}
 }
 
-// segment notes that contents of a segment follow.
+// segment records the start of segment g.
 func (s *shared) segment(g *Segment) {
 	s.own = append(s.own, held{
 		segment: g.ID, parent: g.Parent, parentPosition: g.ParentPosition, first: g.First, shared: g.Shared,
@@ -43,11 +41,11 @@ func (s *shared) segment(g *Segment) {
 	}
 }
 
-// content notes a content of the last segment.
+// content records a content of the current segment.
 func (s *shared) content(c *Content) {
 	last := &s.own[len(s.own)-1]
 	if last.to == 0 && c.Position > last.first {
-		s.want(c.Segment, c.Position-1) // goes on where an earlier section ends
+		s.want(c.Segment, c.Position-1) // continues a segment from an earlier section
 	}
 	if last.to == 0 {
 		last.from = c.Position
@@ -55,7 +53,7 @@ func (s *shared) content(c *Content) {
 	last.to = c.Position + 1
 }
 
-// refer notes that a version or a segment of the agent needs a content.
+// refer records that a version or a segment of the agent needs the given content.
 func (s *shared) refer(segment uint64, position uint32) {
 	i := sort.Search(len(s.own), func(i int) bool { return s.own[i].segment >= segment })
 	if i < len(s.own) && s.own[i].segment == segment && position >= s.own[i].from && position < s.own[i].to {
@@ -68,8 +66,7 @@ func (s *shared) want(segment uint64, position uint32) {
 	s.wanted[segment] = max(s.wanted[segment], position)
 }
 
-// end ends the section and returns the others that it needs, in the order of
-// the file.
+// end finishes the current section and returns the sections it depends on, in file order.
 func (s *shared) end(section span) ([]span, error) {
 	var needs []span
 	for segment, position := range s.wanted {
@@ -94,7 +91,7 @@ func (s *shared) end(section span) ([]span, error) {
 	return needs, nil
 }
 
-// resolve appends the sections that hold a content and what it is the delta to.
+// resolve appends the sections that hold the given content and its delta bases.
 func (s *shared) resolve(needs []span, segment uint64, position uint32) ([]span, error) {
 	for segment != 0 {
 		holders := s.known[segment]

@@ -8,37 +8,36 @@ import (
 	"time"
 )
 
-// Summary counts what an archive holds.
+// Summary holds the totals of an archive.
 type Summary struct {
-	// Agents have a live version, Deleted are the agents that have none.
+	// Agents counts the agents with a live version, and Deleted counts those without.
 	Agents, Deleted uint64
-	// Versions are all versions; BadVersions are those that the cluster had
-	// marked as bad.
+	// Versions counts all versions, and BadVersions those that the cluster had marked as bad.
 	Versions, BadVersions uint64
-	// ContentBytes are the sizes of all versions together, StoredBytes what the
-	// agents take in the file.
+	// ContentBytes is the total size of all versions. StoredBytes is the size of the agents'
+	// sections in the file.
 	ContentBytes, StoredBytes int64
-	// Oldest and Newest are when versions were made, to the millisecond; zero
-	// when there is none.
+	// Oldest and Newest bound the creation times of the versions, to the millisecond. They are zero
+	// if there are no versions.
 	Oldest, Newest time.Time
-	// Segments and Contents are what the versions are stored in.
+	// Segments and Contents count the items that store the versions' data.
 	Segments, Contents uint64
 	Policies, Floors   uint64
-	// Transactions are those that are not over, and those that are remembered.
+	// Transactions counts unfinished transactions and remembered commits.
 	Transactions, Locks, Leases uint64
 	// Messages counts the messages in inboxes. WorkBytes is the size of all work items in the file.
 	Messages, Sessions, Effects, Cuts uint64
 	WorkBytes                         int64
-	// Tokens and Rules are those of [Access].
+	// Tokens and Rules count the items of [Access].
 	Tokens, Rules uint64
 
-	// continues is that of the [Header]. It is stored here, where older readers skip it.
+	// continues is the Continues field of the [Header]. It is stored in the summary because older
+	// readers skip unknown tags there.
 	continues [16]byte
 }
 
-// numbers gives each count of a summary its tag. Tags are stored: append
-// only. A number that is 0 is left out, and tags that a reader does not know
-// are skipped, so that later ones can be added.
+// numbers maps tags to the summary's counters. Tags are stored, so only append. Zero values are
+// omitted, and readers skip unknown tags, which allows new tags to be added.
 func (s *Summary) numbers() map[uint64]*uint64 {
 	return map[uint64]*uint64{
 		1: &s.Agents, 2: &s.Deleted, 3: &s.Versions, 4: &s.BadVersions, 9: &s.Segments, 10: &s.Contents,
@@ -47,14 +46,14 @@ func (s *Summary) numbers() map[uint64]*uint64 {
 	}
 }
 
-// Tags of the numbers that are no counts.
+// Tags of the values that are not counters.
 const (
 	tagContentBytes = 5
 	tagStoredBytes  = 6
 	tagOldest       = 7
 	tagNewest       = 8
 	tagWorkBytes    = 16
-	tagContinues    = 23 // and the next: 8 bytes each
+	tagContinues    = 23 // uses this tag and the next, 8 bytes each
 	tagLast         = 24
 )
 
@@ -126,7 +125,7 @@ func parseSummary(b []byte, offset int64) (Summary, error) {
 	return s, nil
 }
 
-// add counts an agent in.
+// add adds an agent's entry to the totals.
 func (s *Summary) add(e *Entry) {
 	if e.Live == 0 {
 		s.Deleted++
@@ -141,7 +140,7 @@ func (s *Summary) add(e *Entry) {
 	}
 }
 
-// span counts the times of some versions in.
+// span extends the summary's time range to include oldest and newest.
 func (s *Summary) span(oldest, newest time.Time) {
 	if s.Oldest.IsZero() || oldest.Before(s.Oldest) {
 		s.Oldest = oldest
@@ -151,7 +150,7 @@ func (s *Summary) span(oldest, newest time.Time) {
 	}
 }
 
-// merge counts in what another summary holds.
+// merge adds the counts of o to s.
 func (s *Summary) merge(o *Summary) {
 	more := o.numbers()
 	for tag, n := range s.numbers() {
@@ -165,7 +164,7 @@ func (s *Summary) merge(o *Summary) {
 	}
 }
 
-// addWork counts an item of the work of agents in.
+// addWork counts a work item.
 func (s *Summary) addWork(item Item) {
 	switch item := item.(type) {
 	case *Message:
@@ -191,7 +190,7 @@ func millis(t time.Time) int64 {
 	return t.UnixMilli()
 }
 
-// maxMillis is the last time that fits into 64 bits of nanoseconds.
+// maxMillis is the latest time, in Unix milliseconds, that fits in an int64 of nanoseconds.
 const maxMillis = 1<<63/1_000_000 - 1
 
 func (r *itemReader) millis() time.Time {

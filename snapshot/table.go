@@ -5,14 +5,14 @@ package snapshot
 
 import "bytes"
 
-// tableWriter gathers entries into blocks. It keeps the blocks packed until
-// the end of the archive.
+// tableWriter groups entries into blocks and buffers the compressed blocks until the last agent is
+// written.
 type tableWriter struct {
-	entries []Entry // of the block that is open
-	size    int     // about how many bytes they are
+	entries []Entry // entries of the current block
+	size    int     // estimated encoded size of entries
 	packed  [][]byte
-	index   [][]byte // payloads of its frames
-	indexed int      // bytes of those
+	index   [][]byte // payloads of the index frames
+	indexed int      // total size of index
 }
 
 func (t *tableWriter) add(e Entry) {
@@ -27,7 +27,7 @@ func (t *tableWriter) flush() {
 	if len(t.entries) == 0 {
 		return
 	}
-	packed := bytes.Clone(packFrame(nil, frameTable, encodeTable(t.entries))) // no spare bytes: there are many
+	packed := bytes.Clone(packFrame(nil, frameTable, encodeTable(t.entries))) // drop spare capacity, since many blocks are buffered
 	t.packed = append(t.packed, packed)
 	first, last := &t.entries[0], &t.entries[len(t.entries)-1]
 	b := appendBlock(nil, block{
@@ -42,7 +42,8 @@ func (t *tableWriter) flush() {
 	t.entries, t.size = t.entries[:0], 0
 }
 
-// end returns the payloads of the index. One that no reader takes is an error.
+// end returns the payloads of the index frames. It fails if the index is larger than readers
+// accept.
 func (t *tableWriter) end() ([][]byte, error) {
 	t.flush()
 	if t.indexed > maxIndex {

@@ -11,26 +11,26 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// endMagic ends a file that is complete.
+// endMagic marks the end of a complete file.
 const endMagic = "HAWSEND\n"
 
 const trailerSize = 2 + 2 + 5*8 + 32 + 4 + len(endMagic)
 
-// trailer says where everything is. What lies between the header and the
-// trailer lies there without a gap: items of the cluster, sections of agents,
-// blocks of the table, the index of those, the summary.
+// trailer holds the offsets of an archive's parts. Between the header and the trailer, these follow
+// each other without gaps: cluster items, agent sections, table blocks, the index, work items and
+// the summary.
 type trailer struct {
-	agents  int64 // offset of the first section of an agent
-	table   int64 // offset of the first block of the table
+	agents  int64 // offset of the first agent section
+	table   int64 // offset of the first table block
 	index   int64 // offset of the index
 	summary int64 // offset of the summary
-	size    int64 // of the file
+	size    int64 // file size
 	sha     hawser.Hash
 	format  uint16
 }
 
-// appendTrailer appends format, flags, offsets, SHA-256 of all before the
-// trailer, CRC-32C of the trailer, and endMagic.
+// appendTrailer appends the format, the flags, the offsets, the SHA-256 of all preceding bytes, the
+// trailer's CRC-32C, and endMagic.
 func appendTrailer(dst []byte, t trailer) []byte {
 	begin := len(dst)
 	dst = binary.BigEndian.AppendUint16(dst, max(t.format, Format))

@@ -9,25 +9,24 @@ import (
 )
 
 const (
-	// pieceBytes is the least that a piece of several agents takes in the file.
+	// pieceBytes is the number of file bytes at which a task stops taking further agents.
 	pieceBytes = 1 << 20
-	// largeState is the mean size of an agent's versions above which only one such agent is
-	// rebuilt at a time.
+	// largeState is the mean version size above which an agent counts as large. Only one large
+	// agent is rebuilt at a time.
 	largeState = 16 << 20
 )
 
-// Verify reads the whole archive, rebuilds every version of every agent and
-// compares it with its SHA-256. It goes on behind damage, as far as the table
-// can be read. progress, which may be nil, is called now and then with the
-// bytes done and in all; the file is read more than once. What is wrong with
-// the archive is in the report; the error is that of ctx or of the reader
-// below.
+// Verify reads the whole archive, rebuilds every version of every agent and checks its SHA-256. It
+// continues past damage as far as the table is readable. If progress is not nil, Verify calls it
+// periodically with the completed and total bytes; the total exceeds the file size because the file
+// is read more than once. Damage is returned in the report. The error comes from ctx or from the
+// underlying reader.
 func (a *Archive) Verify(ctx context.Context, progress func(done, total int64)) (*Report, error) {
 	return a.VerifyAtOnce(ctx, 1, progress)
 }
 
-// VerifyAtOnce does the same as [Archive.Verify] in several goroutines. Each goroutine needs as
-// much memory as Verify. Calls of progress do not overlap.
+// VerifyAtOnce is like [Archive.Verify], but uses several goroutines. Each goroutine needs as much
+// memory as Verify. Calls of progress do not overlap.
 func (a *Archive) VerifyAtOnce(ctx context.Context, goroutines int, progress func(done, total int64)) (*Report, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	x := &verification{
@@ -51,7 +50,7 @@ func (a *Archive) VerifyAtOnce(ctx context.Context, goroutines int, progress fun
 	if err := x.await(hash); err != nil {
 		return nil, err
 	}
-	if err := ctx.Err(); err != nil { // then the order ended early
+	if err := ctx.Err(); err != nil { // cancellation closed x.order early
 		return nil, err
 	}
 	whole.report.SHA256 = hash.found.report.SHA256
@@ -61,21 +60,22 @@ func (a *Archive) VerifyAtOnce(ctx context.Context, goroutines int, progress fun
 
 // verification is the state that the goroutines of one [Archive.VerifyAtOnce] share.
 type verification struct {
-	ctx     context.Context //nolint:containedctx // lives as long as the call that has it
+	ctx     context.Context //nolint:containedctx // scoped to one VerifyAtOnce call
 	archive *Archive
 	running sync.WaitGroup
-	// pieces are to be done, by whoever is free. order has them as they lie in the file.
+	// pieces feeds the workers. order carries the same tasks in file order, for merging their
+	// results.
 	pieces, order chan *piece
 	// large is held while an agent with large states is rebuilt.
 	large sync.Mutex
 
 	mu          sync.Mutex
-	progress    func(done, total int64) // nil for nobody
+	progress    func(done, total int64) // may be nil
 	done, total int64                   // done is guarded by mu
 }
 
-// piece is a part of a verification. After done is closed, found has what was found, unless there
-// is an err.
+// piece is one unit of verification work. Once done is closed, either err is set or found holds the
+// findings.
 type piece struct {
 	check func(*verifier) error
 	found *verifier
@@ -87,7 +87,7 @@ func newPiece(check func(*verifier) error) *piece {
 	return &piece{check: check, done: make(chan struct{})}
 }
 
-// divide gives out the pieces, the first one beside the order.
+// divide splits the archive into tasks and dispatches them. The first task bypasses x.order.
 func (x *verification) divide(first *piece) {
 	defer close(x.order)
 	defer close(x.pieces)
@@ -115,7 +115,7 @@ func (x *verification) divide(first *piece) {
 	x.add((*verifier).work)
 }
 
-// add gives out the next piece, and reports whether to go on.
+// add dispatches the next task and reports whether to continue.
 func (x *verification) add(check func(*verifier) error) bool {
 	p := newPiece(check)
 	select {
@@ -135,7 +135,7 @@ func (x *verification) give(p *piece) bool {
 	}
 }
 
-// work does pieces until there are no more.
+// work runs tasks until the channel is closed.
 func (x *verification) work() {
 	c := newCache()
 	for p := range x.pieces {
@@ -145,7 +145,7 @@ func (x *verification) work() {
 	}
 }
 
-// await waits for a piece.
+// await waits for p to finish.
 func (x *verification) await(p *piece) error {
 	select {
 	case <-p.done:
@@ -155,7 +155,7 @@ func (x *verification) await(p *piece) error {
 	}
 }
 
-// advance counts bytes as done, and returns an error when it is time to stop.
+// advance reports n more bytes of progress and returns the context's error, if any.
 func (x *verification) advance(n int64) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -166,7 +166,7 @@ func (x *verification) advance(n int64) error {
 	return x.ctx.Err()
 }
 
-// add adds what was found in the next piece.
+// add merges the findings of the next task, o, into v.
 func (v *verifier) add(o *verifier) {
 	r, found := &v.report, &o.report
 	if r.First == nil && o.unplaced != nil {

@@ -13,34 +13,32 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Report is what a verification found.
+// Report is the result of verifying an archive.
 type Report struct {
-	// Agents and Versions were checked, and so many Deleted agents, which have
-	// no version; Bytes are the sizes of the versions that were rebuilt and have
-	// the right SHA-256.
+	// Agents, Deleted and Versions count the live agents, deleted agents and versions that were
+	// checked. Bytes is the total size of the versions that were rebuilt with the right SHA-256.
 	Agents, Deleted, Versions uint64
 	Bytes                     int64
-	// KnownBad counts versions that the cluster had marked as bad before the
-	// archive was made. They are no fault of the archive.
+	// KnownBad counts versions that the cluster had marked as bad before the archive was made. They
+	// do not count as damage to the archive.
 	KnownBad uint64
-	// SHA256 reports whether the whole file has the hash that it states.
+	// SHA256 reports whether the file matches the hash in its trailer.
 	SHA256 bool
-	// First is the damage with the lowest offset, nil for none.
+	// First is the damage with the lowest offset, or nil.
 	First *Damage
-	// Faults counts what was found, BadVersions the versions that cannot be
-	// restored.
+	// Faults counts all problems found. BadVersions counts the versions that cannot be restored.
 	Faults, BadVersions uint64
-	// Bad says which versions and why, in at most MaxBad entries.
+	// Bad lists those versions with the reasons, in at most MaxBad entries.
 	Bad []BadVersion
 }
 
-// MaxBad is the most entries of Bad in a report.
+// MaxBad is the maximum length of a report's Bad list.
 const MaxBad = 10_000
 
-// Damage is a place in the file where the bytes are wrong.
+// Damage describes a corrupt location in the file.
 type Damage struct {
 	Offset int64
-	// Agent is whose items are there; zero where there is nobody's.
+	// Agent is the agent whose section is damaged, or zero if the damage is outside all sections.
 	Agent hawser.AgentID
 	Err   error
 }
@@ -48,16 +46,16 @@ type Damage struct {
 // BadVersion is a version that cannot be restored from the archive.
 type BadVersion struct {
 	Agent hawser.AgentID
-	// Number is 0 for versions that cannot even be named; Err says how many.
+	// Number is 0 if the versions cannot be identified; Err then gives their count.
 	Number uint64
 	Err    error
 }
 
-// OK reports whether nothing was found.
+// OK reports whether verification found no problem.
 func (r *Report) OK() bool { return r.Faults == 0 }
 
-// Err returns nil if nothing was found, else an error that matches
-// hawser.ErrCorrupt and says what.
+// Err returns nil if verification found no problem. Otherwise it returns an error that matches
+// hawser.ErrCorrupt and describes the damage.
 func (r *Report) Err() error {
 	if r.OK() {
 		return nil
@@ -69,19 +67,19 @@ func (r *Report) Err() error {
 	e := &hawser.Error{Code: hawser.CodeCorrupt, Op: "archive", Msg: fmt.Sprintf("faults: %d, versions that cannot be restored: %d", r.Faults, r.BadVersions)}
 	if r.First != nil {
 		first := r.First.Err
-		if inner, ok := first.(*hawser.Error); ok && inner.Op == e.Op && inner.Err != nil { //nolint:errorlint // what wraps one stays
-			first = inner.Err // or it would say "archive: corrupt" twice
+		if inner, ok := first.(*hawser.Error); ok && inner.Op == e.Op && inner.Err != nil { //nolint:errorlint // a wrapped error must keep its wrapper
+			first = inner.Err // avoid repeating "archive: corrupt"
 		}
 		e.Err = fmt.Errorf("the first one%s: %w", where, first)
 	}
 	return e
 }
 
-// verifier verifies a piece of an archive.
+// verifier verifies part of an archive and collects the findings.
 type verifier struct {
 	shared *verification
 	report Report
-	// unplaced is where the first bad version was found before any damage; nil for nowhere.
+	// unplaced is the location of the first bad version found before any other damage, or nil.
 	unplaced *Damage
 	counted  Summary
 	cache    *cache
@@ -94,8 +92,8 @@ func (v *verifier) damaged(offset int64, agent hawser.AgentID, err error) {
 	}
 }
 
-// hash compares the SHA-256 of the file. Which bytes are wrong the frames tell;
-// when none does, the hash itself is the fault.
+// hash checks the SHA-256 of the file. Frame checksums locate corrupt bytes, so a mismatch is
+// reported as a fault only if nothing else is wrong.
 func (v *verifier) hash() error {
 	sum := sha256.New()
 	end := v.shared.archive.trailer.size - int64(trailerSize)
@@ -155,7 +153,7 @@ func (v *verifier) clusterItem(o *order, item Item) error {
 	return CheckNames(item)
 }
 
-// work checks the work of agents, item by item.
+// work checks each work item.
 func (v *verifier) work() error {
 	s := v.shared.archive.scan(frameWork, v.shared.archive.work, v.shared.archive.trailer.summary)
 	for {
@@ -181,7 +179,7 @@ func (v *verifier) work() error {
 	}
 }
 
-// block notes that a block of the table cannot be read.
+// block records an unreadable table block.
 func (v *verifier) block(b block, err error) error {
 	if hawser.CodeOf(err) == hawser.CodeInternal {
 		return err
@@ -191,7 +189,7 @@ func (v *verifier) block(b block, err error) error {
 	return nil
 }
 
-// agents checks one agent after the other.
+// agents checks the given agents in order.
 func (v *verifier) agents(entries []Entry) error {
 	for _, e := range entries {
 		if err := v.agent(e); err != nil {
@@ -217,7 +215,7 @@ func (v *verifier) agent(e Entry) error {
 	}
 	faults := v.report.Faults
 	h, err := v.shared.archive.history(e, v.cache, func(offset int64, err error) {
-		if offset >= e.offset { // else it was reported where it is
+		if offset >= e.offset { // damage in an earlier section is reported with that section
 			v.damaged(offset, e.ID, err)
 		}
 	})
@@ -232,7 +230,7 @@ func (v *verifier) agent(e Entry) error {
 	got := Entry{ID: e.ID, offset: e.offset, length: e.length, needs: e.needs}
 	for version, err := range h.Versions() {
 		if err != nil {
-			break // reported already; what is missing is counted below
+			break // already reported; missing versions are counted below
 		}
 		got.version(version)
 		if err := CheckNames(version); err != nil {
@@ -276,8 +274,8 @@ func (v *verifier) version(h *History, version *Version) error {
 	return nil
 }
 
-// badFrom is bad for an agent that could be read, and tells where it is if nothing else
-// is damaged before.
+// badFrom calls bad for a readable agent. It also records the agent's location if no damage has
+// been found yet.
 func (v *verifier) badFrom(h *History, number, versions uint64, err error) {
 	v.bad(h.entry.ID, number, versions, err)
 	if v.report.First != nil || v.unplaced != nil {
@@ -289,7 +287,7 @@ func (v *verifier) badFrom(h *History, number, versions uint64, err error) {
 	v.unplaced = &Damage{Offset: h.entry.offset, Agent: h.entry.ID, Err: err}
 }
 
-// bad notes so many versions that cannot be restored for one reason.
+// bad records a number of versions that cannot be restored because of err.
 func (v *verifier) bad(agent hawser.AgentID, number, versions uint64, err error) {
 	v.report.Faults++
 	v.report.BadVersions += versions
@@ -298,7 +296,7 @@ func (v *verifier) bad(agent hawser.AgentID, number, versions uint64, err error)
 	}
 }
 
-// compareEntry compares the table with the items.
+// compareEntry checks table entry e against got, the entry computed from the items.
 func (v *verifier) compareEntry(e, got Entry, agent *Agent) {
 	if agent != nil {
 		got.ID, got.Head, got.Live = agent.ID, agent.Head, agent.Live
@@ -311,8 +309,8 @@ func (v *verifier) compareEntry(e, got Entry, agent *Agent) {
 	}
 }
 
-// compareSummary compares the totals with what was counted, and the hash, when
-// nothing else was wrong.
+// compareSummary checks the summary against the computed totals, and checks the file hash. It does
+// nothing if a fault was already found.
 func (v *verifier) compareSummary() {
 	if !v.report.OK() {
 		return

@@ -14,13 +14,13 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Without writes the archive anew to out, without the agents for which gone returns true. It is
-// of the same revision, and says nothing of their versions, messages and effects. What forks of
-// them need stays: contents, and effects that they have inherited. Other agents and cuts may name
-// them. New agents of their namespaces start above their numbers.
+// Without writes a copy of the archive to out, omitting the agents for which gone returns true,
+// along with their versions, messages and effects. The copy has the same revision. It keeps the
+// contents and inherited effects that forks of those agents need. Other agents and cuts may still
+// refer to them by name. New agents in their namespaces start above their numbers.
 //
-// The archive must be whole: any damage is an error that matches hawser.ErrCorrupt, and what was
-// written then is no archive. Memory is that of a reader, and of a writer.
+// The archive must be intact. Any damage causes an error that matches hawser.ErrCorrupt, and the
+// output is then not a valid archive. Without needs the memory of one reader and one writer.
 func (a *Archive) Without(ctx context.Context, out io.Writer, gone func(hawser.AgentID) bool) (Summary, error) {
 	w, err := NewWriter(out, a.header)
 	if err != nil {
@@ -44,20 +44,20 @@ type remover struct {
 	a    *Archive
 	w    *Writer
 	gone func(hawser.AgentID) bool
-	goes map[int64]bool // offsets of the sections that go
+	goes map[int64]bool // offsets of the removed sections
 
-	// floors and inboxes are where the numbers of new agents and inboxes begin, by namespace.
+	// floors and inboxes hold, by namespace, the numbers above which new agents and inboxes start.
 	floors  map[string]*Floor
 	inboxes map[string]uint64
 
-	// lent has, by segment, the contents in sections that go and that others need. Next is the
-	// position after the last one that was written of such a segment.
+	// lent indexes, by segment, the contents of removed sections that remaining agents need. For
+	// each such segment, next is the position after the last content written.
 	lent   map[uint64][]run
 	next   map[uint64]uint32
 	lender *History
 }
 
-// plan finds the sections that go, and what others need of them.
+// plan finds the sections to remove, and indexes those that remaining agents depend on.
 func (r *remover) plan(ctx context.Context) error {
 	lenders := map[span]bool{}
 	for e, err := range r.a.Agents("", "") {
@@ -91,7 +91,7 @@ func (r *remover) plan(ctx context.Context) error {
 	return nil
 }
 
-// startAbove has new agents of a namespace start above one that goes.
+// startAbove raises the namespace's floor, so that new agents start above the removed agent e.
 func (r *remover) startAbove(e Entry) error {
 	item, p, err := r.a.scan(frameAgent, e.offset, e.offset+e.length).parsed()
 	if err != nil {
@@ -114,7 +114,7 @@ func (r *remover) raise(to Floor) {
 	floor.Number, floor.Epoch = max(floor.Number, to.Number), max(floor.Epoch, to.Epoch)
 }
 
-// cluster copies what belongs to no agent. An archive of a prefix has no floors.
+// cluster copies the items that belong to no agent. An archive of a prefix has no floors.
 func (r *remover) cluster(context.Context) error {
 	s := r.a.scan(frameCluster, r.a.begin, r.a.trailer.agents)
 	for {
@@ -154,8 +154,8 @@ func (r *remover) agents(ctx context.Context) error {
 	return nil
 }
 
-// agent copies a section, and puts into it what the agent needs of those that go and that no
-// agent before it has brought.
+// agent copies an agent's section. It inserts the contents that the agent needs from removed
+// sections, unless an earlier agent has already written them.
 func (r *remover) agent(e Entry) error {
 	loans, err := r.loans(e)
 	if err != nil {
@@ -181,7 +181,7 @@ func (r *remover) agent(e Entry) error {
 		if err != nil {
 			return err
 		}
-		// Segments come in ascending order, and before the versions.
+		// Segments must be in ascending order and precede the versions.
 		own, isSegment := item.(*Segment)
 		_, isVersion := item.(*Version)
 		for len(segments) > 0 && (isVersion || isSegment && segments[0] < own.ID) {
@@ -193,7 +193,7 @@ func (r *remover) agent(e Entry) error {
 		if err := r.copy(encoded); err != nil {
 			return err
 		}
-		if isSegment && len(segments) > 0 && segments[0] == own.ID { // it goes on where the loan ends
+		if isSegment && len(segments) > 0 && segments[0] == own.ID { // the agent's own contents follow the copied ones
 			if err := r.lend(own.ID, loans[own.ID], false); err != nil {
 				return err
 			}
@@ -202,7 +202,7 @@ func (r *remover) agent(e Entry) error {
 	}
 }
 
-// copy appends an item of a section.
+// copy writes one item of a section to the output.
 func (r *remover) copy(encoded []byte) error {
 	if len(r.lent) > 0 && itemType(encoded[0]) == typeContent {
 		item, err := ParseItem(encoded)
@@ -216,14 +216,13 @@ func (r *remover) copy(encoded []byte) error {
 	return r.w.AppendEncoded(encoded)
 }
 
-// loans returns the segments of which an agent needs contents in sections that go, and up to
-// which position.
+// loans returns, by segment, the highest position that agent e needs from removed sections.
 func (r *remover) loans(e Entry) (map[uint64]uint32, error) {
 	if !slices.ContainsFunc(e.needs, func(s span) bool { return r.goes[s.offset] }) {
 		return nil, nil
 	}
 	loans, fresh := map[uint64]uint32{}, []uint64(nil)
-	own := map[uint64]uint32{} // by segment, the first position in the section itself
+	own := map[uint64]uint32{} // by segment, the first position in the agent's own section
 	need := func(segment uint64, position uint32) {
 		from, here := own[segment]
 		if here && position >= from || r.lent[segment] == nil || position < r.next[segment] {
@@ -263,8 +262,8 @@ func (r *remover) loans(e Entry) (map[uint64]uint32, error) {
 	return loans, nil
 }
 
-// lend copies contents of a segment from sections that go, up to a position. Begin says that
-// the segment itself was not written.
+// lend copies a segment's contents from removed sections, up to and including position to. If begin
+// is set, it first writes the Segment item.
 func (r *remover) lend(segment uint64, to uint32, begin bool) error {
 	runs := r.lent[segment]
 	if begin {
@@ -290,7 +289,7 @@ func (r *remover) lend(segment uint64, to uint32, begin bool) error {
 	return nil
 }
 
-// contents copies the contents of a run from one position to before another, with their parts.
+// contents copies the contents of run at positions [from, to), with their parts.
 func (r *remover) contents(run run, from, to uint32) error {
 	s, err := r.lender.open(step{run.segment, from, run.contents[from-run.from], run.end})
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// orphan is a journal whose agent is not in the archive that is written. It is there as far as
-// forks read it, and just before the first of them.
+// orphan is a journal whose agent is not in the output. Only the effects that forks inherit are
+// written, just before the first such fork.
 type orphan struct {
 	parent, position uint64
 	at               place
@@ -22,7 +22,7 @@ type orphan struct {
 	done             bool
 }
 
-// work copies the work of the agents that stay.
+// work copies the work items of the remaining agents.
 func (r *remover) work(ctx context.Context) error {
 	orphans, err := r.orphans()
 	if err != nil {
@@ -47,7 +47,7 @@ func (r *remover) work(ctx context.Context) error {
 				r.inboxes[item.ID.Namespace] = max(r.inboxes[item.ID.Namespace], item.Last)
 				continue
 			}
-		default: // the messages are over
+		default: // past the last message and inbox
 			if !inboxes {
 				if err := r.endInboxes(); err != nil {
 					return err
@@ -78,7 +78,7 @@ func (r *remover) work(ctx context.Context) error {
 	return r.endInboxes()
 }
 
-// endInboxes writes where the numbers of new inboxes begin. An archive of a prefix does not say.
+// endInboxes writes each namespace's floor for new inboxes. An archive of a prefix has no floors.
 func (r *remover) endInboxes() error {
 	if r.a.header.Prefix != "" {
 		return nil
@@ -95,7 +95,7 @@ func (r *remover) endInboxes() error {
 	return nil
 }
 
-// orphans returns the journals without an agent that stays, by number.
+// orphans returns the journals that have no remaining owner, by number.
 func (r *remover) orphans() (map[uint64]*orphan, error) {
 	orphans := map[uint64]*orphan{}
 	s := r.a.scan(frameWork, r.a.work, r.a.trailer.summary)
@@ -128,7 +128,8 @@ func (r *remover) orphans() (map[uint64]*orphan, error) {
 	}
 }
 
-// inherited writes a journal without an agent for a fork that follows, and those above it.
+// inherited writes the orphaned journal with the given number and its orphaned ancestors, oldest
+// first, for the fork that follows.
 func (r *remover) inherited(orphans map[uint64]*orphan, number uint64) error {
 	var chain []*orphan
 	for o := orphans[number]; o != nil && !o.done; o = orphans[o.parent] {

@@ -8,29 +8,31 @@ import "github.com/hawserdb/hawser"
 // Work items hold the messages, effects, transactions and cuts of agents. They follow the items of
 // all agents, in archives whose [Header] has Work set.
 
-// Inbox says where the numbers of an agent's messages go on. It follows the messages. With an
-// empty name it is about the new inboxes of the namespace, and follows those of all agents.
+// Inbox records the last message number of an agent, and follows the agent's messages. An Inbox
+// with an empty name is the floor for new inboxes of the namespace, and follows the inboxes of all
+// agents.
 type Inbox struct {
-	// ID may have no name.
+	// ID.Name may be empty.
 	ID hawser.AgentID
-	// Last is the number of the newest message ever.
+	// Last is the highest message number ever assigned.
 	Last uint64
 }
 
-// Message waits in an agent's inbox. The messages of an agent come in their order.
+// Message is a message in an agent's inbox. An agent's messages appear in order.
 type Message struct{ hawser.Message }
 
-// Session is a sender that numbers its messages, with the result of the last one.
+// Session is a sender that numbers its messages. It records the result of the last send.
 type Session struct {
 	Namespace string
 	ID        hawser.SessionID
 	// Instance and Owner are the process and the identity that opened it.
 	Instance, Owner string
-	// Deadline is that of the opening, Touched the last use, in unix nanoseconds.
+	// Deadline is the deadline of the open request, and Touched is the time of the last use, in
+	// Unix nanoseconds.
 	Deadline, Touched int64
 	Ended             bool
-	// Sequence is the number of the last message, 0 for none, Digest identifies it, and the
-	// rest is its result.
+	// Sequence is the number of the last message, or 0, and Digest identifies that message. The
+	// remaining fields are the result of sending it.
 	Sequence         uint64
 	Digest           hawser.Hash
 	Agent            string
@@ -38,47 +40,48 @@ type Session struct {
 	Sent             int64
 }
 
-// Journal holds effects, which follow it. A journal comes after the one from which it inherits.
+// Journal is a journal of effects; its Effect items follow it. A journal appears after the journal
+// that it inherits from.
 type Journal struct {
 	Number uint64
-	// Owner is the agent that has it, zero if it is there for forks only.
+	// Owner is the journal's agent, or zero if the journal is kept only for forks.
 	Owner hawser.AgentID
-	// Parent is the journal from which it inherits what has a sequence below Position, 0 for
-	// none; From is the version at which the fork left that one's agent.
+	// Parent is the journal that this one inherits from, or 0. Effects with a sequence below
+	// Position are inherited. From is the version at which the parent's agent was forked.
 	Parent, Position, From uint64
-	// Inherited counts the inherited effects, InheritedBytes their results.
+	// Inherited counts the inherited effects, and InheritedBytes is the size of their results.
 	Inherited, InheritedBytes uint64
-	// Rewinds are the rollbacks that matter to what a version reflects.
+	// Rewinds are the rollbacks that determine which effects a version reflects.
 	Rewinds []Rewind
 }
 
-// Rewind is a rollback of a journal's agent, or several: the first made version Start, the last
-// one made version At, and they went back to version To.
+// Rewind summarizes one or more rollbacks of a journal's agent to version To. The first rollback
+// created version Start, and the last created version At.
 type Rewind struct{ Start, At, To uint64 }
 
-// Effect is an effect of a journal. Those of a journal come in the order of their sequences.
+// Effect is an entry of a journal. A journal's effects appear in sequence order.
 type Effect struct {
-	// Effect has no Agent, and Inherited is not set. Result is the result, or its first 64 KiB.
-	// It is [hawser.EffectResultNotKept] if the result is gone.
+	// The Agent and Inherited fields of Effect are not set. Result holds the result or its first 64
+	// KiB, or [hawser.EffectResultNotKept] if the result was dropped.
 	hawser.Effect
 	Journal, Sequence uint64
-	// Nonce is of the call that began it last. Since is the first version that could reflect
-	// the end, 0 for an effect that has not ended.
+	// Nonce identifies the last call that began the effect. Since is the first version that could
+	// reflect the outcome, or 0 if the effect is unfinished.
 	Nonce hawser.Nonce
 	Since uint64
-	// Continues is set if the item repeats the item before, with the next piece of a long result.
+	// Continues is set if the item repeats the previous item, with the next piece of a long result.
 	Continues bool
 }
 
-// Transaction is one that is not over, or one that was committed and is remembered. One that was
-// not decided when the archive was made is aborted by the restore.
+// Transaction is an unfinished transaction, or a committed one that is still remembered. A restore
+// aborts transactions that were undecided when the archive was made.
 type Transaction struct {
 	ID hawser.TxnID
-	// Past says that it is over and was removed.
+	// Past indicates that the transaction has finished and its record was removed.
 	Past   bool
 	Manual bool
 	State  hawser.TxnState
-	// Digest is of its beginning.
+	// Digest identifies the request that began the transaction.
 	Digest hawser.Hash
 	// Begun, Deadline and Decided are unix nanoseconds.
 	Begun, Deadline, Decided int64
@@ -96,14 +99,14 @@ type Participant struct {
 	Digest                        hawser.Hash
 	Reason                        string
 	Quiet, Acknowledged, Resolved bool
-	// Version is the one that the transaction made, 0 for none.
+	// Version is the version that the transaction created, or 0.
 	Version uint64
 }
 
 // Cut names versions of agents to which they can be rolled back together.
 type Cut struct {
 	Name hawser.AgentID
-	// Digest is of what was asked for.
+	// Digest identifies the request that created the cut.
 	Digest   hawser.Hash
 	Label    string
 	ByPrefix bool
@@ -112,12 +115,12 @@ type Cut struct {
 	Revision uint64
 	// Agents are in the namespace of the cut, in ascending order of their names.
 	Agents []CutAgent
-	// RolledBack counts the rollbacks; Rollbacks are the newest, oldest first.
+	// RolledBack counts all rollbacks. Rollbacks lists the most recent ones, oldest first.
 	RolledBack uint64
 	Rollbacks  []CutRollback
 }
 
-// CutAgent is a version of a [Cut].
+// CutAgent is one agent's version in a [Cut].
 type CutAgent struct {
 	Name   string
 	Number uint64
@@ -130,7 +133,8 @@ type CutRollback struct {
 	Time             int64
 	LeaveOut         bool
 	Instance, Reason string
-	// Made are the versions that the agents of the cut got, 0 for those left out.
+	// Made holds the version that the rollback created for each agent of the cut, or 0 if the agent
+	// was left out.
 	Made []uint64
 }
 
@@ -142,7 +146,7 @@ func (*Effect) itemType() itemType      { return typeEffect }
 func (*Transaction) itemType() itemType { return typeTransaction }
 func (*Cut) itemType() itemType         { return typeCut }
 
-// IsWork reports whether an encoded item is of the work of agents.
+// IsWork reports whether encoded is a work item.
 func IsWork(encoded []byte) bool {
 	return len(encoded) > 0 && itemType(encoded[0]) >= typeInbox && itemType(encoded[0]) <= typeCut
 }

@@ -149,7 +149,7 @@ func (t *Transaction) parseBody(r *itemReader) {
 	r.check(t.BegunAt > 0 && t.State.Decided() == (t.DecidedAt > 0), "its revisions do not fit its state")
 }
 
-// minParticipant and minRollback are the fewest bytes that they take.
+// minParticipant and minRollback are the minimum encoded sizes of a participant and a rollback.
 const (
 	minParticipant = 2 + 1 + 1 + 2 + 32 + 1
 	minRollback    = 16 + 2 + 1 + 2
@@ -195,7 +195,7 @@ func (c *Cut) parseBody(r *itemReader) {
 	r.check(c.Revision > 0 && len(c.Agents) > 0 && uint64(len(c.Rollbacks)) <= c.RolledBack, "its counters are impossible")
 }
 
-// counter reads a number that can still be counted up.
+// counter reads a number that is small enough to be incremented without overflow.
 func (r *itemReader) counter() uint64 {
 	v := r.uvarint()
 	r.check(v < 1<<62, "it holds an absurd number")

@@ -15,7 +15,7 @@ import (
 
 const goldenWork = "testdata/golden-2.hawser"
 
-// workItems are the items of the work of agents among testItems.
+// workItems returns the work items among testItems.
 func workItems() (items []Item) {
 	for _, item := range testItems() {
 		if item.itemType() >= typeInbox {
@@ -44,12 +44,12 @@ func packWork(t testing.TB, items ...Item) ([]byte, error) {
 	return file.Bytes(), err
 }
 
-// An archive of format 2 that an earlier build wrote is still read, item by item. A failure is a
-// bug, never a reason to rewrite the file.
+// Every item in a format 2 archive from an earlier build is still readable. A failure is a bug;
+// never regenerate the file.
 func TestGolden_Work(t *testing.T) {
 	var items []Item
 	for _, item := range newSample().items {
-		if a, ok := item.(*Agent); ok && a.ID.Name == "crewman" { // too large for a file of the tree
+		if a, ok := item.(*Agent); ok && a.ID.Name == "crewman" { // too large to check in
 			break
 		}
 		items = append(items, item)
@@ -90,8 +90,8 @@ func TestGolden_Work(t *testing.T) {
 	}
 }
 
-// Work without an agent before it is an archive, too; work in another format, or before an agent, is
-// refused by the writer.
+// An archive may hold only work items. The writer rejects work items in format 1 or before an
+// agent.
 func TestWriter_Work(t *testing.T) {
 	message := workItems()[2]
 	if _, err := packWork(t, message); err != nil {
@@ -109,7 +109,7 @@ func TestWriter_Work(t *testing.T) {
 	}
 }
 
-// A byte that is changed among the work is found, and named by its place.
+// A corrupt byte among the work items is detected and reported with its offset.
 func TestVerify_DamagedWork(t *testing.T) {
 	file, err := packWork(t, append([]Item{&Agent{ID: id("a"), Head: 1, Floor: 1}}, workItems()...)...)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Writer writes an archive. It takes items in the order of [Item] and refuses
-// others. It is not safe for concurrent use. After an error it only repeats it.
+// Writer writes an archive. It rejects items that are not in the order described at [Item]. It is
+// not safe for concurrent use. After an error, all later writes return the same error.
 type Writer struct {
 	w      io.Writer
 	header Header
@@ -23,25 +23,24 @@ type Writer struct {
 	err    error
 	closed bool
 
-	kind    frameKind // of the items in payload
-	payload []byte    // of the next frame
-	scratch []byte    // the next frame
+	kind    frameKind // kind of the frame being built
+	payload []byte    // payload of the frame being built
+	scratch []byte    // buffer for the encoded frame
 	item    []byte
 
 	order   order
-	section *section // of the agent being written, nil before the first
+	section *section // validates the current agent; nil before the first
 	shared  *shared
-	indexed int   // by readers, of the section: see maxContents
-	entry   Entry // of the agent being written
+	indexed int   // index weight of the current section; see maxContents
+	entry   Entry // table entry of the current agent
 	table   tableWriter
 	trailer trailer
-	work    int64 // offset of the first frame of work, 0 before
+	work    int64 // offset of the first work frame, or 0 until then
 	summary Summary
 }
 
-// NewWriter writes the header of an archive to w, which should be buffered by
-// nobody: it gets frames of up to 1 MiB. Errors are those of w, or match
-// hawser.ErrInvalid.
+// NewWriter writes an archive header to w and returns a Writer. There is no need to buffer w, which
+// receives frames of up to 1 MiB. Errors come from w or match hawser.ErrInvalid.
 func NewWriter(w io.Writer, h Header) (*Writer, error) {
 	x := &Writer{w: w, sum: sha256.New(), kind: frameCluster, shared: newShared(), header: h, trailer: trailer{format: h.format()}}
 	x.summary.continues = h.Continues
@@ -55,14 +54,14 @@ func NewWriter(w io.Writer, h Header) (*Writer, error) {
 	return x, nil
 }
 
-// Append adds an item; it does not keep it. Errors match hawser.ErrCorrupt for
-// items that are malformed or out of order, or are those of the writer below.
+// Append adds an item to the archive and does not retain it. Errors match hawser.ErrCorrupt if the
+// item is malformed or out of order, or come from the underlying writer.
 func (w *Writer) Append(item Item) error {
 	w.item = AppendItem(w.item[:0], item)
 	return w.AppendEncoded(w.item)
 }
 
-// AppendEncoded is Append for an item that is encoded.
+// AppendEncoded is like Append for an encoded item.
 func (w *Writer) AppendEncoded(encoded []byte) error {
 	if w.closed && w.err == nil {
 		w.err = errors.New("archive: it is closed")
@@ -107,7 +106,7 @@ func (w *Writer) append(encoded []byte) error {
 	return nil
 }
 
-// note counts the item and checks that it fits to those before.
+// note counts item and checks that it is consistent with the preceding items.
 func (w *Writer) note(item Item) error {
 	switch item.(type) {
 	case *Policy:
@@ -135,7 +134,7 @@ func (w *Writer) note(item Item) error {
 		w.summary.Segments++
 		return w.index(segmentWeight)
 	case *Content:
-		// Where the bytes lie, the next item will be: keep nothing of them.
+		// Data aliases a buffer that the next item overwrites.
 		w.section.content.Data = nil
 		w.shared.content(item)
 		w.summary.Contents++
@@ -150,8 +149,7 @@ func (w *Writer) note(item Item) error {
 	return nil
 }
 
-// index counts what readers index of a section. What they would refuse is not
-// written.
+// index adds n to the section's index weight, and fails if readers would reject the section.
 func (w *Writer) index(n int) error {
 	if w.indexed += n; w.indexed > maxContents {
 		return corruptItem("%s has "+tooManyInIndex+" which no reader takes", w.entry.ID, maxContents, segmentWeight)
@@ -159,7 +157,7 @@ func (w *Writer) index(n int) error {
 	return nil
 }
 
-// version counts a version in; the last one is the head.
+// version adds v to the entry. The last version added is the head.
 func (e *Entry) version(v *Version) {
 	e.Versions++
 	e.ContentBytes += v.Size
@@ -179,7 +177,7 @@ func (w *Writer) beginAgent(agent *Agent) error {
 	return nil
 }
 
-// endSection ends the items of the cluster or of an agent.
+// endSection finishes the cluster items or the current agent's section.
 func (w *Writer) endSection() error {
 	if w.section != nil {
 		if err := w.section.end(); err != nil {
@@ -206,7 +204,7 @@ func (w *Writer) endSection() error {
 	return nil
 }
 
-// flush writes the gathered items as a frame.
+// flush writes the buffered items as a frame.
 func (w *Writer) flush() error {
 	if len(w.payload) == 0 {
 		return nil
@@ -231,8 +229,8 @@ func (w *Writer) write(b []byte) error {
 	return nil
 }
 
-// Close writes the table, the summary and the trailer. Without it the file is
-// no archive. It does not close the writer below; a second call does nothing.
+// Close writes the table, the summary and the trailer. The file is not a valid archive until Close
+// succeeds. Close does not close the underlying writer, and a second call does nothing.
 func (w *Writer) Close() error {
 	if w.err == nil && !w.closed {
 		w.err = w.finish()
@@ -241,7 +239,7 @@ func (w *Writer) Close() error {
 	return w.err
 }
 
-// beginWork ends the agents with the first item of their work.
+// beginWork finishes the agents' part of the file when the first work item arrives.
 func (w *Writer) beginWork(item Item) error {
 	if !w.header.Work {
 		return corruptItem("a %s is in archives of format %d only", item.itemType(), workFormat)
@@ -299,10 +297,10 @@ func (w *Writer) endAgents() error {
 	return nil
 }
 
-// Summary returns what was counted; it is complete after Close.
+// Summary returns the totals so far. They are complete after Close.
 func (w *Writer) Summary() Summary { return w.summary }
 
-// SHA256 returns the hash that names the archive, after Close.
+// SHA256 returns the hash that identifies the archive. It is valid after Close.
 func (w *Writer) SHA256() hawser.Hash { return w.trailer.sha }
 
 // Size returns the bytes written so far.

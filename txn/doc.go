@@ -1,8 +1,8 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package txn is the logic of two-phase commit across agents, without the cluster. It defines how a
-// vote, a decision, a deadline or an acknowledgement changes a transaction.
+// Package txn implements two-phase commit across agents as pure logic, without the cluster. It
+// defines how a vote, a decision, a deadline or an acknowledgement changes a transaction.
 //
 //	          vote yes, others missing
 //	            +----+
@@ -26,19 +26,19 @@
 //
 // # Rules
 //
-// A vote is cast once; a decision is made once. The entry with the last yes vote commits the
-// transaction, unless the initiator asked to decide manually. A no vote, an abort before the
-// decision, or the deadline aborts the transaction. Every operation on an undecided transaction
-// first compares the deadline with the time of its log entry, never with a clock. So a late
-// [Expire] only delays the news of the abort. A yes vote binds the agent until the decision, even
-// if the agent's owner changes.
+// Votes and decisions are final. The entry with the last yes vote commits the transaction, unless
+// the initiator asked to decide manually. A no vote, an abort before the decision, or the deadline
+// aborts the transaction. Every operation on an undecided transaction first compares the deadline
+// with the time of its log entry, never with a clock, so a late [Expire] only delays the
+// notification of the abort. A yes vote binds the agent until the decision, even if the agent's
+// owner changes.
 //
-// [Step] knows no clock, no other transactions and no agents. The caller must ensure that it is the
-// transaction's turn at the agent, and that the voter owns the agent. Step runs [Txn.Check] before
-// and after each step, and checks that the step reverses no earlier step.
+// [Step] has no access to a clock, other transactions or agents. The caller must ensure that the
+// transaction is first in the agent's queue, and that the voter owns the agent. Step runs
+// [Txn.Check] before and after each step, and checks that the step reverses no earlier step.
 //
 // # Stability
 //
-// The package is an internal of the server, although Go can import it: its names may
-// change with any version.
+// Although the package can be imported, it is internal to the server, and its API may change in any
+// version.
 package txn

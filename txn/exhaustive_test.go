@@ -12,16 +12,13 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// clock has all times that differ to a transaction with a deadline of 20: before
-// it, at it and past it.
+// clock lists the times that matter for a deadline of 20: before it, at it and after it.
 var clock = [...]int64{10, 20, 30}
 
-// Claim: whatever happens in whatever order to one or two transactions of up to
-// three agents, each keeps its promises: the rules of oracle_test.go in every
-// step, those of model_test.go in what is done to the agents, repeats that
-// change nothing, and no state from which yes votes alone lead to no decision.
-// Method: every world that can be reached is visited once, from every shape,
-// and every input is tried in each.
+// Claim: for every interleaving of inputs to one or two transactions of up to three agents, each
+// step satisfies oracle_test.go, the actions satisfy model_test.go, retries change nothing, and yes
+// votes alone always lead to a decision. Method: for every shape, visit each reachable world once
+// and try every input in it.
 func TestStep_AllInterleavings(t *testing.T) {
 	testutil.Medium(t)
 	all := shapes()
@@ -49,14 +46,13 @@ func TestStep_AllInterleavings(t *testing.T) {
 	}
 }
 
-// leastWorlds is a little less than what all shapes have; what makes the worlds
-// fewer hides some of them.
+// leastWorlds is slightly below the number of worlds over all shapes. A lower count means that the
+// exploration misses states.
 const leastWorlds = 800_000
 
-// shapes returns one transaction of one to three agents, and two that share an
-// agent, cross, overlap or have nothing in common, each as one that decides
-// itself and as a manual one. To keep the largest small, in those of two fewer
-// agents are quiet, start again or are gone; alone a transaction has it all.
+// shapes returns single transactions of one to three agents, and pairs that share an agent, cross,
+// overlap or are disjoint, each in automatic and manual form. To bound the state space, pairs have
+// fewer agents that are quiet, restart or are gone; single transactions cover all of these.
 func shapes() (all []shape) {
 	for _, agents := range []string{"a", "ab", "abc"} {
 		for _, manual := range []bool{false, true} {
@@ -87,8 +83,8 @@ func shapes() (all []shape) {
 	return all
 }
 
-// checkDecidable fails if votes of yes, and an initiator who then commits, do
-// not decide all transactions at once: if some wait for each other.
+// checkDecidable fails on a deadlock, that is, if yes votes and the initiators' commits do not
+// decide all transactions.
 func (e *explorer) checkDecidable(w world) {
 	from := w
 	for progress := true; progress; {
@@ -117,12 +113,11 @@ func (e *explorer) checkDecidable(w world) {
 	}
 }
 
-// checkRepeats fails if an input that was taken once, by whatever way, does
-// anything when it comes again. By induction: it does nothing at once (a), and
-// what does nothing does nothing after any other step either (b). A deadline
-// that has come meanwhile is none of its doing.
+// checkRepeats fails if retrying an accepted input has any effect. The proof is by induction: (a)
+// an immediate retry has no effect, and (b) an input without effect still has none after any other
+// step. An abort due to the deadline does not count as an effect of the retry.
 func (e *explorer) checkRepeats() {
-	for known := -1; known != e.steps; { // until there is no repeat to ask more of
+	for known := -1; known != e.steps; { // until no new steps are discovered
 		known = e.steps
 		for n := 1; n < len(e.txns); n++ {
 			e.checkRepeatsOf(n)
@@ -132,7 +127,7 @@ func (e *explorer) checkRepeats() {
 
 func (e *explorer) checkRepeatsOf(number int) {
 	asked := e.asked(number)
-	var taken []question // that did nothing
+	var taken []question // inputs that had no effect
 	for _, q := range asked {
 		if a := e.answer(q); a.err == nil && a.txn == number {
 			taken = append(taken, q)
@@ -151,7 +146,7 @@ func (e *explorer) checkRepeatsOf(number int) {
 	}
 }
 
-// asked returns the questions that were asked of a transaction.
+// asked returns the inputs that were tried on a transaction.
 func (e *explorer) asked(number int) (all []question) {
 	for i, a := range e.answers[number] {
 		if a != nil {
@@ -163,7 +158,7 @@ func (e *explorer) asked(number int) (all []question) {
 
 func (e *explorer) answer(q question) *answer { return e.answers[q.txn][q.input*len(clock)+q.clock] }
 
-// checkNothingDone asks a question once more after a step, then and later.
+// checkNothingDone retries an input after a step, at the same time and at later times.
 func (e *explorer) checkNothingDone(after, asked question, number int) {
 	t := &e.txns[number]
 	i := 0
@@ -182,8 +177,8 @@ func (e *explorer) checkNothingDone(after, asked question, number int) {
 	}
 }
 
-// checkReached fails unless the exploration saw all that may become of the
-// transactions of its shape: it shall not be quiet for having done nothing.
+// checkReached fails unless the exploration reached every possible outcome of the shape's
+// transactions, so that the test cannot pass vacuously.
 func (e *explorer) checkReached() {
 	type fate struct {
 		id    string
@@ -204,7 +199,7 @@ func (e *explorer) checkReached() {
 		if p.quiet != p.agents {
 			want = append(want, fate{state: hawser.TxnCommitted}, fate{state: hawser.TxnCommitted, done: true, kept: true})
 		}
-		if p.quiet != p.agents && (p.manual || len(p.agents) > 1) { // else a yes commits
+		if p.quiet != p.agents && (p.manual || len(p.agents) > 1) { // otherwise a yes vote commits
 			want = append(want, fate{state: hawser.TxnAborted})
 		}
 		for _, f := range want {

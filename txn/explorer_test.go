@@ -14,13 +14,13 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// explorer visits the worlds of a shape. A step depends on the transaction, the
-// input and the time only, which is checked once for each, so that steps are
-// remembered and worlds hold the numbers of transactions instead of them.
+// explorer visits the worlds of a shape. A step depends only on the transaction, the input and the
+// time, which is checked once per step. Steps can therefore be memoized, and worlds refer to
+// transactions by number.
 type explorer struct {
 	t *testing.T
 	shape
-	txns    []txn.Txn // by number; there is no 0
+	txns    []txn.Txn // by number, starting at 1
 	numbers map[frozen]int
 	inputs  [2][]txn.Input // of each transaction
 	answers [][]*answer    // by number of the transaction, then input and time
@@ -37,8 +37,7 @@ type answer struct {
 	err     error
 }
 
-// move leads from a world to another one: an input of a transaction, or one of
-// the surroundings.
+// move is a transition between worlds: an input to a transaction, or an event in the environment.
 type move struct {
 	kind  moveKind
 	which int8 // transaction, or agent
@@ -52,10 +51,10 @@ const (
 	begin
 	restart
 	input
-	agree // of all, as far as they may; tried from every world, and leads to none
+	agree // all agents vote yes where they may; tried from every world, but adds no world
 )
 
-// origin is how a world was found, to tell the way to a fault.
+// origin records how a world was reached, so that a failure can print its trace.
 type origin struct {
 	from world
 	move move
@@ -73,8 +72,8 @@ func newExplorer(t *testing.T, s shape) *explorer {
 	return e
 }
 
-// inputs returns everything that may be said to a transaction. Two contents and
-// two epochs stand for all: what matters is whether a vote is the same.
+// inputs returns all inputs to try on a transaction. Two contents and two epochs suffice, because
+// only equality of votes matters.
 func inputs(p plan, s shape) (all []txn.Input) {
 	for _, c := range p.agents {
 		agent, quiet := id(string(c)), strings.ContainsRune(p.quiet, c)
@@ -92,7 +91,7 @@ func inputs(p plan, s shape) (all []txn.Input) {
 	return append(all, txn.Decide{Commit: true}, txn.Decide{Reason: "enough"}, txn.Expire{})
 }
 
-// otherContent is that of votes which are never the first.
+// otherContent is the content of votes that are never cast first.
 var otherContent = hawser.Hash{2}
 
 func (e *explorer) explore() {
@@ -135,8 +134,8 @@ func (e *explorer) visit(from world, m move) {
 	e.pending = append(e.pending, w)
 }
 
-// appendMoves appends what may happen next, except what the surroundings refuse
-// and what is known to leave the transaction as it is.
+// appendMoves appends the possible next moves, except those that the environment rejects or that
+// are known to have no effect.
 func (e *explorer) appendMoves(moves []move, w world) []move {
 	if int(w.clock) < len(clock)-1 {
 		moves = append(moves, move{kind: wait})
@@ -218,7 +217,7 @@ func (e *explorer) number(t txn.Txn, i int) int {
 	return n
 }
 
-// step takes a step, or remembers it. An error is of a rule that was broken.
+// step runs a step or returns its memoized result. An error means that a rule was violated.
 func (e *explorer) step(q question, i int) (answer, error) {
 	known := &e.answers[q.txn][q.input*len(clock)+q.clock]
 	if *known != nil {
@@ -242,7 +241,7 @@ func (e *explorer) step(q question, i int) (answer, error) {
 	return **known, nil
 }
 
-// fail ends the test with the way that led to a fault.
+// fail ends the test and prints the trace that led to err.
 func (e *explorer) fail(from world, m move, err error) {
 	way := []string{e.describe(from, m)}
 	for w := from; ; {

@@ -12,11 +12,10 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// Claim: nothing that can be said to a transaction, good or bad, breaks it: no
-// panic, no invariant, no error but a refusal, no rule of oracle_test.go or
-// model_test.go, no decision that changes, and what was taken does nothing when
-// it comes again. Method: the bytes are one transaction of up to three agents
-// and what it is told, four bytes an input.
+// Claim: no input, valid or not, causes a panic, a broken invariant, an error other than a
+// rejection, a violation of oracle_test.go or model_test.go, or a changed decision, and retries
+// have no effect. Method: the bytes encode one transaction of up to three agents and its inputs,
+// four bytes each.
 func FuzzStep(f *testing.F) {
 	f.Add([]byte{2, 0, 0, 0, 1, 0, 1, 0, 1, 0, 2, 0, 1, 3, 0, 0, 0}) // all vote yes, one acknowledges
 	f.Add([]byte{5, 0, 0, 0, 1, 0, 1, 0, 1, 2, 0, 0, 1, 3, 0, 0, 1}) // manual: two yes, commit
@@ -24,7 +23,7 @@ func FuzzStep(f *testing.F) {
 	f.Add([]byte{6, 0, 0, 0, 0, 0, 1, 1, 0, 0, 0, 2, 0, 0, 3, 0, 0, 4, 0, 3, 0})
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) == 0 || len(data) > 1+4*64 {
-			return // as much as a transaction can need
+			return // no transaction needs more inputs
 		}
 		agents := "abc"[:1+int(data[0]&3)%3]
 		x, err := txn.Begin(t1, ids(agents), data[0]&4 != 0, 100, 10)
@@ -44,7 +43,7 @@ func FuzzStep(f *testing.F) {
 	})
 }
 
-// fuzzInput makes an input of any kind, for one of three agents or a stranger.
+// fuzzInput builds an input of any kind, for one of three agents or for a non-participant.
 func fuzzInput(b []byte) txn.Input {
 	agent := id("abcd"[b[1]&3 : b[1]&3+1])
 	reason := [...]string{"", "why", "because", strings.Repeat("long", 65)}
@@ -73,7 +72,7 @@ func fuzzStep(t *testing.T, w *world, before txn.Txn, in txn.Input, at int64) tx
 	}
 	rules := in
 	if refused != nil && hawser.CodeOf(refused) == hawser.CodeInvalid {
-		rules, refused = txn.Expire{}, nil // of what is not valid the time counts
+		rules, refused = txn.Expire{}, nil // an invalid input still triggers the deadline check
 	}
 	if err := checkStep(&before, &after, rules, at, actions, refused); err != nil {
 		t.Fatalf("%#v at %d to %+v: %v", in, at, before, err)

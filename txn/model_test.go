@@ -12,15 +12,15 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// A model of what surrounds transactions, as small as can be: up to three
-// agents, each with a queue, a lock and a number of versions, and a clock. The
-// model does what actions say and complains of those that cannot be done.
+// This file is a minimal model of a transaction's environment: a clock and up to three agents, each
+// with a queue, a lock and a version count. The model performs actions and reports those that are
+// impossible.
 
 // plan is a transaction of a shape.
 type plan struct {
 	agents string // a letter each, in the order of the participants
 	manual bool
-	// quiet are those that have nothing to do after the decision.
+	// quiet lists the agents that have nothing to do after the decision.
 	quiet    string
 	deadline int64
 }
@@ -40,8 +40,8 @@ func (p plan) String() string {
 // second at any time before its deadline.
 type shape struct {
 	plans []plan
-	// restarts are the agents whose owner may start again, under another epoch;
-	// gone those that an operator may answer for.
+	// restarts lists the agents whose owner may restart with a new epoch. gone lists the agents
+	// that an operator may resolve.
 	restarts, gone string
 }
 
@@ -63,16 +63,16 @@ type world struct {
 }
 
 type agent struct {
-	epoch    uint8 // of the owner: 1, then 2 once it started again
+	epoch    uint8 // the owner's epoch: 1, or 2 after a restart
 	versions uint8
-	holder   party    // that has locked it
-	queue    [2]party // each transaction that waits for it or has locked it, the head first
+	holder   party    // the transaction that holds the lock
+	queue    [2]party // the transactions that hold or await the lock, head first
 }
 
 // party is a transaction at an agent: 1 + its index, 0 for none.
 type party int8
 
-// deeds are the actions done for a transaction. Each may be done once.
+// deeds records the actions performed for a transaction. Each is allowed once.
 type deeds struct {
 	locked, published, discarded, left set
 	finished                           bool
@@ -111,8 +111,8 @@ func (w *world) enqueue(txn int, letters string) {
 	}
 }
 
-// do does for a transaction what a step told. An error names the action that
-// makes no sense here.
+// do performs the actions of a step. It returns an error for an action that is impossible in this
+// world.
 func (w *world) do(number int, actions []txn.Action) error {
 	for _, a := range actions {
 		if err := w.act(number, a); err != nil {
@@ -168,14 +168,14 @@ func (w *world) act(number int, action txn.Action) error {
 	return deeds.left.add(n)
 }
 
-// mayVote reports whether the surroundings let a first vote through: of the
-// owner, at the transaction's turn.
+// mayVote reports whether the environment admits a first vote: it must come from the owner, and the
+// transaction must be first in the queue.
 func (w *world) mayVote(number int, b txn.Ballot) bool {
 	a := &w.agents[b.Agent.Name[0]-'a']
 	return uint64(a.epoch) == b.Epoch && a.queue[0] == party(1+number)
 }
 
-// check returns what of a transaction's deeds does not fit its state.
+// check returns an error if the actions performed for a transaction do not match its state.
 func (w *world) check(number int, t *txn.Txn) error {
 	var all, yes set
 	resolved := false

@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// What a step may do, written down a second time and without actions.
+// This file is an independent specification of Step that ignores actions.
 
 // clone returns a copy that shares nothing with t.
 func clone(t txn.Txn) txn.Txn {
@@ -23,7 +23,7 @@ func clone(t txn.Txn) txn.Txn {
 	return t
 }
 
-// frozen is a transaction of at most three participants that can be compared.
+// frozen is a comparable form of a transaction with at most three participants.
 type frozen struct {
 	id              hawser.TxnID
 	manual          bool
@@ -40,8 +40,8 @@ func freeze(t txn.Txn) frozen {
 	return f
 }
 
-// Claim: what the exploration takes for the same transaction is the same in
-// every field. A new field must be added to frozen.
+// Transactions that the exploration treats as equal are equal in every field. A new field must be
+// added to frozen.
 func TestFreeze_KnowsEveryField(t *testing.T) {
 	known, all := reflect.TypeFor[frozen](), reflect.TypeFor[txn.Txn]()
 	if known.NumField() != all.NumField() {
@@ -54,8 +54,8 @@ func TestFreeze_KnowsEveryField(t *testing.T) {
 	}
 }
 
-// rule returns the state in which an input of a participant or of one who may
-// decide must leave a transaction, and the code with which it is refused.
+// rule returns the state that an input must produce, and the code with which it must be rejected,
+// if any.
 func rule(t *txn.Txn, in txn.Input, at int64) (hawser.TxnState, hawser.Code) {
 	state := t.State
 	if !state.Decided() && at >= t.Deadline {
@@ -115,7 +115,7 @@ func isCast(p *txn.Participant, b txn.Ballot) bool {
 	return p.Vote != hawser.VoteNone && b.Yes == (p.Vote == hawser.VoteYes) && b.Epoch == p.Epoch && b.Digest == p.Digest
 }
 
-// checkStep returns what is wrong with what Step made of before.
+// checkStep returns an error if the step from before to after violates the specification.
 func checkStep(before, after *txn.Txn, in txn.Input, at int64, actions []txn.Action, refused error) error {
 	if b, ok := in.(txn.Ballot); ok && before.Repeats(b) != isCast(&before.Participants[before.Participant(b.Agent)], b) {
 		return fmt.Errorf("a repeat or not: Repeats says %t", before.Repeats(b))
@@ -165,8 +165,8 @@ func checkChange(before, after *txn.Txn, in txn.Input, at int64, actions []txn.A
 	return nil
 }
 
-// checkParticipant returns an error if a step made a participant vote, or be
-// done, without its own doing.
+// checkParticipant returns an error if a step recorded a vote or an acknowledgement that the
+// participant did not send.
 func checkParticipant(before, after *txn.Txn, i int, in txn.Input) error {
 	was, is := before.Participants[i], after.Participants[i]
 	if b, ok := in.(txn.Ballot); is.Vote != was.Vote {
@@ -174,7 +174,7 @@ func checkParticipant(before, after *txn.Txn, i int, in txn.Input) error {
 			return fmt.Errorf("its vote went from %s to %s", was.Vote, is.Vote)
 		}
 		if b.Yes {
-			b.Reason = "" // there is none for a yes
+			b.Reason = "" // a yes vote has no reason
 		}
 		if is.Epoch != b.Epoch || is.Digest != b.Digest || is.Quiet != b.Quiet || is.Reason != b.Reason {
 			return fmt.Errorf("its vote was not noted as cast: %+v", is)

@@ -10,80 +10,80 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Input is something that happens to a transaction: a [Ballot], [Decide],
-// [Expire], [Acknowledge] or [Resolve].
+// Input is an event applied to a transaction: a [Ballot], [Decide], [Expire], [Acknowledge] or
+// [Resolve].
 type Input interface {
 	take(t *Txn, at int64) ([]Action, error)
 }
 
-// Ballot is a participant's vote. The same vote again is a repeat, whatever its
-// Reason and Quiet: those of the first count. The caller has seen to it that the voter owns
-// the agent, that it is the transaction's turn there, and that what is staged
-// follows the agent's head.
+// Ballot is a participant's vote. An identical vote is a retry even if Reason or Quiet differ; the
+// first vote's values apply. The caller must have checked that the voter owns the agent, that the
+// transaction is first in the agent's queue, and that the staged state is based on the agent's
+// head.
 type Ballot struct {
 	Agent hawser.AgentID
 	Yes   bool
-	// Epoch under which it is cast, 0 for an agent that nobody claims.
+	// Epoch is the owner's epoch, or 0 for an unclaimed agent.
 	Epoch uint64
-	// Digest is of what is staged; a repeated vote has the same one.
+	// Digest identifies the staged content. A retried vote has the same digest.
 	Digest hawser.Hash
-	// Reason is why it votes no.
+	// Reason explains a no vote.
 	Reason string
 	// Quiet is as in [Participant].
 	Quiet bool
 }
 
-// Decide is the decision of the initiator, or of an operator who aborts.
+// Decide is the initiator's decision, or an operator's abort.
 type Decide struct {
 	Commit bool
 	// Reason is required for an abort.
 	Reason string
 }
 
-// Expire aborts a transaction at or past its deadline and does nothing before.
+// Expire aborts a transaction at or past its deadline. Before the deadline it does nothing.
 type Expire struct{}
 
-// Acknowledge says that a participant has done what the decision says, and
-// which that was. The caller has seen to it that it owns the agent.
+// Acknowledge reports that a participant has carried out the decision; Committed is the decision
+// that it acted on. The caller must have checked that the sender owns the agent.
 type Acknowledge struct {
 	Agent     hawser.AgentID
 	Committed bool
 }
 
-// Resolve says that in the place of a participant that is gone.
+// Resolve acknowledges the decision on behalf of a participant that is gone.
 type Resolve struct {
 	Agent  hawser.AgentID
 	Reason string
 }
 
-// Action is what the caller has to do in the same command.
+// Action is a side effect that the caller must perform in the same command.
 type Action struct {
 	Kind ActionKind
 	// Agent is the participant concerned; zero for the transaction as a whole.
 	Agent hawser.AgentID
 }
 
-// ActionKind says what to do.
+// ActionKind is the type of an [Action].
 type ActionKind uint8
 
 const (
-	// Lock says: stage what came with the vote, and refuse other writes to the agent.
+	// Lock stages the vote's content and blocks other writes to the agent.
 	Lock ActionKind = iota + 1
-	// Publish says: make what is staged the agent's next version, and unlock it.
+	// Publish makes the staged content the agent's next version and unlocks the agent.
 	Publish
-	// Discard says: forget what is staged, and unlock the agent.
+	// Discard drops the staged content and unlocks the agent.
 	Discard
-	// Leave says: it is the next transaction's turn at the agent.
+	// Leave removes the transaction from the agent's queue, so that the next one can proceed.
 	Leave
-	// Announce says: tell who watches that the state has changed.
+	// Announce notifies watchers of the state change.
 	Announce
-	// Finish says: nobody has anything left to do.
+	// Finish marks the transaction as done: all participants have acknowledged.
 	Finish
 )
 
 var actionNames = [...]string{Lock: "lock", Publish: "publish", Discard: "discard", Leave: "leave", Announce: "announce", Finish: "finish"}
 
-// String returns the kind in a word.
+// String returns the name of the kind.
 func (k ActionKind) String() string {
 	if k > 0 && int(k) < len(actionNames) {
 		return actionNames[k]
@@ -91,13 +91,13 @@ func (k ActionKind) String() string {
 	return fmt.Sprintf("action %d", uint8(k))
 }
 
-// Step returns the transaction after an input at a time, and what the caller
-// has to do. An error says why the input was refused; it is a *hawser.Error,
-// but for a broken invariant, after which the caller must not go on. With a
-// refusal too, the transaction and the actions count: whatever is done to an
-// undecided transaction at or past its deadline aborts it first.
+// Step applies an input at time at, and returns the new transaction and the actions that the caller
+// must perform. A rejected input returns a *hawser.Error. Any other error is a broken invariant,
+// after which the caller must not continue. The returned transaction and actions apply even if the
+// input is rejected, because any input at or past the deadline first aborts an undecided
+// transaction.
 //
-// An input that has been taken before changes nothing, and is no error.
+// Repeating an accepted input changes nothing and is not an error.
 func Step(t Txn, in Input, at int64) (Txn, []Action, error) {
 	if err := t.Check(); err != nil {
 		return t, nil, fmt.Errorf("transaction %s before %T: %w", t.ID, in, err)
@@ -123,7 +123,7 @@ func Step(t Txn, in Input, at int64) (Txn, []Action, error) {
 	return t, actions, refused
 }
 
-// Repeats reports whether a ballot was taken before.
+// Repeats reports whether b repeats a vote that was already accepted.
 func (t *Txn) Repeats(b Ballot) bool {
 	i := t.Participant(b.Agent)
 	if i < 0 {
@@ -159,8 +159,7 @@ func (b Ballot) take(t *Txn, at int64) ([]Action, error) {
 	p.Vote, p.Epoch, p.Digest, p.Quiet = vote, b.Epoch, b.Digest, b.Quiet
 	if !b.Yes {
 		p.Reason = b.Reason
-		// Not %q: what it leaves as it is depends on the release of Go, and this is
-		// replicated.
+		// Avoid %q: its escaping depends on the Go release, and this text is replicated.
 		return t.abort(`"`+b.Agent.Name+VotedNo+because(b.Reason), at), nil
 	}
 	actions := []Action{{Lock, b.Agent}}
@@ -181,7 +180,7 @@ func (d Decide) take(t *Txn, at int64) ([]Action, error) {
 	case !d.Commit && (d.Reason == "" || len(d.Reason) > maxReason):
 		return nil, t.refuse(hawser.CodeInvalid, "abort", "it needs a reason of at most %d bytes", maxReason)
 	case d.Commit && t.State == hawser.TxnCommitted, !d.Commit && t.State == hawser.TxnAborted:
-		return nil, nil // a repeat, or as wished
+		return nil, nil // a retry, or already decided as requested
 	case d.Commit && t.State == hawser.TxnPrepared:
 		return t.commit(at), nil
 	case d.Commit:
@@ -192,24 +191,24 @@ func (d Decide) take(t *Txn, at int64) ([]Action, error) {
 	return t.abort(d.Reason, at), nil
 }
 
-func (Expire) take(*Txn, int64) ([]Action, error) { return nil, nil } // Step has done it
+func (Expire) take(*Txn, int64) ([]Action, error) { return nil, nil } // Step has already checked the deadline
 
-func (a Acknowledge) take(t *Txn, _ int64) ([]Action, error) { //nolint:unparam // as every input
+func (a Acknowledge) take(t *Txn, _ int64) ([]Action, error) { //nolint:unparam // implements Input
 	if t.Participant(a.Agent) >= 0 && t.State.Decided() && a.Committed != (t.State == hawser.TxnCommitted) {
 		return nil, t.refuse(hawser.CodeRefused, "acknowledge", "it is %s, and %q has done something else", t.State, a.Agent.Name)
 	}
 	return nil, t.acknowledge("acknowledge", a.Agent, "")
 }
 
-func (r Resolve) take(t *Txn, _ int64) ([]Action, error) { //nolint:unparam // as every input
+func (r Resolve) take(t *Txn, _ int64) ([]Action, error) { //nolint:unparam // implements Input
 	if r.Reason == "" || len(r.Reason) > maxReason {
 		return nil, t.refuse(hawser.CodeInvalid, "resolve", "it needs a reason of at most %d bytes", maxReason)
 	}
 	return nil, t.acknowledge("resolve", r.Agent, r.Reason)
 }
 
-// acknowledge notes that a participant needs not be waited for. A reason is of
-// somebody who says so in its place.
+// acknowledge records a participant's acknowledgement. A non-empty reason means that an operator
+// resolved the participant.
 func (t *Txn) acknowledge(op string, agent hawser.AgentID, reason string) error {
 	i := t.Participant(agent)
 	switch {
@@ -226,7 +225,7 @@ func (t *Txn) acknowledge(op string, agent hawser.AgentID, reason string) error 
 	return nil
 }
 
-// commit decides that what all have staged counts.
+// commit commits the transaction and returns the actions that publish all staged contents.
 func (t *Txn) commit(at int64) (actions []Action) {
 	t.State, t.Decided = hawser.TxnCommitted, at
 	for i := range t.Participants {
@@ -237,13 +236,13 @@ func (t *Txn) commit(at int64) (actions []Action) {
 	return append(actions, Action{Kind: Announce})
 }
 
-// VotedNo follows, in the reason of an aborted transaction, the name of the agent that voted no; a quote
-// opens before the name.
+// VotedNo is part of the abort reason after a no vote. The reason begins with a double quote, the
+// agent's name and VotedNo.
 const VotedNo = `" voted no`
 
-// abort decides that nothing does. Who has not promised anything has nothing
-// to acknowledge: whoever finds something prepared and no transaction, or an
-// aborted one, undoes it (presumed abort).
+// abort aborts the transaction. Participants that have not voted yes need not acknowledge. A
+// participant that later finds prepared work with a missing or aborted transaction undoes the work
+// (presumed abort).
 func (t *Txn) abort(reason string, at int64) (actions []Action) {
 	t.State, t.Decided, t.Reason = hawser.TxnAborted, at, reason
 	for i := range t.Participants {

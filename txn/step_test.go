@@ -24,8 +24,8 @@ func numbered(n int) (agents []hawser.AgentID) {
 	return agents
 }
 
-// Claim: what cannot be begun is refused with a code that says whether to
-// correct it or to be faster, and leaves nothing; what is just possible begins.
+// Begin accepts arguments at the limits. Beyond them it returns no transaction, and a code that
+// distinguishes an invalid request from an expired one.
 func TestBegin_Limits(t *testing.T) {
 	other := hawser.AgentID{Namespace: "other", Name: "a"}
 	for _, row := range []struct {
@@ -78,8 +78,8 @@ func no(agent, reason string) txn.Ballot {
 	return txn.Ballot{Agent: id(agent), Epoch: 1, Reason: reason}
 }
 
-// after returns a transaction of a and b with a deadline of 20 after inputs
-// that must all be taken.
+// after returns a transaction of agents a and b with a deadline of 20, after applying inputs, which
+// must all be accepted.
 func after(t *testing.T, manual bool, inputs ...txn.Input) txn.Txn {
 	t.Helper()
 	x, err := txn.Begin(t1, ids("ab"), manual, 20, 10)
@@ -94,8 +94,8 @@ func after(t *testing.T, manual bool, inputs ...txn.Input) txn.Txn {
 	return x
 }
 
-// Claim: an input that a transaction cannot take is refused with a code that
-// says why and leaves no trace, and its counterpart at the limit is taken.
+// An unacceptable input is rejected with the right code and has no effect. The corresponding input
+// at the limit is accepted.
 func TestStep_Refusals(t *testing.T) {
 	const manual, automatic = true, false
 	short, long := strings.Repeat("x", 256), strings.Repeat("x", 257)
@@ -160,8 +160,8 @@ func TestStep_Refusals(t *testing.T) {
 	}
 }
 
-// Claim: at the deadline even an input that is refused aborts first, and its
-// actions are returned beside the refusal. Method: every kind of bad input.
+// At the deadline, every kind of rejected input still aborts the transaction, and Step returns the
+// actions with the error.
 func TestStep_RefusalAtDeadlineAborts(t *testing.T) {
 	for _, row := range []struct {
 		in   txn.Input
@@ -188,7 +188,7 @@ func TestStep_RefusalAtDeadlineAborts(t *testing.T) {
 	}
 }
 
-// Claim: a cluster whose clock stands at zero, as that of a test, can decide.
+// A transaction can be decided at time zero, as in a test cluster.
 func TestStep_DecidesAtTimeZero(t *testing.T) {
 	x, err := txn.Begin(t1, ids("a"), false, 20, 0)
 	if err != nil {
@@ -201,9 +201,8 @@ func TestStep_DecidesAtTimeZero(t *testing.T) {
 	}
 }
 
-// Claim: a transaction that breaks an invariant is not touched, and the error
-// is none that a client would see as its own fault. Method: each invariant is
-// broken by hand, in a transaction that Step has made.
+// Step does not modify a transaction that violates an invariant, and does not return a client error
+// for it. The test breaks each invariant by hand in a transaction that Step produced.
 func TestStep_BrokenInvariantStops(t *testing.T) {
 	pending, committed, aborted := after(t, false, yes("a")), after(t, false, yes("a"), yes("b")), after(t, false, yes("a"), no("b", ""))
 	prepared := after(t, true, yes("a"), yes("b"))

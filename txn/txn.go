@@ -10,30 +10,28 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Rules that are frozen: replicas of different versions must agree on what they
-// refuse. All times are machine time, in unix nanoseconds.
+// These limits must not change, because replicas of different versions must reject the same inputs.
+// All times are state machine time, in Unix nanoseconds.
 const (
 	maxParticipants = 64
 	maxTimeout      = int64(600e9)
 	maxReason       = 256
 )
 
-// Txn is a transaction. It is a value: [Step] returns another one and leaves
-// its argument as it was.
+// Txn is the state of a transaction. It is used as a value: [Step] returns a new Txn and does not
+// modify its argument.
 type Txn struct {
 	ID hawser.TxnID
 	// Manual leaves the decision to the initiator once all have voted yes.
 	Manual bool
-	// Begun is before Deadline; at or past Deadline an undecided transaction is
-	// aborted by whatever is done to it.
+	// Begun is before Deadline. At or past Deadline, any input aborts an undecided transaction.
 	Begun, Deadline int64
 	State           hawser.TxnState
-	// Decided is when it was committed or aborted, 0 before.
+	// Decided is the time of the commit or abort, or 0 while undecided.
 	Decided int64
-	// Reason is why it was aborted, empty unless it was.
+	// Reason explains the abort. It is empty unless the transaction was aborted.
 	Reason string
-	// Participants are 1 to 64, in the order in which the initiator named them;
-	// no agent twice.
+	// Participants lists 1 to 64 distinct agents, in the initiator's order.
 	Participants []Participant
 }
 
@@ -42,22 +40,21 @@ type Participant struct {
 	Agent hawser.AgentID
 	// Vote is cast once.
 	Vote hawser.Vote
-	// Epoch is that under which it voted, 0 for none.
+	// Epoch is the epoch under which the participant voted, or 0.
 	Epoch uint64
-	// Digest tells the content of a vote from that of another one.
+	// Digest identifies the content of the vote.
 	Digest hawser.Hash
-	// Reason is why it voted no, or what whoever resolved it had to say.
+	// Reason explains a no vote, or holds the reason given to [Resolve].
 	Reason string
-	// Quiet: it has nothing left to do after the decision, and acknowledges it
-	// with its vote.
+	// Quiet indicates that the participant has nothing to do after the decision, so its vote also
+	// counts as its acknowledgement.
 	Quiet bool
-	// Acknowledged: it has done what the decision says, or, when Resolved,
-	// somebody answers for it.
+	// Acknowledged indicates that the participant has carried out the decision. If Resolved is also
+	// set, an operator acknowledged on its behalf.
 	Acknowledged, Resolved bool
 }
 
-// Begin returns a new transaction, or why there can be none: an error that
-// matches hawser.ErrInvalid or, at or past the deadline,
+// Begin returns a new transaction. Errors match hawser.ErrInvalid or, at or past the deadline,
 // hawser.ErrRequestExpired.
 func Begin(id hawser.TxnID, agents []hawser.AgentID, manual bool, deadline, now int64) (Txn, error) {
 	t := Txn{ID: id, Manual: manual, Begun: now, Deadline: deadline, State: hawser.TxnPending}
@@ -74,7 +71,7 @@ func Begin(id hawser.TxnID, agents []hawser.AgentID, manual bool, deadline, now 
 	case deadline-now > maxTimeout:
 		return refuse(hawser.CodeInvalid, "its deadline is more than 10 minutes ahead")
 	}
-	seen := make(map[hawser.AgentID]bool, len(agents)) // looked up only
+	seen := make(map[hawser.AgentID]bool, len(agents)) // never iterated, so deterministic
 	for _, a := range agents {
 		if seen[a] {
 			return refuse(hawser.CodeInvalid, "agent %q takes part twice", a)
@@ -88,8 +85,7 @@ func Begin(id hawser.TxnID, agents []hawser.AgentID, manual bool, deadline, now 
 	return t, t.Check()
 }
 
-// Done reports whether it is decided and every participant has acknowledged
-// that.
+// Done reports whether the transaction is decided and every participant has acknowledged.
 func (t *Txn) Done() bool {
 	for i := range t.Participants {
 		if !t.Participants[i].Acknowledged {
@@ -99,8 +95,8 @@ func (t *Txn) Done() bool {
 	return t.State.Decided()
 }
 
-// Kept reports whether it must not be removed before somebody says so: it is
-// committed, and somebody answered for a participant that may not have done
+// Kept reports whether the transaction must be kept until it is explicitly removed. That is the
+// case if it committed and a participant was resolved, because that participant may not have done
 // its part.
 func (t *Txn) Kept() bool {
 	if t.State != hawser.TxnCommitted {
@@ -114,7 +110,7 @@ func (t *Txn) Kept() bool {
 	return false
 }
 
-// Participant returns the index of an agent, -1 for one that takes no part.
+// Participant returns the index of agent in t.Participants, or -1.
 func (t *Txn) Participant(agent hawser.AgentID) int {
 	for i := range t.Participants {
 		if t.Participants[i].Agent == agent {
@@ -124,8 +120,8 @@ func (t *Txn) Participant(agent hawser.AgentID) int {
 	return -1
 }
 
-// Check returns an error that names the invariant which t breaks, nil for none.
-// [Step] checks its argument and its result.
+// Check returns an error if t violates an invariant. [Step] checks both its argument and its
+// result.
 func (t *Txn) Check() error {
 	votes := [3]int{}
 	acknowledged, resolved := 0, 0
@@ -195,8 +191,8 @@ func (t *Txn) Check() error {
 	return nil
 }
 
-// follows returns an error that names the rule which a step from before to t
-// breaks: what was decided, voted or acknowledged stays so.
+// follows returns an error unless t is a valid successor of before. Decisions, votes and
+// acknowledgements must never change.
 func (t *Txn) follows(before *Txn) error {
 	if t.ID != before.ID || t.Manual != before.Manual || t.Begun != before.Begun || t.Deadline != before.Deadline || len(t.Participants) != len(before.Participants) {
 		return errors.New("what was fixed at the beginning changed")
