@@ -99,7 +99,7 @@ func checkAccess(tokens, rules uint64) error {
 func (a *Archive) Access() (found Access, err error) {
 	s := a.scan(frameCluster, a.begin, a.trailer.agents)
 	for isAccess := a.header.Access; isAccess; {
-		item, _, err := s.parsed()
+		item, _, err := s.nextItem()
 		if errors.Is(err, io.EOF) {
 			break
 		}

@@ -158,7 +158,7 @@ func TestArchive_Empty(t *testing.T) {
 }
 
 // The writer rejects inconsistent items, and the error is sticky.
-func TestWriter_RefusesWhatDoesNotFit(t *testing.T) {
+func TestWriter_RejectsInconsistentItems(t *testing.T) {
 	key := func(segment uint64, position uint32) *Content {
 		s := &sample{}
 		s.run(Segment{ID: segment}, nil, position, []byte("x"))
@@ -206,7 +206,7 @@ func TestWriter_RefusesWhatDoesNotFit(t *testing.T) {
 }
 
 // A write error, such as a full disk, is sticky.
-func TestWriter_RepeatsErrors(t *testing.T) {
+func TestWriter_ErrorsAreSticky(t *testing.T) {
 	s := newSample()
 	size := len(pack(t, s.items))
 	for limit := 0; limit < size; limit += size/50 + 1 {
@@ -324,7 +324,7 @@ func TestVerify_ManyForks(t *testing.T) {
 }
 
 // A canceled verification returns the context's error and no report.
-func TestVerify_CallerLeaves(t *testing.T) {
+func TestVerify_Canceled(t *testing.T) {
 	a := open(t, small(t))
 	ctx, leave := context.WithCancel(t.Context())
 	defer leave()

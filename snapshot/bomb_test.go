@@ -92,19 +92,19 @@ func TestTable_LongNames(t *testing.T) {
 // Segments weigh more than contents in the index limit, and empty segments use no memory. The
 // writer enforces the same limit as the reader.
 func TestHostile_ManySegments(t *testing.T) {
-	var r runs
+	var r runBuilder
 	for i := range uint64(1000) {
-		if err := r.note(&Segment{ID: i + 1}, 0); err != nil || len(r.list) != 1 {
+		if err := r.add(&Segment{ID: i + 1}, 0); err != nil || len(r.list) != 1 {
 			t.Fatalf("%d: %d runs, %v", i, len(r.list), err)
 		}
 	}
-	r = runs{count: maxContents - segmentWeight - 1}
+	r = runBuilder{count: maxContents - segmentWeight - 1}
 	for i, item := range []Item{&Segment{ID: 1}, &Content{Segment: 1}} {
-		if err := r.note(item, 1); err != nil {
+		if err := r.add(item, 1); err != nil {
 			t.Fatal(i, err)
 		}
 	}
-	if err := r.note(&Segment{ID: 2}, 1); !errors.Is(err, hawser.ErrCorrupt) {
+	if err := r.add(&Segment{ID: 2}, 1); !errors.Is(err, hawser.ErrCorrupt) {
 		t.Errorf("one segment more: %v", err)
 	}
 	if got := contentsIn(r.list); got != 2*segmentWeight+1 {

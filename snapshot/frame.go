@@ -42,12 +42,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func appendFrame(dst []byte, kind frameKind, offset int64, payload []byte) []byte {
 	begin := len(dst)
 	dst = packFrame(dst, kind, payload)
-	placeFrame(dst[begin:], offset)
+	setFrameOffset(dst[begin:], offset)
 	return dst
 }
 
 // packFrame is like appendFrame for a frame whose offset is not known yet. The caller completes the
-// frame with [placeFrame].
+// frame with [setFrameOffset].
 func packFrame(dst []byte, kind frameKind, payload []byte) []byte {
 	begin := len(dst)
 	dst = append(dst, byte(kind), zstdFrame, 0, 0)
@@ -63,7 +63,7 @@ func packFrame(dst []byte, kind frameKind, payload []byte) []byte {
 	return dst
 }
 
-func placeFrame(packed []byte, offset int64) {
+func setFrameOffset(packed []byte, offset int64) {
 	sum := frameChecksum(packed[:frameHeader], offset, packed[frameHeader:])
 	binary.BigEndian.PutUint32(packed[12:], sum)
 }

@@ -38,7 +38,7 @@ func FuzzFrame(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte, fix bool) {
 		b = bytes.Clone(b)
 		if fix && len(b) > frameHeader { // let the fuzzer past the checksum
-			placeFrame(b, 0)
+			setFrameOffset(b, 0)
 		}
 		payload, next, err := readFrame(bytes.NewReader(b), frameAgent, 0, int64(len(b)))
 		if !expected(err) || err == nil && (len(payload) == 0 || len(payload) > maxFrame || next > int64(len(b))) {

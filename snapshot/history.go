@@ -26,9 +26,9 @@ type History struct {
 
 	segments, own uint64 // number of segments and contents in the agent's own section
 
-	versions place // position of the first version, or 0
-	damage   error // first corruption found, or nil
-	state    rebuilt
+	versions itemPos // position of the first version, or 0
+	damage   error   // first corruption found, or nil
+	state    cachedState
 	cache    *cache
 }
 
@@ -39,7 +39,7 @@ type run struct {
 	first           uint32 // first position of the segment
 	from            uint32 // first position of this run
 	end             int64  // end offset of the section
-	contents        []place
+	contents        []itemPos
 }
 
 const (
@@ -83,7 +83,7 @@ func (a *Archive) history(e Entry, c *cache, damaged func(offset int64, err erro
 			if runs, err = h.index(s, false, damaged); err != nil {
 				return h, err
 			}
-			c.keep(s.offset, runs)
+			c.addSection(s.offset, runs)
 		}
 		h.runs = append(h.runs, runs...)
 		if total += contentsIn(runs); total > maxContents {
@@ -106,14 +106,14 @@ func (a *Archive) history(e Entry, c *cache, damaged func(offset int64, err erro
 // consistent. For the agent's own section it also checks that no item is missing.
 func (h *History) index(s span, own bool, damaged func(int64, error)) ([]run, error) {
 	scan := h.archive.scan(frameAgent, s.offset, s.offset+s.length)
-	found := runs{end: s.offset + s.length}
-	var check section
+	found := runBuilder{end: s.offset + s.length}
+	var check sectionChecker
 	for broken := false; ; {
-		item, p, err := scan.parsed()
+		item, p, err := scan.nextItem()
 		switch {
 		case errors.Is(err, io.EOF):
 			if err := check.end(); own && !broken && err != nil {
-				damaged(s.offset, inFrame(placeOf(s.offset, 0), err))
+				damaged(s.offset, inFrame(makeItemPos(s.offset, 0), err))
 			}
 			return found.list, nil
 		case err != nil && hawser.CodeOf(err) == hawser.CodeInternal:
@@ -124,23 +124,23 @@ func (h *History) index(s span, own bool, damaged func(int64, error)) ([]run, er
 			continue
 		}
 		if !broken {
-			if err := check.take(item); err != nil {
+			if err := check.add(item); err != nil {
 				broken = true
 				damaged(p.frame(), inFrame(p, err))
 			}
 		}
 		if own {
-			h.note(item, p)
+			h.record(item, p)
 		}
-		if err := found.note(item, p); err != nil {
+		if err := found.add(item, p); err != nil {
 			damaged(p.frame(), inFrame(p, err))
 			return found.list, nil
 		}
 	}
 }
 
-// note records an item of the agent's own section.
-func (h *History) note(item Item, p place) {
+// record records an item of the agent's own section.
+func (h *History) record(item Item, p itemPos) {
 	switch item := item.(type) {
 	case *Agent:
 		if h.agent == nil {
@@ -155,14 +155,14 @@ func (h *History) note(item Item, p place) {
 	}
 }
 
-// runs collects the runs of one section.
-type runs struct {
+// runBuilder collects the runs of one section.
+type runBuilder struct {
 	end   int64 // end offset of the section
 	list  []run
 	count int
 }
 
-func (r *runs) note(item Item, p place) error {
+func (r *runBuilder) add(item Item, p itemPos) error {
 	switch item := item.(type) {
 	case *Segment:
 		r.count += segmentWeight
@@ -183,7 +183,7 @@ func (r *runs) note(item Item, p place) error {
 }
 
 // content adds c to the last run, or starts a new run if damage has left a gap.
-func (r *runs) content(c *Content, p place) {
+func (r *runBuilder) content(c *Content, p itemPos) {
 	if len(r.list) == 0 || r.list[len(r.list)-1].segment != c.Segment {
 		return // the segment item is damaged, so the delta base is unknown
 	}
@@ -223,24 +223,24 @@ func (h *History) find(segment uint64, position uint32) (*run, bool) {
 	return r, r.segment == segment && int(position-r.from) < len(r.contents)
 }
 
-// step is one content in the delta chain of a version.
-type step struct {
+// chainLink is one content in the delta chain of a version.
+type chainLink struct {
 	segment  uint64
 	position uint32
-	place    place
+	pos      itemPos
 	end      int64
 }
 
 // path returns the delta chain from a keyframe to the given content. It follows at most
 // record.MaxChain links, even if the file contains a cycle.
-func (h *History) path(segment uint64, position uint32) ([]step, error) {
-	var path []step
+func (h *History) path(segment uint64, position uint32) ([]chainLink, error) {
+	var path []chainLink
 	for len(path) < record.MaxChain {
 		r, ok := h.find(segment, position)
 		if !ok {
 			return nil, corruptItem("content %d of segment %d is missing", position, segment)
 		}
-		path = append(path, step{segment, position, r.contents[position-r.from], r.end})
+		path = append(path, chainLink{segment, position, r.contents[position-r.from], r.end})
 		switch {
 		case position > r.first:
 			position--
@@ -270,7 +270,7 @@ func (h *History) Versions() iter.Seq2[*Version, error] {
 		}
 		s := h.archive.scan(frameAgent, h.versions.frame(), h.entry.offset+h.entry.length)
 		for {
-			item, p, err := s.parsed()
+			item, p, err := s.nextItem()
 			if errors.Is(err, io.EOF) {
 				return
 			}

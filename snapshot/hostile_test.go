@@ -130,7 +130,7 @@ func TestVerify_NamesTheDamage(t *testing.T) {
 }
 
 // The frames after a damaged one of the same agent are still read.
-func TestVerify_GoesOnBehindDamage(t *testing.T) {
+func TestVerify_ContinuesPastDamage(t *testing.T) {
 	s := newSample()
 	a := s.agent("zzz", 12)
 	for i := range 12 {
@@ -321,8 +321,8 @@ func TestHostile_Cycles(t *testing.T) {
 	}
 
 	h := &History{runs: []run{ // built by hand, because a section requires lower IDs for parents
-		{segment: 1, parent: 2, parentPosition: 1, first: 1, from: 1, contents: []place{1}},
-		{segment: 2, parent: 1, parentPosition: 1, first: 1, from: 1, contents: []place{1}},
+		{segment: 1, parent: 2, parentPosition: 1, first: 1, from: 1, contents: []itemPos{1}},
+		{segment: 2, parent: 1, parentPosition: 1, first: 1, from: 1, contents: []itemPos{1}},
 	}}
 	if _, err := h.path(1, 1); !errors.Is(err, hawser.ErrCorrupt) || !strings.Contains(err.Error(), "not within 65") {
 		t.Error(err)
@@ -341,7 +341,7 @@ func TestHostile_Bombs(t *testing.T) {
 		binary.BigEndian.PutUint32(frame[4:], uint32(len(bomb)))
 		binary.BigEndian.PutUint32(frame[8:], unpacked)
 		frame = append(frame, bomb...)
-		placeFrame(frame, 0)
+		setFrameOffset(frame, 0)
 		allocated := allocates(func() {
 			_, _, err = readFrame(bytes.NewReader(frame), frameAgent, 0, int64(len(frame)))
 		})

@@ -89,7 +89,7 @@ func (c *Content) parseBody(r *itemReader) {
 	c.Segment, c.Position = r.uvarint(), r.position()
 	c.Kind, c.Encoding = record.Kind(r.byte()), record.Encoding(r.byte())
 	c.CRC32C = r.fixed32()
-	c.Size, c.Parts = uint64(r.int63()), r.below(maxItemParts)
+	c.Size, c.Parts = uint64(r.int63()), r.atMost(maxItemParts)
 	c.Data = r.take(len(r.b))
 	r.check(c.Segment > 0, "it is of no segment")
 	r.check(c.Kind == record.Keyframe || c.Kind == record.Delta, "its kind is unknown")
@@ -112,7 +112,7 @@ func (p *Part) appendBody(dst []byte) []byte {
 }
 
 func (p *Part) parseBody(r *itemReader) {
-	p.Index = r.below(maxItemParts)
+	p.Index = r.atMost(maxItemParts)
 	p.Data = r.take(len(r.b))
 	r.check(len(p.Data) > 0 && len(p.Data) <= record.PartSize, "its length is impossible")
 }

@@ -73,8 +73,8 @@ func (r *itemReader) int63() int64 {
 	return int64(v)
 }
 
-// below reads a number of at most limit.
-func (r *itemReader) below(limit uint32) uint32 {
+// atMost reads a number of at most limit.
+func (r *itemReader) atMost(limit uint32) uint32 {
 	v := r.uvarint()
 	if v > uint64(limit) {
 		r.fail("it holds an absurd number")
@@ -83,7 +83,7 @@ func (r *itemReader) below(limit uint32) uint32 {
 	return uint32(v)
 }
 
-func (r *itemReader) position() uint32 { return r.below(maxPosition) }
+func (r *itemReader) position() uint32 { return r.atMost(maxPosition) }
 
 // flags reads a byte in which only the given number of low bits may be set.
 func (r *itemReader) flags(bits int) byte {

@@ -119,7 +119,7 @@ func TestParseItem_RefusesOtherLengths(t *testing.T) {
 }
 
 // Invalid items are rejected with a message that names the problem.
-func TestParseItem_RefusesNonsense(t *testing.T) {
+func TestParseItem_RejectsInvalidItems(t *testing.T) {
 	id := hawser.AgentID{Namespace: "default", Name: "a"}
 	version := func(change func(*Version)) *Version {
 		v := testItems()[10].(*Version)

@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// rebuilt caches the state at one content, because the next content read is usually a delta to it.
-type rebuilt struct {
+// cachedState caches the state at one content, because the next content read is usually a delta to it.
+type cachedState struct {
 	segment  uint64 // 0 if nothing is cached
 	position uint32
 	state    []byte
@@ -44,27 +44,27 @@ func (h *History) rebuild(segment uint64, position uint32) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	at := rebuilt{}
+	at := cachedState{}
 	for i, s := range slices.Backward(path) {
 		if h.state.segment == s.segment && h.state.position == s.position {
 			at, path = h.state, path[i+1:]
 			break
 		}
 	}
-	h.state = rebuilt{} // release the cached state in case it is not the base
+	h.state = cachedState{} // release the cached state in case it is not the base
 	for _, s := range path {
 		state, err := h.apply(at, s)
 		if err != nil {
 			return nil, fmt.Errorf("content %d of segment %d: %w", s.position, s.segment, err)
 		}
-		at = rebuilt{s.segment, s.position, state}
+		at = cachedState{s.segment, s.position, state}
 	}
 	h.state = at
 	return at.state, nil
 }
 
 // apply applies the content of step s to the state at, and returns the new state.
-func (h *History) apply(at rebuilt, s step) ([]byte, error) {
+func (h *History) apply(at cachedState, s chainLink) ([]byte, error) {
 	c, err := h.load(s)
 	if err != nil {
 		return nil, err
@@ -85,16 +85,16 @@ func (h *History) apply(at rebuilt, s step) ([]byte, error) {
 	return delta.Apply(at.state, ops, hawser.MaxStateSize)
 }
 
-// mostParts is the number of parts that a state of the maximum size can need.
-const mostParts = (hawser.MaxStateSize+hawser.MaxStateSize/256)/record.PartSize + 1
+// maxStateParts is the number of parts that a state of the maximum size can need.
+const maxStateParts = (hawser.MaxStateSize+hawser.MaxStateSize/256)/record.PartSize + 1
 
 // load reads the content of step s and joins its parts.
-func (h *History) load(s step) (record.Content, error) {
+func (h *History) load(s chainLink) (record.Content, error) {
 	scan, err := h.open(s)
 	if err != nil {
 		return record.Content{}, err
 	}
-	item, _, err := scan.parsed()
+	item, _, err := scan.nextItem()
 	if err != nil {
 		return record.Content{}, err
 	}
@@ -102,11 +102,11 @@ func (h *History) load(s step) (record.Content, error) {
 	if !ok || c.Segment != s.segment || c.Position != s.position {
 		return record.Content{}, corruptItem("it is not where it was")
 	}
-	if c.Parts > mostParts {
-		return record.Content{}, corruptItem("it has %d parts, the most is %d", c.Parts, mostParts)
+	if c.Parts > maxStateParts {
+		return record.Content{}, corruptItem("it has %d parts, the most is %d", c.Parts, maxStateParts)
 	}
 	for i := range c.Parts {
-		item, _, err := scan.parsed()
+		item, _, err := scan.nextItem()
 		if err != nil {
 			return record.Content{}, fmt.Errorf("part %d of %d: %w", i, c.Parts, err)
 		}
@@ -120,11 +120,11 @@ func (h *History) load(s step) (record.Content, error) {
 }
 
 // open returns a scanner positioned at the content of step s.
-func (h *History) open(s step) (*scanner, error) {
-	offset := s.place.frame()
+func (h *History) open(s chainLink) (*scanner, error) {
+	offset := s.pos.frame()
 	f, err := h.cache.frame(h.archive, offset, s.end)
 	if err != nil {
 		return nil, err
 	}
-	return &scanner{a: h.archive, kind: frameAgent, next: f.next, end: s.end, payload: f.payload, frame: offset, at: s.place.at()}, nil
+	return &scanner{a: h.archive, kind: frameAgent, next: f.next, end: s.end, payload: f.payload, frame: offset, at: s.pos.at()}, nil
 }

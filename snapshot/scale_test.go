@@ -179,7 +179,7 @@ func (c *countingReader) ReadAt(p []byte, offset int64) (int, error) {
 }
 
 // heapWatch tracks peak heap use above the initial level.
-type heapWatch struct{ before, most uint64 }
+type heapWatch struct{ before, peak uint64 }
 
 func watchHeap() *heapWatch {
 	runtime.GC()
@@ -194,10 +194,10 @@ func heapInUse() uint64 {
 	return m.HeapAlloc
 }
 
-func (h *heapWatch) sample() { h.most = max(h.most, heapInUse()) }
+func (h *heapWatch) sample() { h.peak = max(h.peak, heapInUse()) }
 
 func (h *heapWatch) mib() float64 {
-	return max(0, (float64(h.most)-float64(h.before))/(1<<20))
+	return max(0, (float64(h.peak)-float64(h.before))/(1<<20))
 }
 
 // The same items always produce the same bytes.

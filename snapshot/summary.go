@@ -136,12 +136,12 @@ func (s *Summary) add(e *Entry) {
 	s.ContentBytes += e.ContentBytes
 	s.StoredBytes += e.length
 	if e.Versions > 0 {
-		s.span(e.Oldest, e.Newest)
+		s.extendTimeRange(e.Oldest, e.Newest)
 	}
 }
 
-// span extends the summary's time range to include oldest and newest.
-func (s *Summary) span(oldest, newest time.Time) {
+// extendTimeRange extends the summary's time range to include oldest and newest.
+func (s *Summary) extendTimeRange(oldest, newest time.Time) {
 	if s.Oldest.IsZero() || oldest.Before(s.Oldest) {
 		s.Oldest = oldest
 	}
@@ -160,7 +160,7 @@ func (s *Summary) merge(o *Summary) {
 	s.StoredBytes += o.StoredBytes
 	s.WorkBytes += o.WorkBytes
 	if !o.Newest.IsZero() {
-		s.span(o.Oldest, o.Newest)
+		s.extendTimeRange(o.Oldest, o.Newest)
 	}
 }
 

@@ -3,7 +3,167 @@
 
 package snapshot
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/binary"
+	"strings"
+	"time"
+
+	"github.com/hawserdb/hawser"
+)
+
+// Entry describes one agent in an archive's table.
+type Entry struct {
+	ID hawser.AgentID
+	// Head is the highest number in the agent's chain. Live is the number of the head version, or 0
+	// for a deleted agent.
+	Head, Live uint64
+	// Versions counts the versions in the archive.
+	Versions uint64
+	// ContentBytes is the total size of the versions.
+	ContentBytes int64
+	// Oldest and Newest are the creation times, to the millisecond, of the versions with the lowest
+	// and the highest number. They are zero if there are no versions.
+	Oldest, Newest time.Time
+	// Fingerprint is the first 8 bytes of the head version's SHA-256.
+	Fingerprint [8]byte
+
+	offset, length int64  // location of the agent's section
+	needs          []span // other agents' sections that hold contents this agent needs
+}
+
+// span is a byte range of the file.
+type span struct{ offset, length int64 }
+
+// StoredBytes returns the size of the agent's section in the file. Contents shared with an earlier
+// agent count toward that agent's section.
+func (e Entry) StoredBytes() int64 { return e.length }
+
+// Offset returns the file offset of the agent's section.
+func (e Entry) Offset() int64 { return e.offset }
+
+const (
+	// blockTarget is the uncompressed size at which a table block is closed.
+	blockTarget = 48 << 10
+	// maxNeeds limits the number of other sections that an agent may depend on. Only forks share
+	// contents, so it suffices that the limit exceeds the length of a version's delta chain.
+	maxNeeds = 1024
+	maxKey   = 2*maxName + 1
+	// maxBlockKeys limits the total length of a block's keys. Keys are prefix-compressed, so a
+	// small block can expand to very long keys.
+	maxBlockKeys = 8 << 20
+	// maxIndex is the maximum uncompressed size of the index.
+	maxIndex = 64 << 20
+)
+
+// key returns an agent's sort key. Like items, keys sort by namespace, then name.
+func key(id hawser.AgentID) string { return id.Namespace + "\x00" + id.Name }
+
+func splitKey(key string) (hawser.AgentID, bool) {
+	namespace, name, found := strings.Cut(key, "\x00")
+	return hawser.AgentID{Namespace: namespace, Name: name}, found && len(key) <= maxKey && validName(namespace) && validName(name)
+}
+
+// appendEntry appends the encoding of e. before is the key of the previous entry in the block, and
+// newest is that entry's Newest in milliseconds.
+func appendEntry(dst []byte, e *Entry, before string, newest int64) []byte {
+	k := key(e.ID)
+	shared := commonPrefix(before, k)
+	dst = binary.AppendUvarint(dst, uint64(shared))
+	dst = appendString(dst, k[shared:])
+	dst = appendUvarints(dst, uint64(e.length), e.Head, e.Head-e.Live, e.Versions)
+	if e.Versions > 0 {
+		dst = appendUvarints(dst, uint64(e.ContentBytes))
+		dst = binary.AppendVarint(dst, millis(e.Newest)-newest)
+		dst = binary.AppendVarint(dst, millis(e.Newest)-millis(e.Oldest))
+		dst = append(dst, e.Fingerprint[:]...)
+	}
+	dst = appendUvarints(dst, uint64(len(e.needs)))
+	for _, s := range e.needs {
+		dst = appendUvarints(dst, uint64(e.offset-s.offset), uint64(s.length))
+	}
+	return append(dst, 0) // number of extension fields: none yet
+}
+
+// entry decodes an entry written by appendEntry. offset is the start of the entry's section, and
+// first is the start of the archive's first section.
+func (r *itemReader) entry(before string, newest, offset, first int64) (e Entry, k string) {
+	shared := r.atMost(maxKey)
+	suffix := r.string()
+	if int(shared) > len(before) {
+		r.fail("a name is longer than the one that it continues")
+		return e, ""
+	}
+	k = before[:shared] + suffix
+	var ok bool
+	e.ID, ok = splitKey(k)
+	r.check(ok, "a name is not valid")
+	r.check(k > before, "its names are not in order")
+	e.offset, e.length = offset, r.int63()
+	e.Head = r.uvarint()
+	below := r.uvarint()
+	r.check(e.Head > 0 && below <= e.Head, "the numbers of an agent are not in order")
+	e.Live, e.Versions = e.Head-below, r.uvarint()
+	r.check((e.Live == 0) == (e.Versions == 0) && e.Versions <= e.Live, "an agent cannot have so many versions")
+	if e.Versions > 0 {
+		e.ContentBytes = r.int63()
+		at := newest + r.varint()
+		e.Newest, e.Oldest = r.timeFromMillis(at), r.timeFromMillis(at-r.varint())
+		copy(e.Fingerprint[:], r.take(len(e.Fingerprint)))
+	}
+	e.needs = r.needs(offset, first)
+	for range r.atMost(maxExtensions) {
+		r.uvarint() // skip the tag and value of an extension field
+		r.uvarint()
+	}
+	return e, k
+}
+
+const maxExtensions = 64
+
+func (r *itemReader) needs(offset, first int64) []span {
+	n := r.atMost(maxNeeds)
+	if n == 0 || int(n) > len(r.b)/2 {
+		r.check(n == 0, "it is cut short")
+		return nil
+	}
+	spans := make([]span, n)
+	end := first
+	for i := range spans {
+		back, length := r.int63(), r.int63()
+		at := offset - back
+		r.check(back > 0 && at >= end && length >= minFrame && length <= back, "what an agent needs is not before it")
+		spans[i], end = span{at, length}, at+length
+	}
+	return spans
+}
+
+func (r *itemReader) varint() int64 {
+	v, n := binary.Varint(r.b)
+	if n <= 0 || n > 1 && r.b[n-1] == 0 {
+		r.fail("it holds a malformed number")
+		return 0
+	}
+	r.b = r.b[n:]
+	return v
+}
+
+// timeFromMillis converts Unix milliseconds to a time, and fails if they are out of range.
+func (r *itemReader) timeFromMillis(millis int64) time.Time {
+	if millis < 0 || millis > maxMillis {
+		r.fail("it holds an absurd time")
+		return time.Time{}
+	}
+	return time.UnixMilli(millis).UTC()
+}
+
+func commonPrefix(a, b string) int {
+	n := 0
+	for n < len(a) && n < len(b) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
 
 // tableWriter groups entries into blocks and buffers the compressed blocks until the last agent is
 // written.

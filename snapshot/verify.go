@@ -115,10 +115,10 @@ func (v *verifier) hash() error {
 
 // cluster checks the items that belong to no agent.
 func (v *verifier) cluster() error {
-	var o order
+	var o orderChecker
 	s := v.shared.archive.scan(frameCluster, v.shared.archive.begin, v.shared.archive.trailer.agents)
 	for {
-		item, p, err := s.parsed()
+		item, p, err := s.nextItem()
 		if errors.Is(err, io.EOF) {
 			return v.shared.advance(v.shared.archive.trailer.agents)
 		}
@@ -134,7 +134,7 @@ func (v *verifier) cluster() error {
 	}
 }
 
-func (v *verifier) clusterItem(o *order, item Item) error {
+func (v *verifier) clusterItem(o *orderChecker, item Item) error {
 	switch item.(type) {
 	case *Policy:
 		v.counted.Policies++
@@ -147,7 +147,7 @@ func (v *verifier) clusterItem(o *order, item Item) error {
 	default:
 		return corruptItem("a %s before the first agent", item.itemType())
 	}
-	if err := o.take(item); err != nil {
+	if err := o.add(item); err != nil {
 		return err
 	}
 	return CheckNames(item)
@@ -157,7 +157,7 @@ func (v *verifier) clusterItem(o *order, item Item) error {
 func (v *verifier) work() error {
 	s := v.shared.archive.scan(frameWork, v.shared.archive.work, v.shared.archive.trailer.summary)
 	for {
-		item, p, err := s.parsed()
+		item, p, err := s.nextItem()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -232,7 +232,7 @@ func (v *verifier) agent(e Entry) error {
 		if err != nil {
 			break // already reported; missing versions are counted below
 		}
-		got.version(version)
+		got.addVersion(version)
 		if err := CheckNames(version); err != nil {
 			v.damaged(e.offset, e.ID, err)
 		}

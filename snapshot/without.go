@@ -27,8 +27,8 @@ func (a *Archive) Without(ctx context.Context, out io.Writer, gone func(hawser.A
 		return Summary{}, err
 	}
 	r := &remover{
-		a: a, w: w, gone: gone, goes: map[int64]bool{}, floors: map[string]*Floor{}, inboxes: map[string]uint64{},
-		lent: map[uint64][]run{}, next: map[uint64]uint32{}, lender: &History{archive: a, cache: newCache()},
+		a: a, w: w, gone: gone, removed: map[int64]bool{}, floors: map[string]*Floor{}, inboxes: map[string]uint64{},
+		borrowed: map[uint64][]run{}, next: map[uint64]uint32{}, source: &History{archive: a, cache: newCache()},
 	}
 	steps := []func(context.Context) error{r.plan, r.cluster, r.agents, r.work, func(context.Context) error { return w.Close() }}
 	for _, step := range steps {
@@ -41,20 +41,20 @@ func (a *Archive) Without(ctx context.Context, out io.Writer, gone func(hawser.A
 
 // remover copies an archive without some agents.
 type remover struct {
-	a    *Archive
-	w    *Writer
-	gone func(hawser.AgentID) bool
-	goes map[int64]bool // offsets of the removed sections
+	a       *Archive
+	w       *Writer
+	gone    func(hawser.AgentID) bool
+	removed map[int64]bool // offsets of the removed sections
 
 	// floors and inboxes hold, by namespace, the numbers above which new agents and inboxes start.
 	floors  map[string]*Floor
 	inboxes map[string]uint64
 
-	// lent indexes, by segment, the contents of removed sections that remaining agents need. For
+	// borrowed indexes, by segment, the contents of removed sections that remaining agents need. For
 	// each such segment, next is the position after the last content written.
-	lent   map[uint64][]run
-	next   map[uint64]uint32
-	lender *History
+	borrowed map[uint64][]run
+	next     map[uint64]uint32
+	source   *History
 }
 
 // plan finds the sections to remove, and indexes those that remaining agents depend on.
@@ -65,14 +65,14 @@ func (r *remover) plan(ctx context.Context) error {
 			return err
 		}
 		if r.gone(e.ID) {
-			r.goes[e.offset] = true
-			if err := r.startAbove(e); err != nil {
+			r.removed[e.offset] = true
+			if err := r.raiseFloorAbove(e); err != nil {
 				return err
 			}
 			continue
 		}
 		for _, s := range e.needs {
-			if r.goes[s.offset] {
+			if r.removed[s.offset] {
 				lenders[s] = true
 			}
 		}
@@ -80,20 +80,20 @@ func (r *remover) plan(ctx context.Context) error {
 	inOrder := func(a, b span) int { return cmp.Compare(a.offset, b.offset) }
 	for _, s := range slices.SortedFunc(maps.Keys(lenders), inOrder) {
 		var damage error
-		runs, err := r.lender.index(s, false, func(_ int64, err error) { damage = errors.Join(damage, err) })
+		runs, err := r.source.index(s, false, func(_ int64, err error) { damage = errors.Join(damage, err) })
 		if err = errors.Join(err, damage); err != nil {
 			return err
 		}
 		for _, run := range runs {
-			r.lent[run.segment] = append(r.lent[run.segment], run)
+			r.borrowed[run.segment] = append(r.borrowed[run.segment], run)
 		}
 	}
 	return nil
 }
 
-// startAbove raises the namespace's floor, so that new agents start above the removed agent e.
-func (r *remover) startAbove(e Entry) error {
-	item, p, err := r.a.scan(frameAgent, e.offset, e.offset+e.length).parsed()
+// raiseFloorAbove raises the namespace's floor, so that new agents start above the removed agent e.
+func (r *remover) raiseFloorAbove(e Entry) error {
+	item, p, err := r.a.scan(frameAgent, e.offset, e.offset+e.length).nextItem()
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (r *remover) raise(to Floor) {
 func (r *remover) cluster(context.Context) error {
 	s := r.a.scan(frameCluster, r.a.begin, r.a.trailer.agents)
 	for {
-		item, _, err := s.parsed()
+		item, _, err := s.nextItem()
 		if errors.Is(err, io.EOF) {
 			break
 		}
@@ -144,7 +144,7 @@ func (r *remover) cluster(context.Context) error {
 
 func (r *remover) agents(ctx context.Context) error {
 	for e, err := range r.a.Agents("", "") {
-		if err == nil && !r.goes[e.offset] {
+		if err == nil && !r.removed[e.offset] {
 			err = r.agent(e)
 		}
 		if err = errors.Join(err, ctx.Err()); err != nil {
@@ -157,14 +157,14 @@ func (r *remover) agents(ctx context.Context) error {
 // agent copies an agent's section. It inserts the contents that the agent needs from removed
 // sections, unless an earlier agent has already written them.
 func (r *remover) agent(e Entry) error {
-	loans, err := r.loans(e)
+	loans, err := r.neededContents(e)
 	if err != nil {
 		return err
 	}
 	segments := slices.Sorted(maps.Keys(loans))
 	s := r.a.scan(frameAgent, e.offset, e.offset+e.length)
 	for {
-		encoded, _, err := s.item()
+		encoded, _, err := s.nextEncoded()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -185,7 +185,7 @@ func (r *remover) agent(e Entry) error {
 		own, isSegment := item.(*Segment)
 		_, isVersion := item.(*Version)
 		for len(segments) > 0 && (isVersion || isSegment && segments[0] < own.ID) {
-			if err := r.lend(segments[0], loans[segments[0]], true); err != nil {
+			if err := r.copyBorrowed(segments[0], loans[segments[0]], true); err != nil {
 				return err
 			}
 			segments = segments[1:]
@@ -194,7 +194,7 @@ func (r *remover) agent(e Entry) error {
 			return err
 		}
 		if isSegment && len(segments) > 0 && segments[0] == own.ID { // the agent's own contents follow the copied ones
-			if err := r.lend(own.ID, loans[own.ID], false); err != nil {
+			if err := r.copyBorrowed(own.ID, loans[own.ID], false); err != nil {
 				return err
 			}
 			segments = segments[1:]
@@ -204,28 +204,28 @@ func (r *remover) agent(e Entry) error {
 
 // copy writes one item of a section to the output.
 func (r *remover) copy(encoded []byte) error {
-	if len(r.lent) > 0 && itemType(encoded[0]) == typeContent {
+	if len(r.borrowed) > 0 && itemType(encoded[0]) == typeContent {
 		item, err := ParseItem(encoded)
 		if err != nil {
 			return err
 		}
-		if c, ok := item.(*Content); ok && r.lent[c.Segment] != nil {
+		if c, ok := item.(*Content); ok && r.borrowed[c.Segment] != nil {
 			r.next[c.Segment] = c.Position + 1
 		}
 	}
 	return r.w.AppendEncoded(encoded)
 }
 
-// loans returns, by segment, the highest position that agent e needs from removed sections.
-func (r *remover) loans(e Entry) (map[uint64]uint32, error) {
-	if !slices.ContainsFunc(e.needs, func(s span) bool { return r.goes[s.offset] }) {
+// neededContents returns, by segment, the highest position that agent e needs from removed sections.
+func (r *remover) neededContents(e Entry) (map[uint64]uint32, error) {
+	if !slices.ContainsFunc(e.needs, func(s span) bool { return r.removed[s.offset] }) {
 		return nil, nil
 	}
 	loans, fresh := map[uint64]uint32{}, []uint64(nil)
 	own := map[uint64]uint32{} // by segment, the first position in the agent's own section
 	need := func(segment uint64, position uint32) {
 		from, here := own[segment]
-		if here && position >= from || r.lent[segment] == nil || position < r.next[segment] {
+		if here && position >= from || r.borrowed[segment] == nil || position < r.next[segment] {
 			return
 		}
 		last, known := loans[segment]
@@ -256,16 +256,16 @@ func (r *remover) loans(e Entry) (map[uint64]uint32, error) {
 		}
 	}
 	for ; len(fresh) > 0; fresh = fresh[1:] {
-		lent := r.lent[fresh[0]][0]
+		lent := r.borrowed[fresh[0]][0]
 		need(lent.parent, lent.parentPosition)
 	}
 	return loans, nil
 }
 
-// lend copies a segment's contents from removed sections, up to and including position to. If begin
+// copyBorrowed copies a segment's contents from removed sections, up to and including position to. If begin
 // is set, it first writes the Segment item.
-func (r *remover) lend(segment uint64, to uint32, begin bool) error {
-	runs := r.lent[segment]
+func (r *remover) copyBorrowed(segment uint64, to uint32, begin bool) error {
+	runs := r.borrowed[segment]
 	if begin {
 		first := runs[0]
 		if err := r.w.Append(&Segment{ID: segment, Parent: first.parent, ParentPosition: first.parentPosition, First: first.first, Shared: true}); err != nil {
@@ -291,12 +291,12 @@ func (r *remover) lend(segment uint64, to uint32, begin bool) error {
 
 // contents copies the contents of run at positions [from, to), with their parts.
 func (r *remover) contents(run run, from, to uint32) error {
-	s, err := r.lender.open(step{run.segment, from, run.contents[from-run.from], run.end})
+	s, err := r.source.open(chainLink{run.segment, from, run.contents[from-run.from], run.end})
 	if err != nil {
 		return err
 	}
 	for {
-		encoded, _, err := s.item()
+		encoded, _, err := s.nextEncoded()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}

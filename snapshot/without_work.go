@@ -17,7 +17,7 @@ import (
 // written, just before the first such fork.
 type orphan struct {
 	parent, position uint64
-	at               place
+	at               itemPos
 	below            uint64 // forks read effects with a lower sequence
 	done             bool
 }
@@ -30,7 +30,7 @@ func (r *remover) work(ctx context.Context) error {
 	}
 	s, inboxes := r.a.scan(frameWork, r.a.work, r.a.trailer.summary), false
 	for {
-		item, _, err := s.parsed()
+		item, _, err := s.nextItem()
 		if errors.Is(err, io.EOF) {
 			break
 		}
@@ -100,7 +100,7 @@ func (r *remover) orphans() (map[uint64]*orphan, error) {
 	orphans := map[uint64]*orphan{}
 	s := r.a.scan(frameWork, r.a.work, r.a.trailer.summary)
 	for {
-		encoded, p, err := s.item()
+		encoded, p, err := s.nextEncoded()
 		if errors.Is(err, io.EOF) {
 			return orphans, nil
 		}
@@ -148,7 +148,7 @@ func (r *remover) inherited(orphans map[uint64]*orphan, number uint64) error {
 func (r *remover) orphan(o *orphan) error {
 	s, begun := r.a.scan(frameWork, o.at.frame(), r.a.trailer.summary), false
 	for {
-		item, p, err := s.parsed()
+		item, p, err := s.nextItem()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}

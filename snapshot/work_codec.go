@@ -106,7 +106,7 @@ func (e *Effect) parseBody(r *itemReader) {
 	copy(e.Nonce[:], r.take(len(e.Nonce)))
 	copy(e.Input[:], r.take(len(e.Input)))
 	e.Key, e.Description, e.Instance, e.Reason = r.string(), r.string(), r.string(), r.string()
-	e.Attempts, e.Epoch, e.Head = r.below(1<<31), r.counter(), r.counter()
+	e.Attempts, e.Epoch, e.Head = r.atMost(1<<31), r.counter(), r.counter()
 	e.BegunAt, e.FinishedAt = r.time(), r.time()
 	e.Version, e.Since, e.Revision = r.counter(), r.counter(), hawser.Revision(r.counter())
 	e.Result = r.take(len(r.b))

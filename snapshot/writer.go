@@ -28,9 +28,9 @@ type Writer struct {
 	scratch []byte    // buffer for the encoded frame
 	item    []byte
 
-	order   order
-	section *section // validates the current agent; nil before the first
-	shared  *shared
+	order   orderChecker
+	section *sectionChecker // validates the current agent; nil before the first
+	deps    *dependencyTracker
 	indexed int   // index weight of the current section; see maxContents
 	entry   Entry // table entry of the current agent
 	table   tableWriter
@@ -42,7 +42,7 @@ type Writer struct {
 // NewWriter writes an archive header to w and returns a Writer. There is no need to buffer w, which
 // receives frames of up to 1 MiB. Errors come from w or match hawser.ErrInvalid.
 func NewWriter(w io.Writer, h Header) (*Writer, error) {
-	x := &Writer{w: w, sum: sha256.New(), kind: frameCluster, shared: newShared(), header: h, trailer: trailer{format: h.format()}}
+	x := &Writer{w: w, sum: sha256.New(), kind: frameCluster, deps: newDependencyTracker(), header: h, trailer: trailer{format: h.format()}}
 	x.summary.continues = h.Continues
 	b := encodeHeader(h)
 	if _, err := parseHeader(b); err != nil || len(b) > maxHeader || h.Access && !h.Work {
@@ -85,7 +85,7 @@ func (w *Writer) append(encoded []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := w.order.take(item); err != nil {
+	if err := w.order.add(item); err != nil {
 		return err
 	}
 	if agent, ok := item.(*Agent); ok {
@@ -93,7 +93,7 @@ func (w *Writer) append(encoded []byte) error {
 			return err
 		}
 	}
-	if err := w.note(item); err != nil {
+	if err := w.record(item); err != nil {
 		return err
 	}
 	if len(w.payload)+binary.MaxVarintLen64+len(encoded) > maxFrame {
@@ -106,8 +106,8 @@ func (w *Writer) append(encoded []byte) error {
 	return nil
 }
 
-// note counts item and checks that it is consistent with the preceding items.
-func (w *Writer) note(item Item) error {
+// record counts item and checks that it is consistent with the preceding items.
+func (w *Writer) record(item Item) error {
 	switch item.(type) {
 	case *Policy:
 		w.summary.Policies++
@@ -125,23 +125,23 @@ func (w *Writer) note(item Item) error {
 	if w.section == nil {
 		return corruptItem("a %s before the first agent", item.itemType())
 	}
-	if err := w.section.take(item); err != nil {
+	if err := w.section.add(item); err != nil {
 		return err
 	}
 	switch item := item.(type) {
 	case *Segment:
-		w.shared.segment(item)
+		w.deps.segment(item)
 		w.summary.Segments++
 		return w.index(segmentWeight)
 	case *Content:
 		// Data aliases a buffer that the next item overwrites.
 		w.section.content.Data = nil
-		w.shared.content(item)
+		w.deps.content(item)
 		w.summary.Contents++
 		return w.index(1)
 	case *Version:
-		w.shared.refer(item.Segment, item.Position)
-		w.entry.version(item)
+		w.deps.refer(item.Segment, item.Position)
+		w.entry.addVersion(item)
 		if item.State == hawser.VersionBad {
 			w.summary.BadVersions++
 		}
@@ -157,8 +157,8 @@ func (w *Writer) index(n int) error {
 	return nil
 }
 
-// version adds v to the entry. The last version added is the head.
-func (e *Entry) version(v *Version) {
+// addVersion adds v to the entry. The last version added is the head.
+func (e *Entry) addVersion(v *Version) {
 	e.Versions++
 	e.ContentBytes += v.Size
 	if e.Versions == 1 {
@@ -172,7 +172,7 @@ func (w *Writer) beginAgent(agent *Agent) error {
 	if err := w.endSection(); err != nil {
 		return err
 	}
-	w.kind, w.section, w.indexed = frameAgent, &section{}, 0
+	w.kind, w.section, w.indexed = frameAgent, &sectionChecker{}, 0
 	w.entry = Entry{ID: agent.ID, Head: agent.Head, Live: agent.Live, offset: w.offset}
 	return nil
 }
@@ -193,7 +193,7 @@ func (w *Writer) endSection() error {
 	}
 	e := &w.entry
 	e.length = w.offset - e.offset
-	needs, err := w.shared.end(span{e.offset, e.length})
+	needs, err := w.deps.end(span{e.offset, e.length})
 	if err != nil {
 		return err
 	}
@@ -283,7 +283,7 @@ func (w *Writer) endAgents() error {
 		return err
 	}
 	for i := range w.table.packed {
-		placeFrame(w.table.packed[i], w.offset)
+		setFrameOffset(w.table.packed[i], w.offset)
 		if err := w.write(w.table.packed[i]); err != nil {
 			return err
 		}

@@ -41,14 +41,14 @@ func TestStep_AllInterleavings(t *testing.T) {
 		total += n
 	}
 	t.Logf("%d worlds of %d shapes", total, len(all))
-	if total < leastWorlds {
-		t.Errorf("only %d worlds were visited, %d or more are known", total, leastWorlds)
+	if total < minWorlds {
+		t.Errorf("only %d worlds were visited, %d or more are known", total, minWorlds)
 	}
 }
 
-// leastWorlds is slightly below the number of worlds over all shapes. A lower count means that the
+// minWorlds is slightly below the number of worlds over all shapes. A lower count means that the
 // exploration misses states.
-const leastWorlds = 800_000
+const minWorlds = 800_000
 
 // shapes returns single transactions of one to three agents, and pairs that share an agent, cross,
 // overlap or are disjoint, each in automatic and manual form. To bound the state space, pairs have

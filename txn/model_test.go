@@ -59,7 +59,7 @@ type world struct {
 	clock  int8     // index in clock
 	txns   [2]int16 // number of each transaction's value, 0 before it is begun
 	agents [3]agent
-	deeds  [2]deeds
+	deeds  [2]performed
 }
 
 type agent struct {
@@ -72,8 +72,8 @@ type agent struct {
 // party is a transaction at an agent: 1 + its index, 0 for none.
 type party int8
 
-// deeds records the actions performed for a transaction. Each is allowed once.
-type deeds struct {
+// performed records the actions performed for a transaction. Each is allowed once.
+type performed struct {
 	locked, published, discarded, left set
 	finished                           bool
 }
@@ -190,7 +190,7 @@ func (w *world) check(number int, t *txn.Txn) error {
 			return fmt.Errorf("%s: agent %s is locked: %t", t.State, letter(n), holds)
 		}
 	}
-	want := deeds{locked: yes, finished: t.Done()}
+	want := performed{locked: yes, finished: t.Done()}
 	switch t.State {
 	case hawser.TxnPending, hawser.TxnPrepared:
 	case hawser.TxnCommitted:

@@ -13,7 +13,7 @@ import (
 // Input is an event applied to a transaction: a [Ballot], [Decide], [Expire], [Acknowledge] or
 // [Resolve].
 type Input interface {
-	take(t *Txn, at int64) ([]Action, error)
+	apply(t *Txn, at int64) ([]Action, error)
 }
 
 // Ballot is a participant's vote. An identical vote is a retry even if Reason or Quiet differ; the
@@ -108,14 +108,14 @@ func Step(t Txn, in Input, at int64) (Txn, []Action, error) {
 	if !t.State.Decided() && at >= t.Deadline {
 		actions = t.abort("its deadline has passed", at)
 	}
-	more, refused := in.take(&t, at)
+	more, refused := in.apply(&t, at)
 	wasDone := before.Done()
 	if actions = append(actions, more...); t.Done() && !wasDone {
 		actions = append(actions, Action{Kind: Finish})
 	}
 	err := t.Check()
 	if err == nil {
-		err = t.follows(&before)
+		err = t.checkTransition(&before)
 	}
 	if err != nil {
 		return before, nil, fmt.Errorf("transaction %s after %T: %w", t.ID, in, err)
@@ -136,7 +136,7 @@ func (t *Txn) Repeats(b Ballot) bool {
 	return p.Vote == vote && p.Epoch == b.Epoch && p.Digest == b.Digest
 }
 
-func (b Ballot) take(t *Txn, at int64) ([]Action, error) {
+func (b Ballot) apply(t *Txn, at int64) ([]Action, error) {
 	i := t.Participant(b.Agent)
 	if i < 0 {
 		return nil, t.refuse(hawser.CodeInvalid, "vote", "agent %q takes no part", b.Agent)
@@ -152,7 +152,7 @@ func (b Ballot) take(t *Txn, at int64) ([]Action, error) {
 	case p.Vote != hawser.VoteNone:
 		return nil, t.refuse(hawser.CodeRefused, "vote", "agent %q has voted %s already, under epoch %d, and with something else", b.Agent, p.Vote, p.Epoch)
 	case t.State != hawser.TxnPending:
-		return nil, t.refuse(hawser.CodeRefused, "vote", "it is %s%s", t.State, because(t.Reason))
+		return nil, t.refuse(hawser.CodeRefused, "vote", "it is %s%s", t.State, reasonSuffix(t.Reason))
 	case len(b.Reason) > maxReason:
 		return nil, t.refuse(hawser.CodeInvalid, "vote", "a reason has at most %d bytes", maxReason)
 	}
@@ -160,7 +160,7 @@ func (b Ballot) take(t *Txn, at int64) ([]Action, error) {
 	if !b.Yes {
 		p.Reason = b.Reason
 		// Avoid %q: its escaping depends on the Go release, and this text is replicated.
-		return t.abort(`"`+b.Agent.Name+VotedNo+because(b.Reason), at), nil
+		return t.abort(`"`+b.Agent.Name+VotedNo+reasonSuffix(b.Reason), at), nil
 	}
 	actions := []Action{{Lock, b.Agent}}
 	for i := range t.Participants {
@@ -175,7 +175,7 @@ func (b Ballot) take(t *Txn, at int64) ([]Action, error) {
 	return append(actions, t.commit(at)...), nil
 }
 
-func (d Decide) take(t *Txn, at int64) ([]Action, error) {
+func (d Decide) apply(t *Txn, at int64) ([]Action, error) {
 	switch {
 	case !d.Commit && (d.Reason == "" || len(d.Reason) > maxReason):
 		return nil, t.refuse(hawser.CodeInvalid, "abort", "it needs a reason of at most %d bytes", maxReason)
@@ -184,23 +184,23 @@ func (d Decide) take(t *Txn, at int64) ([]Action, error) {
 	case d.Commit && t.State == hawser.TxnPrepared:
 		return t.commit(at), nil
 	case d.Commit:
-		return nil, t.refuse(hawser.CodeRefused, "commit", "it is %s%s", t.State, because(t.Reason))
+		return nil, t.refuse(hawser.CodeRefused, "commit", "it is %s%s", t.State, reasonSuffix(t.Reason))
 	case t.State == hawser.TxnCommitted:
 		return nil, t.refuse(hawser.CodeRefused, "abort", "it is committed")
 	}
 	return t.abort(d.Reason, at), nil
 }
 
-func (Expire) take(*Txn, int64) ([]Action, error) { return nil, nil } // Step has already checked the deadline
+func (Expire) apply(*Txn, int64) ([]Action, error) { return nil, nil } // Step has already checked the deadline
 
-func (a Acknowledge) take(t *Txn, _ int64) ([]Action, error) { //nolint:unparam // implements Input
+func (a Acknowledge) apply(t *Txn, _ int64) ([]Action, error) { //nolint:unparam // implements Input
 	if t.Participant(a.Agent) >= 0 && t.State.Decided() && a.Committed != (t.State == hawser.TxnCommitted) {
 		return nil, t.refuse(hawser.CodeRefused, "acknowledge", "it is %s, and %q has done something else", t.State, a.Agent.Name)
 	}
 	return nil, t.acknowledge("acknowledge", a.Agent, "")
 }
 
-func (r Resolve) take(t *Txn, _ int64) ([]Action, error) { //nolint:unparam // implements Input
+func (r Resolve) apply(t *Txn, _ int64) ([]Action, error) { //nolint:unparam // implements Input
 	if r.Reason == "" || len(r.Reason) > maxReason {
 		return nil, t.refuse(hawser.CodeInvalid, "resolve", "it needs a reason of at most %d bytes", maxReason)
 	}
@@ -260,7 +260,7 @@ func (t *Txn) refuse(code hawser.Code, op, format string, args ...any) error {
 	return refusal(code, op, t.ID, format, args...)
 }
 
-func because(reason string) string {
+func reasonSuffix(reason string) string {
 	if reason == "" {
 		return ""
 	}

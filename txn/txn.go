@@ -191,9 +191,9 @@ func (t *Txn) Check() error {
 	return nil
 }
 
-// follows returns an error unless t is a valid successor of before. Decisions, votes and
+// checkTransition returns an error unless t is a valid successor of before. Decisions, votes and
 // acknowledgements must never change.
-func (t *Txn) follows(before *Txn) error {
+func (t *Txn) checkTransition(before *Txn) error {
 	if t.ID != before.ID || t.Manual != before.Manual || t.Begun != before.Begun || t.Deadline != before.Deadline || len(t.Participants) != len(before.Participants) {
 		return errors.New("what was fixed at the beginning changed")
 	}

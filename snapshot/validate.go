@@ -4,16 +4,18 @@
 package snapshot
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
 
 	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/internal/auth"
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// section validates the sequence of one agent's items, as far as that is possible without other
+// sectionChecker validates the sequence of one agent's items, as far as that is possible without other
 // sections. It keeps only the last item of each type.
-type section struct {
+type sectionChecker struct {
 	agent    *Agent
 	segment  *Segment
 	content  *Content // last content
@@ -25,10 +27,10 @@ type section struct {
 	versions uint64
 }
 
-// take checks the next item. Errors match hawser.ErrCorrupt.
-func (s *section) take(item Item) error {
+// add checks the next item. Errors match hawser.ErrCorrupt.
+func (s *sectionChecker) add(item Item) error {
 	if part, ok := item.(*Part); ok {
-		return s.takePart(part)
+		return s.addPart(part)
 	}
 	if err := s.endContent(); err != nil {
 		return err
@@ -41,16 +43,16 @@ func (s *section) take(item Item) error {
 		s.agent = item
 		return nil
 	case *Segment:
-		return s.takeSegment(item)
+		return s.addSegment(item)
 	case *Content:
-		return s.takeContent(item)
+		return s.addContent(item)
 	case *Version:
-		return s.takeVersion(item)
+		return s.addVersion(item)
 	}
 	return corruptItem("a %s among the items of an agent", item.itemType())
 }
 
-func (s *section) takeSegment(g *Segment) error {
+func (s *sectionChecker) addSegment(g *Segment) error {
 	switch {
 	case s.agent == nil || s.versions > 0:
 		return corruptItem("segment %d is not between an agent and its versions", g.ID)
@@ -64,7 +66,7 @@ func (s *section) takeSegment(g *Segment) error {
 	return nil
 }
 
-func (s *section) takeContent(c *Content) error {
+func (s *sectionChecker) addContent(c *Content) error {
 	g := s.segment
 	switch {
 	case g == nil || s.versions > 0 || c.Segment != g.ID:
@@ -85,7 +87,7 @@ func (s *section) takeContent(c *Content) error {
 	return nil
 }
 
-func (s *section) takePart(p *Part) error {
+func (s *sectionChecker) addPart(p *Part) error {
 	c := s.content
 	switch {
 	case c == nil || s.versions > 0 || s.parts >= c.Parts || p.Index != s.parts:
@@ -100,7 +102,7 @@ func (s *section) takePart(p *Part) error {
 }
 
 // endContent checks that the parts of the last content are complete.
-func (s *section) endContent() error {
+func (s *sectionChecker) endContent() error {
 	c := s.content
 	if c == nil || c.Parts == 0 || s.versions > 0 {
 		return nil
@@ -119,14 +121,14 @@ func (s *section) endContent() error {
 	return nil
 }
 
-func (s *section) endSegment() error {
+func (s *sectionChecker) endSegment() error {
 	if s.segment != nil && s.contents == 0 {
 		return corruptItem("segment %d has no content", s.segment.ID)
 	}
 	return nil
 }
 
-func (s *section) takeVersion(v *Version) error {
+func (s *sectionChecker) addVersion(v *Version) error {
 	switch {
 	case s.agent == nil:
 		return corruptItem("version %d is of no agent", v.Number)
@@ -144,7 +146,7 @@ func (s *section) takeVersion(v *Version) error {
 }
 
 // end checks that nothing is missing.
-func (s *section) end() error {
+func (s *sectionChecker) end() error {
 	if err := s.endContent(); err != nil {
 		return err
 	}
@@ -157,4 +159,116 @@ func (s *section) end() error {
 		return corruptItem("the head of %s is version %d, but the last one is %d", s.agent.ID, s.agent.Live, s.version.Number)
 	}
 	return s.endSegment()
+}
+
+// orderChecker checks that policies, floors and agents are sorted, and that access items precede them.
+type orderChecker struct {
+	stage itemType // type of the last policy, floor or agent
+	last  string   // key of that item
+}
+
+func (o *orderChecker) add(item Item) error {
+	var k string
+	switch item := item.(type) {
+	case *Policy:
+		k = item.Namespace + "\x00" + item.Prefix
+	case *Floor:
+		k = item.Namespace
+	case *Agent:
+		k = key(item.ID)
+	case *Token, *Rule, *Enforcement:
+		if o.stage != 0 {
+			return corruptItem("a %s comes after a %s", item.itemType(), o.stage)
+		}
+		return nil
+	default:
+		return nil
+	}
+	t := item.itemType()
+	if t < o.stage || t == o.stage && k <= o.last {
+		return corruptItem("a %s, %q, comes too late", t, k)
+	}
+	o.stage, o.last = t, k
+	return nil
+}
+
+// CheckNames returns an error that matches hawser.ErrCorrupt unless the names in item are valid and
+// normalized as the API requires. A cluster imports no other names. The check is separate from
+// [ParseItem], on which replicas must agree, because normalization depends on the Unicode tables
+// that a program was built with.
+func CheckNames(item Item) error {
+	switch item := item.(type) {
+	case *Policy:
+		prefix, err := hawser.NewPrefix(item.Prefix)
+		if err == nil && prefix != item.Prefix {
+			err = fmt.Errorf("prefix %q is not in Unicode normal form C", item.Prefix)
+		}
+		return badName(errors.Join(hawser.CheckNamespace(item.Namespace), err))
+	case *Token:
+		return badName(auth.CheckIdentity(item.Identity))
+	case *Rule:
+		_, err := auth.NewRule(item.Identity, auth.Role(item.Role), item.Namespace, item.Prefix)
+		return badName(err)
+	case *Floor:
+		return badName(hawser.CheckNamespace(item.Namespace))
+	case *Agent:
+		return badName(checkAgent(item.ID))
+	case *Version:
+		for _, ref := range append([]hawser.VersionRef{item.Origin}, item.DerivedFrom...) {
+			if ref.IsZero() {
+				continue
+			}
+			if err := checkAgent(ref.Agent); err != nil {
+				return badName(fmt.Errorf("version %d: %w", item.Number, err))
+			}
+		}
+	case *Inbox:
+		if item.ID.Name == "" {
+			return badName(hawser.CheckNamespace(item.ID.Namespace))
+		}
+		return badName(checkAgent(item.ID))
+	case *Message:
+		return badName(errors.Join(checkAgent(item.Agent), checkOptional(item.From.Agent)))
+	case *Session:
+		return badName(errors.Join(hawser.CheckNamespace(item.Namespace), checkOptional(hawser.AgentID{Namespace: item.Namespace, Name: item.Agent})))
+	case *Journal:
+		return badName(checkOptional(item.Owner))
+	case *Transaction:
+		for i := range item.Participants {
+			if err := checkAgent(hawser.AgentID{Namespace: item.ID.Namespace, Name: item.Participants[i].Name}); err != nil {
+				return badName(fmt.Errorf("transaction %q: %w", item.ID, err))
+			}
+		}
+	case *Cut:
+		for _, a := range item.Agents {
+			if err := checkAgent(hawser.AgentID{Namespace: item.Name.Namespace, Name: a.Name}); err != nil {
+				return badName(fmt.Errorf("cut %q: %w", item.Name, err))
+			}
+		}
+		return badName(hawser.CheckNamespace(item.Name.Namespace))
+	}
+	return nil
+}
+
+// checkOptional is like checkAgent, but allows an empty name.
+func checkOptional(id hawser.AgentID) error {
+	if id.Name == "" {
+		return nil
+	}
+	return checkAgent(id)
+}
+
+func badName(err error) error {
+	if err == nil {
+		return nil
+	}
+	return corruptItem("no cluster takes it: %v", err)
+}
+
+func checkAgent(id hawser.AgentID) error {
+	named, err := hawser.NewAgentID(id.Namespace, id.Name)
+	if err == nil && named != id {
+		err = fmt.Errorf("agent %q is not in Unicode normal form C", id)
+	}
+	return err
 }

@@ -9,8 +9,8 @@ import (
 	"sort"
 )
 
-// held locates consecutive contents of a segment within one section.
-type held struct {
+// segmentRange locates consecutive contents of a segment within one section.
+type segmentRange struct {
 	segment, parent uint64
 	parentPosition  uint32
 	first           uint32 // first position of the segment
@@ -19,21 +19,21 @@ type held struct {
 	section         span // set when the section ends
 }
 
-// shared determines which other sections an agent depends on. It remembers only sections that
+// dependencyTracker determines which other sections an agent depends on. It remembers only sections that
 // contain a shared segment, because other agents never need the rest.
-type shared struct {
-	known  map[uint64][]held // by segment, in file order
-	own    []held            // segments of the current section, sorted by ID
-	wanted map[uint64]uint32 // by segment, the highest position needed from other sections
+type dependencyTracker struct {
+	known  map[uint64][]segmentRange // by segment, in file order
+	own    []segmentRange            // segments of the current section, sorted by ID
+	wanted map[uint64]uint32         // by segment, the highest position needed from other sections
 }
 
-func newShared() *shared {
-	return &shared{known: map[uint64][]held{}, wanted: map[uint64]uint32{}}
+func newDependencyTracker() *dependencyTracker {
+	return &dependencyTracker{known: map[uint64][]segmentRange{}, wanted: map[uint64]uint32{}}
 }
 
 // segment records the start of segment g.
-func (s *shared) segment(g *Segment) {
-	s.own = append(s.own, held{
+func (s *dependencyTracker) segment(g *Segment) {
+	s.own = append(s.own, segmentRange{
 		segment: g.ID, parent: g.Parent, parentPosition: g.ParentPosition, first: g.First, shared: g.Shared,
 	})
 	if g.Parent != 0 {
@@ -42,7 +42,7 @@ func (s *shared) segment(g *Segment) {
 }
 
 // content records a content of the current segment.
-func (s *shared) content(c *Content) {
+func (s *dependencyTracker) content(c *Content) {
 	last := &s.own[len(s.own)-1]
 	if last.to == 0 && c.Position > last.first {
 		s.want(c.Segment, c.Position-1) // continues a segment from an earlier section
@@ -54,7 +54,7 @@ func (s *shared) content(c *Content) {
 }
 
 // refer records that a version or a segment of the agent needs the given content.
-func (s *shared) refer(segment uint64, position uint32) {
+func (s *dependencyTracker) refer(segment uint64, position uint32) {
 	i := sort.Search(len(s.own), func(i int) bool { return s.own[i].segment >= segment })
 	if i < len(s.own) && s.own[i].segment == segment && position >= s.own[i].from && position < s.own[i].to {
 		return
@@ -62,12 +62,12 @@ func (s *shared) refer(segment uint64, position uint32) {
 	s.want(segment, position)
 }
 
-func (s *shared) want(segment uint64, position uint32) {
+func (s *dependencyTracker) want(segment uint64, position uint32) {
 	s.wanted[segment] = max(s.wanted[segment], position)
 }
 
 // end finishes the current section and returns the sections it depends on, in file order.
-func (s *shared) end(section span) ([]span, error) {
+func (s *dependencyTracker) end(section span) ([]span, error) {
 	var needs []span
 	for segment, position := range s.wanted {
 		var err error
@@ -75,7 +75,7 @@ func (s *shared) end(section span) ([]span, error) {
 			return nil, err
 		}
 	}
-	if slices.ContainsFunc(s.own, func(h held) bool { return h.shared }) {
+	if slices.ContainsFunc(s.own, func(h segmentRange) bool { return h.shared }) {
 		for _, h := range s.own {
 			h.section = section
 			s.known[h.segment] = append(s.known[h.segment], h)
@@ -92,7 +92,7 @@ func (s *shared) end(section span) ([]span, error) {
 }
 
 // resolve appends the sections that hold the given content and its delta bases.
-func (s *shared) resolve(needs []span, segment uint64, position uint32) ([]span, error) {
+func (s *dependencyTracker) resolve(needs []span, segment uint64, position uint32) ([]span, error) {
 	for segment != 0 {
 		holders := s.known[segment]
 		next := position + 1

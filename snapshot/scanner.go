@@ -11,19 +11,19 @@ import (
 	"iter"
 )
 
-// place is the position of an item. It combines the file offset of the frame with the item's offset
+// itemPos is the position of an item. It combines the file offset of the frame with the item's offset
 // in the decompressed frame.
-type place int64
+type itemPos int64
 
-const placeBits = 20 // bits for the offset within a frame, which is below maxFrame
+const itemPosBits = 20 // bits for the offset within a frame, which is below maxFrame
 
-func placeOf(frame int64, at int) place { return place(frame<<placeBits | int64(at)) }
+func makeItemPos(frame int64, at int) itemPos { return itemPos(frame<<itemPosBits | int64(at)) }
 
-func (p place) frame() int64 { return int64(p) >> placeBits }
-func (p place) at() int      { return int(p & (1<<placeBits - 1)) }
+func (p itemPos) frame() int64 { return int64(p) >> itemPosBits }
+func (p itemPos) at() int      { return int(p & (1<<itemPosBits - 1)) }
 
 // maxOffset is the largest file size whose item positions fit in an int64.
-const maxOffset = 1 << (63 - placeBits)
+const maxOffset = 1 << (63 - itemPosBits)
 
 // scanner reads the items of consecutive frames.
 type scanner struct {
@@ -41,10 +41,10 @@ func (a *Archive) scan(kind frameKind, begin, end int64) *scanner {
 	return &scanner{a: a, kind: kind, next: begin, end: end}
 }
 
-// item returns the next encoded item, or io.EOF after the last. The caller may retain the bytes.
+// nextEncoded returns the next encoded item, or io.EOF after the last. The caller may retain the bytes.
 // After a damaged frame, the next call continues with the following frame if the damaged frame's
 // header is readable.
-func (s *scanner) item() ([]byte, place, error) {
+func (s *scanner) nextEncoded() ([]byte, itemPos, error) {
 	if s.at >= len(s.payload) {
 		if s.next >= s.end {
 			return nil, 0, io.EOF
@@ -57,10 +57,10 @@ func (s *scanner) item() ([]byte, place, error) {
 		}
 		if err != nil {
 			s.payload = nil
-			return nil, placeOf(s.frame, 0), err
+			return nil, makeItemPos(s.frame, 0), err
 		}
 	}
-	p := placeOf(s.frame, s.at)
+	p := makeItemPos(s.frame, s.at)
 	n, k := binary.Uvarint(s.payload[s.at:])
 	if k <= 0 || n == 0 || n > uint64(len(s.payload)-s.at-k) {
 		s.at = len(s.payload)
@@ -71,9 +71,9 @@ func (s *scanner) item() ([]byte, place, error) {
 	return s.payload[from:s.at:s.at], p, nil
 }
 
-// parsed returns the next item, decoded.
-func (s *scanner) parsed() (Item, place, error) {
-	encoded, p, err := s.item()
+// nextItem returns the next item, decoded.
+func (s *scanner) nextItem() (Item, itemPos, error) {
+	encoded, p, err := s.nextEncoded()
 	if err != nil {
 		return nil, p, err
 	}
@@ -85,7 +85,7 @@ func (s *scanner) parsed() (Item, place, error) {
 }
 
 // inFrame adds an item's position to err and preserves its code.
-func inFrame(p place, err error) error {
+func inFrame(p itemPos, err error) error {
 	return fmt.Errorf("at offset %d, byte %d of the frame: %w", p.frame(), p.at(), err)
 }
 
@@ -95,7 +95,7 @@ func (a *Archive) Items(e Entry) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		s := a.scan(frameAgent, e.offset, e.offset+e.length)
 		for {
-			item, _, err := s.parsed()
+			item, _, err := s.nextItem()
 			if errors.Is(err, io.EOF) || !yield(item, err) || err != nil {
 				return
 			}
@@ -113,7 +113,7 @@ func (a *Archive) Encoded() iter.Seq2[[]byte, error] {
 			a.scan(frameWork, a.work, a.trailer.summary),
 		} {
 			for {
-				item, _, err := s.item()
+				item, _, err := s.nextEncoded()
 				if errors.Is(err, io.EOF) {
 					break
 				}

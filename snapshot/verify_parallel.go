@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// pieceBytes is the number of file bytes at which a task stops taking further agents.
-	pieceBytes = 1 << 20
+	// taskBytes is the number of file bytes at which a task stops taking further agents.
+	taskBytes = 1 << 20
 	// largeState is the mean version size above which an agent counts as large. Only one large
 	// agent is rebuilt at a time.
 	largeState = 16 << 20
@@ -31,11 +31,11 @@ func (a *Archive) VerifyAtOnce(ctx context.Context, goroutines int, progress fun
 	ctx, cancel := context.WithCancel(ctx)
 	x := &verification{
 		ctx: ctx, archive: a, progress: progress, total: a.trailer.size + a.trailer.table,
-		pieces: make(chan *piece), order: make(chan *piece, 4*goroutines),
+		tasks: make(chan *verifyTask), order: make(chan *verifyTask, 4*goroutines),
 	}
 	defer x.running.Wait()
 	defer cancel()
-	hash := newPiece((*verifier).hash)
+	hash := newVerifyTask((*verifier).hash)
 	x.running.Go(func() { x.divide(hash) })
 	for range goroutines {
 		x.running.Go(x.work)
@@ -63,9 +63,9 @@ type verification struct {
 	ctx     context.Context //nolint:containedctx // scoped to one VerifyAtOnce call
 	archive *Archive
 	running sync.WaitGroup
-	// pieces feeds the workers. order carries the same tasks in file order, for merging their
+	// tasks feeds the workers. order carries the same tasks in file order, for merging their
 	// results.
-	pieces, order chan *piece
+	tasks, order chan *verifyTask
 	// large is held while an agent with large states is rebuilt.
 	large sync.Mutex
 
@@ -74,24 +74,24 @@ type verification struct {
 	done, total int64                   // done is guarded by mu
 }
 
-// piece is one unit of verification work. Once done is closed, either err is set or found holds the
+// verifyTask is one unit of verification work. Once done is closed, either err is set or found holds the
 // findings.
-type piece struct {
+type verifyTask struct {
 	check func(*verifier) error
 	found *verifier
 	err   error
 	done  chan struct{}
 }
 
-func newPiece(check func(*verifier) error) *piece {
-	return &piece{check: check, done: make(chan struct{})}
+func newVerifyTask(check func(*verifier) error) *verifyTask {
+	return &verifyTask{check: check, done: make(chan struct{})}
 }
 
 // divide splits the archive into tasks and dispatches them. The first task bypasses x.order.
-func (x *verification) divide(first *piece) {
+func (x *verification) divide(first *verifyTask) {
 	defer close(x.order)
-	defer close(x.pieces)
-	if !x.give(first) || !x.add((*verifier).cluster) {
+	defer close(x.tasks)
+	if !x.dispatch(first) || !x.add((*verifier).cluster) {
 		return
 	}
 	for i, b := range x.archive.blocks {
@@ -101,7 +101,7 @@ func (x *verification) divide(first *piece) {
 		}
 		for len(entries) > 0 {
 			n, bytes := 0, int64(0)
-			for n < len(entries) && bytes < pieceBytes {
+			for n < len(entries) && bytes < taskBytes {
 				bytes += entries[n].length
 				n++
 			}
@@ -117,18 +117,18 @@ func (x *verification) divide(first *piece) {
 
 // add dispatches the next task and reports whether to continue.
 func (x *verification) add(check func(*verifier) error) bool {
-	p := newPiece(check)
+	p := newVerifyTask(check)
 	select {
 	case x.order <- p:
-		return x.give(p)
+		return x.dispatch(p)
 	case <-x.ctx.Done():
 		return false
 	}
 }
 
-func (x *verification) give(p *piece) bool {
+func (x *verification) dispatch(p *verifyTask) bool {
 	select {
-	case x.pieces <- p:
+	case x.tasks <- p:
 		return true
 	case <-x.ctx.Done():
 		return false
@@ -138,7 +138,7 @@ func (x *verification) give(p *piece) bool {
 // work runs tasks until the channel is closed.
 func (x *verification) work() {
 	c := newCache()
-	for p := range x.pieces {
+	for p := range x.tasks {
 		p.found = &verifier{shared: x, cache: c}
 		p.err = p.check(p.found)
 		close(p.done)
@@ -146,7 +146,7 @@ func (x *verification) work() {
 }
 
 // await waits for p to finish.
-func (x *verification) await(p *piece) error {
+func (x *verification) await(p *verifyTask) error {
 	select {
 	case <-p.done:
 		return p.err
