@@ -30,8 +30,8 @@ func accessOf(t *testing.T, m *fsm.Machine) *access.Record {
 	return r
 }
 
-// Claim: an administrator comes first and the last one stays while rules are enforced; tokens
-// are repeated once, rotate and expire by machine time.
+// An administrator must exist before rules are enforced, and the last one cannot be removed while
+// they are. Token commands are idempotent, and tokens rotate and expire by machine time.
 func TestAccess_KeepsAnAdministrator(t *testing.T) {
 	g := newGenerator(t, rand.New(rand.NewPCG(1, 2)))
 	i := newImporter(t, g.stamp(0))
@@ -76,8 +76,8 @@ func TestAccess_KeepsAnAdministrator(t *testing.T) {
 	fsm.CheckStore(t, i.m)
 }
 
-// Claim: restoring an archive leaves tokens and rules alone, also those of the same delivery, and
-// they can be revoked meanwhile.
+// Restoring an archive keeps tokens and rules, including those added in the same Apply call, and
+// they can be revoked during the restore.
 func TestAccess_OutlivesImports(t *testing.T) {
 	g := newGenerator(t, rand.New(rand.NewPCG(1, 2)))
 	g.run(0, 50)

@@ -11,14 +11,13 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// EntryKind says what a log entry holds.
+// EntryKind identifies the contents of a log entry.
 type EntryKind uint8
 
 const (
 	// EntryCommand holds a batch made by [AppendBatch].
 	EntryCommand EntryKind = iota + 1
-	// EntryConfiguration holds a configuration of the cluster, which the
-	// machine keeps and does not look into.
+	// EntryConfiguration holds a cluster configuration, which the machine stores as opaque bytes.
 	EntryConfiguration
 )
 
@@ -26,7 +25,7 @@ const (
 type Entry struct {
 	Index, Term uint64
 	Kind        EntryKind
-	// Data is not changed and not kept, but what [Applied] returns aliases it.
+	// Data is neither modified nor retained, but the returned [Applied] aliases it.
 	Data []byte
 }
 
@@ -36,20 +35,18 @@ type Result = table.Result
 // Applied is the result of one entry. It aliases the entry's data.
 type Applied struct {
 	Index, Term uint64
-	// ID, Commands and Results are of the batch in the entry, one result a
-	// command; empty for a configuration and for an entry that had been
-	// applied before.
+	// ID, Commands and Results describe the entry's batch, with one result per command. They are
+	// empty for a configuration entry and for an entry that was already applied.
 	ID       BatchID
 	Commands []Command
 	Results  []Result
-	// Digest is the replica digest after the entry, 0 where Commands is empty.
+	// Digest is the replica digest after the entry, or 0 if Commands is empty.
 	Digest uint64
 }
 
-// Apply applies committed entries, in ascending order of their indexes, and
-// returns one Applied for each. Entries at or below the applied index are
-// skipped. An error, a *halt.Error, stops the machine for good; what the
-// entries did is then not visible.
+// Apply applies committed entries, which must be in ascending index order, and returns one Applied
+// for each. It skips entries at or below the applied index. An error is a *halt.Error and stops the
+// machine permanently; none of the call's changes become visible.
 func (m *Machine) Apply(entries []Entry) ([]Applied, error) {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -83,7 +80,7 @@ func (m *Machine) apply(s *store, entries []Entry) ([]Applied, error) {
 			continue
 		}
 		if err := applyEntry(tx, e, &out[i], &p.Meta, &p.Marks); err != nil {
-			_ = batch.Close() // nothing was committed; the error is the one to report
+			_ = batch.Close() // nothing was committed; report the apply error
 			return nil, fmt.Errorf("log entry %d of term %d: %w", e.Index, e.Term, err)
 		}
 		p.Index, p.Term = e.Index, e.Term

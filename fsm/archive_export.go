@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// ExportWork yields the work of the agents that are selected as in [history.View.Export]: their messages and
-// effects, and of whole namespaces also sessions of senders, transactions and cuts. It stops at the
-// first error of yield and returns it. Yield must not keep the items or change them.
+// ExportWork yields the work items of the agents selected as in [history.View.Export]: their
+// messages and effects and, if the prefix is empty, also sessions, transactions and cuts. It stops
+// at the first error from yield and returns it. yield must not retain or modify the items.
 func ExportWork(ctx context.Context, c cut.Cuts, namespace, prefix string, yield func(snapshot.Item) error) error {
 	if c.State.Importing {
 		return table.ErrImporting()

@@ -14,11 +14,10 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// ImportWork is [history.ImportItems] for the work of agents, which follows all of them in an
-// archive.
+// ImportWork is like [history.ImportItems] for work items, which follow all agents in an archive.
 type ImportWork struct {
 	Archive hawser.Hash
-	// Sequence counts the items before the first one here, those of agents included.
+	// Sequence is the number of archive items before Items[0], including the agents' items.
 	Sequence uint64
 	Items    [][]byte
 }
@@ -43,7 +42,7 @@ func (i *ImportWork) Apply(tx *table.Tx) (table.Result, error) {
 
 type importer struct{ cut.Cuts }
 
-// take applies an item, or says why it cannot be.
+// take imports one item, or returns a refusal.
 func (m importer) take(item snapshot.Item, w *history.Work) (refusal, err error) {
 	if newest := newestRevision(item); newest > w.Revision {
 		return fmt.Errorf("a %T has revision %d, the archive %d", item, newest, w.Revision), nil
@@ -82,7 +81,7 @@ func (m importer) take(item snapshot.Item, w *history.Work) (refusal, err error)
 	return refusal, err
 }
 
-// newestRevision returns the highest revision that an item names.
+// newestRevision returns the highest revision that an item refers to.
 func newestRevision(item snapshot.Item) uint64 {
 	switch item := item.(type) {
 	case *snapshot.Message:
@@ -103,8 +102,9 @@ func newestRevision(item snapshot.Item) uint64 {
 	return 0
 }
 
-// keep has an agent that was only ever claimed wait for its next owner as long as one that was
-// deleted: an archive has no claims, and nothing else of such an agent.
+// keep marks an agent that was claimed but never saved as deleted now, so that its work is retained
+// for as long as a deleted agent's. Archives hold no claims, so they hold no other record of such
+// an agent.
 func (m importer) keep(id hawser.AgentID) (refusal, err error) {
 	if !history.Canonical(id) {
 		return fmt.Errorf("no agent can be named %q", id), nil

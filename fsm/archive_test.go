@@ -26,7 +26,7 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// working returns the work of agents that a machine exports, encoded.
+// working returns the encoded work items that a machine exports.
 func working(t *testing.T, m *fsm.Machine, namespace, prefix string) (items [][]byte) {
 	t.Helper()
 	v, err := m.View()
@@ -107,8 +107,9 @@ func cutRevision(t *testing.T, m *fsm.Machine) hawser.Revision {
 	return k.Revision
 }
 
-// Claim: every kind of work comes back from an archive. A transaction that was not decided is aborted,
-// whoever voted yes in it learns why, and the agent is free again; one that was committed stays so.
+// Every kind of work item is restored from an archive. An undecided transaction is aborted with a
+// reason that its yes voters can read, and its agents are unlocked. A committed transaction stays
+// committed.
 func TestArchive_Work(t *testing.T) {
 	m := busy(t)
 	checkArchive(t, m)
@@ -142,13 +143,13 @@ func TestArchive_Work(t *testing.T) {
 	}
 }
 
-// restore returns a machine that is filled with all that another one exports.
+// restore returns a new machine that has imported everything that m exports.
 func restore(t *testing.T, m *fsm.Machine) *importer {
 	t.Helper()
 	return restoreItems(t, m, append(archived(t, m, "", ""), working(t, m, "", "")...))
 }
 
-// restoreItems returns a machine that is filled with items of another one.
+// restoreItems returns a new machine that has imported the given items of m.
 func restoreItems(t *testing.T, m *fsm.Machine, items [][]byte) *importer {
 	t.Helper()
 	i := newImporter(t, max(1, m.Info().Time.UnixNano()))
@@ -160,8 +161,8 @@ func restoreItems(t *testing.T, m *fsm.Machine, items [][]byte) *importer {
 	return i
 }
 
-// checkArchive fails unless a machine that is filled from what m exports keeps all that is counted
-// right, and exports the same: but for transactions that were not decided, which are aborted.
+// checkArchive restores m's export into a new machine. It fails unless that machine's counters are
+// consistent and its export is identical, except that undecided transactions are aborted.
 func checkArchive(t *testing.T, m *fsm.Machine) {
 	t.Helper()
 	if m.Info().Importing {
@@ -178,7 +179,7 @@ func checkArchive(t *testing.T, m *fsm.Machine) {
 	}
 }
 
-// comparable returns items without what a restore changes.
+// comparableItems returns the items without the fields that a restore changes.
 func comparableItems(t *testing.T, items [][]byte) (parsed []snapshot.Item) {
 	t.Helper()
 	for _, encoded := range items {
@@ -206,8 +207,8 @@ func comparableItems(t *testing.T, items [][]byte) (parsed []snapshot.Item) {
 	return slices.Clip(parsed)
 }
 
-// Claim: 100,000 messages and as many effects are exported and restored in a few MiB of memory: what one
-// agent's journal needs, not what all have. Method: the heap after a collection, now and then.
+// Exporting and restoring 100,000 messages and 100,000 effects takes a few MiB: memory is bounded
+// by one agent's journal. The test samples the heap after garbage collections.
 func TestArchive_ManyInLittleMemory(t *testing.T) {
 	testutil.Long(t)
 	const agents, each, most = 10, 10_000, 48 << 20

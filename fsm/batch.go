@@ -14,31 +14,30 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// batchFormat is the first byte of an encoded batch. Formats 1 to 4 were those
-// of development builds that knew no deltas, no claims, no transactions or no
-// messages.
+// batchFormat is the first byte of an encoded batch. Formats 1 to 4 belong to unreleased
+// development builds.
 const batchFormat = 5
 
-// BatchID names one batch; its proposer finds its waiters by it.
+// BatchID identifies a batch. The proposer uses it to find the callers that wait for the batch.
 type BatchID [16]byte
 
 // Batch is the content of one log entry.
 type Batch struct {
 	ID BatchID
-	// Time is the proposer's stamp of machine time, in unix nanoseconds.
+	// Time is the state machine time stamped by the proposer, in Unix nanoseconds.
 	Time     int64
 	Commands []Command
-	// Notes has the note of each command that came with one, at the same place. It is nil
-	// if none did.
+	// Notes holds the audit note of each command, or nil, at the command's index. It is nil if no
+	// command has a note.
 	Notes []*audit.Note
 }
 
-// kindNoted is the kind of a command that follows its note. It is far from the others, so
-// that binaries of [table.Level1] refuse it.
+// kindNoted is the kind of a command that is wrapped with an audit note. It is far above the other
+// kinds, so that [table.Level1] binaries reject it.
 const kindNoted commandKind = 0xff
 
-// AppendNoted appends a command as [AppendCommand] does, with a note for the audit trail:
-// the kind, level 2 or that of the command, the length of the rest, the note, the command. The
+// AppendNoted is like [AppendCommand], but wraps c with a note for the audit log. It appends the
+// kind, the level (that of c, at least 2), the length of the rest, the note and the command. The
 // cluster must have reached [table.Level2].
 func AppendNoted(dst []byte, n *audit.Note, c Command) []byte {
 	dst = append(dst, byte(kindNoted))
@@ -50,9 +49,9 @@ func AppendNoted(dst []byte, n *audit.Note, c Command) []byte {
 	return dst
 }
 
-// AppendCommand appends the encoded command: kind, level as of [LevelOf] (uvarint), length of the
-// body (4 bytes), body. It does not keep c. The result is for [AppendBatch]; a body is shorter than
-// 4 GiB.
+// AppendCommand appends the encoding of c for use with [AppendBatch]: the kind, the level from
+// [LevelOf] (uvarint), the body length (4 bytes) and the body. The body must be shorter than 4 GiB.
+// AppendCommand does not retain c.
 func AppendCommand(dst []byte, c Command) []byte {
 	dst = append(dst, byte(kindOf(c)))
 	dst = binary.AppendUvarint(dst, uint64(LevelOf(c)))
@@ -79,10 +78,9 @@ func AppendBatch(dst []byte, id BatchID, time int64, encoded [][]byte) []byte {
 	return dst
 }
 
-// DecodeBatch reads one log entry. The commands alias data. An error is a
-// *halt.Error: Level for what a later version of Hawser may have written,
-// Entry for what none can have: the log checks its entries, so it is not the
-// disk.
+// DecodeBatch decodes one log entry. The commands alias data. An error is a *halt.Error with reason
+// Level if a later version of Hawser may have written the entry, or Entry if no version can have.
+// The log checksums its entries, so the cause is not disk corruption.
 func DecodeBatch(data []byte) (Batch, error) {
 	f := table.Decoder(data)
 	var format byte
@@ -163,7 +161,7 @@ func parseNoted(body []byte, level uint32) (Command, *audit.Note, error) {
 	return c, note, nil
 }
 
-// senseless is an entry that no version of Hawser can have written.
+// senseless returns the error for an entry that no version of Hawser can have written.
 func senseless(err error) error {
 	return &halt.Error{
 		Reason: halt.Entry, Where: "log entry", Err: err,
@@ -175,7 +173,7 @@ func levelError(err error) error {
 	return &halt.Error{Reason: halt.Level, Err: err, Hint: "run a newer hawser on this node"}
 }
 
-// earlierBuild is data that was never released, and is not worth reading.
+// earlierBuild returns the error for data in an unreleased format, which is not supported.
 func earlierBuild(what string) error {
 	return &halt.Error{
 		Reason: halt.Level, Err: errors.New(what + " was made by an earlier development build of Hawser"),

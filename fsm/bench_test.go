@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// BenchmarkApply applies conditional saves of 1 KiB states, so many to an
-// entry, of a thousand agents in turn. One operation is one entry.
+// BenchmarkApply applies conditional saves of 1 KiB states to a thousand agents in turn, with
+// various numbers of saves per entry. One operation is one entry.
 func BenchmarkApply(b *testing.B) {
 	for _, size := range []int{1, 16, 64} {
 		b.Run(fmt.Sprintf("batch=%d", size), func(b *testing.B) { benchmarkApply(b, size) })
@@ -85,7 +85,7 @@ func BenchmarkDelta(b *testing.B) {
 		for i := range size {
 			at := (n + i) % agents
 			s := &history.Save{Agent: agentID(fmt.Sprintf("crew/agent-%d", at)), Request: history.Request{Seen: heads[at]}, Instance: "bench-1", Content: keyframe}
-			if heads[at]%65 != 0 { // the chain rule does not ask what the delta makes
+			if heads[at]%65 != 0 { // the chain rule does not check the delta's result
 				s.Content, s.Base = delta, &history.Base{Number: heads[at]}
 			}
 			binary.BigEndian.PutUint64(s.Request.Nonce[:], uint64(n+i)+1)
@@ -97,9 +97,9 @@ func BenchmarkDelta(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*size), "ns/save")
 }
 
-// BenchmarkAgents saves random states of 600 bytes, 16 to an entry, of agents chosen by chance that
-// have two versions each. The requests have seen none of them, like those of a new client. A
-// million agents take 2 GB of disk and a minute or two before the first operation, which is one entry.
+// BenchmarkAgents saves random 600-byte states, 16 per entry, to random agents that have two
+// versions each. Like a new client's, the requests have seen no version. A million agents take 2 GB
+// of disk and a minute or two of setup. One operation is one entry.
 func BenchmarkAgents(b *testing.B) {
 	for _, agents := range []int{1_000, 100_000, 1_000_000} {
 		b.Run(fmt.Sprintf("agents=%d", agents), func(b *testing.B) { benchmarkAgents(b, agents) })
@@ -147,8 +147,8 @@ func benchmarkAgents(b *testing.B, agents int) {
 	b.ReportMetric(float64(after.CompactedBytes-before.CompactedBytes)/saves, "merged-B/save")
 }
 
-// BenchmarkWaiting looks for what waits at 100,000 agents, and finds nothing. A call looks at 5,000, as
-// the console does every few seconds.
+// BenchmarkWaiting scans 100,000 agents that have no waiting items. One call scans 5,000, as the
+// console does every few seconds.
 func BenchmarkWaiting(b *testing.B) {
 	const agents = 100_000
 	d := newDriver(b, open(b, b.TempDir(), fsm.Options{}))
@@ -166,7 +166,7 @@ func BenchmarkWaiting(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer func() { _ = v.Close() }() // reading has failed first if this does
+	defer func() { _ = v.Close() }() // a read would have failed first
 	b.ReportAllocs()
 	for b.Loop() {
 		for after, calls := "", 1; ; calls++ {
@@ -185,9 +185,9 @@ func BenchmarkWaiting(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*agents), "ns/agent")
 }
 
-// BenchmarkPrune prunes a thousand versions but ten of an agent, of which
-// every 20th is a keyframe, 512 at most in one command, from a store with a
-// thousand other agents. One operation is one agent.
+// BenchmarkPrune prunes all except ten of an agent's thousand versions, at most 512 per command.
+// Every 20th version is a keyframe, and the store has a thousand other agents. One operation is one
+// agent.
 func BenchmarkPrune(b *testing.B) {
 	const versions, keep = 1000, 10
 	m := open(b, b.TempDir(), fsm.Options{})

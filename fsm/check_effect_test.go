@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// effectChecker holds what is stored of journals, as package table describes the keys. What
-// checkEffects has accounted for it takes out.
+// effectChecker collects the stored journal records, whose keys package table describes.
+// checkEffects removes each record that it accounts for.
 type effectChecker struct {
 	newest   uint64
 	journals map[uint64]*storedJournal
@@ -90,8 +90,8 @@ func (x *effectChecker) value(key, value []byte) error {
 	return nil
 }
 
-// checkEffects: every journal is some agent's, or a fork of one reads it; what
-// it counts is there, and found by its state.
+// checkEffects checks that every journal belongs to an agent or is inherited by a fork, and that
+// its counters and state indexes match its effects.
 func (k *checker) checkEffects() {
 	k.t.Helper()
 	x := &k.effects

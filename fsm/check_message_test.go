@@ -11,11 +11,11 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// messageChecker counts what is stored of inboxes and sessions.
+// messageChecker counts the stored inbox and session records.
 type messageChecker struct {
 	inboxes  map[hawser.AgentID]bool
 	messages map[hawser.AgentID]uint64
-	// sessions and counted are how many a namespace has, and says it has.
+	// sessions is the actual number of sessions per namespace, and counted is the stored counter.
 	sessions, counted map[string]uint64
 }
 
@@ -45,8 +45,8 @@ func (x *messageChecker) value(key, value []byte) error {
 	return nil
 }
 
-// checkMessages: inboxes count what they have, nothing else is stored unless it is to be
-// reclaimed, and sessions are counted.
+// checkMessages checks the counters of inboxes and sessions, and that any other stored message
+// awaits reclamation.
 func (k *checker) checkMessages() {
 	k.t.Helper()
 	x := &k.message

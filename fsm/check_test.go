@@ -15,10 +15,10 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// CheckStore recounts everything that the machine keeps counted, and reports
-// each difference: counters of agents and of the machine, references and bytes
-// of segments, the index of derived versions, contents, parts and uploads that
-// nothing leads to, and everything that leads nowhere. See also checkTxns.
+// CheckStore recomputes every counter that the machine maintains and reports each difference. It
+// covers the counters of agents and of the machine, the references and bytes of segments, the index
+// of derived versions, orphaned contents, parts and uploads, and dangling references. See also
+// checkTxns.
 func CheckStore(t *testing.T, m *Machine) {
 	t.Helper()
 	v, err := m.View()
@@ -62,7 +62,7 @@ func (k *checker) checkEvents() {
 	k.equal(k.v.State.Events, events, "events")
 }
 
-// checkRecent compares the agents that the machine would use with those that are stored.
+// checkRecent compares the machine's cached agents with the stored ones.
 func (k *checker) checkRecent(m *Machine) {
 	k.t.Helper()
 	m.applying.Lock()
@@ -87,7 +87,7 @@ func (k *checker) checkRecent(m *Machine) {
 	}
 }
 
-// checkUsages counts what namespaces have.
+// checkUsages recomputes the usage of each namespace.
 func (k *checker) checkUsages() {
 	k.t.Helper()
 	for _, u := range k.usages {
@@ -122,13 +122,13 @@ type checker struct {
 	waiters   map[hawser.Resource][]claim.WaiterRecord
 	txn       txnChecker
 	message   messageChecker
-	// cuts and countedCuts are how many a namespace has and says it has; inCuts is
-	// how many cuts a version is in.
+	// cuts is the actual number of cuts per namespace, and countedCuts is the stored counter.
+	// inCuts counts the cuts that contain each version.
 	cuts, countedCuts map[string]uint64
 	inCuts            map[hawser.VersionRef]uint64
 	effects           effectChecker
 	erasures          []table.Place
-	// purges and countedPurges are how many are remembered, and say to be.
+	// purges is the actual number of purge records, and countedPurges is the stored counter.
 	purges, countedPurges uint64
 	usages                []*table.Usage
 }
@@ -240,7 +240,7 @@ func (k *checker) cut(key, value []byte) error {
 		k.countedCuts[string(key[1:])] = n
 		return f.End()
 	}
-	// As package cut writes it: what it was made of and when, its agents, then its rollbacks.
+	// The layout of package cut: the request and its time, the agents, then the rollbacks.
 	f := table.Decoder(value)
 	var asked struct {
 		name          hawser.AgentID
@@ -268,8 +268,8 @@ func (k *checker) cut(key, value []byte) error {
 	return nil
 }
 
-// checkCuts: each version above the floor knows in how many cuts it is, and
-// each of a cut that was not deleted with its agent is there.
+// checkCuts checks the cut count of each version above the floor, and that every version in a cut
+// exists unless its agent was deleted.
 func (k *checker) checkCuts() {
 	k.t.Helper()
 	k.equal(k.countedCuts, k.cuts, "cuts")
@@ -294,7 +294,7 @@ func (k *checker) equal(got, want any, format string, args ...any) {
 	}
 }
 
-// floor is the number below which versions of an agent can go.
+// floor returns the number below which an agent's versions may be removed.
 func (k *checker) floor(id hawser.AgentID) uint64 {
 	if was, ok := k.graves[id]; ok {
 		return was[0].Floor
@@ -413,7 +413,8 @@ func (k *checker) checkSegments() {
 	k.equal(len(k.contents), 0, "contents that nothing leads to: %v", k.contents)
 }
 
-// checkCoordination: whoever holds or waits is known on both sides, and counted.
+// checkCoordination checks that each holder and waiter is recorded with both the lease and the
+// resource, and is counted.
 func (k *checker) checkCoordination() {
 	k.t.Helper()
 	open, held := uint64(0), 0
@@ -484,8 +485,8 @@ func parse[T any, P interface {
 	return *r, err
 }
 
-// The records below are decoded as packages table and history describe them, and not by the code
-// that is checked.
+// The records below are decoded as packages table and history document them, independently of the
+// code under test.
 
 // recordWindow is how many of the newest numbers of a chain keep their record.
 const recordWindow = 64

@@ -13,22 +13,22 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// txnChecker holds what is stored of transactions. What checkTxns has accounted
-// for it takes out.
+// txnChecker collects the stored transaction records. checkTxns removes each record that it
+// accounts for.
 type txnChecker struct {
 	txns     map[hawser.TxnID]table.TxnRecord
 	payloads map[string][]byte
-	queues   map[string]string // ids by key, and so are open
+	queues   map[string]string // transaction IDs by key, as in open
 	open     map[string]string
 	due      map[string]bool
 	staged   map[hawser.AgentID]*table.StagedVote
 	tallies  map[string]storedTally
-	// queued counts the undecided transactions of an agent, first is that whose
-	// turn it is there.
+	// queued counts an agent's undecided transactions, and first is the head of its queue.
 	queued map[hawser.AgentID]uint64
-	asked  map[hawser.AgentID]uint64 // decisions that are open
+	asked  map[hawser.AgentID]uint64 // unacknowledged decisions
 	first  map[hawser.AgentID]*table.TxnRecord
-	// past are transactions that are over, places what the places of their namespace name.
+	// past holds the finished transactions, and places holds the contents of each namespace's slots
+	// for them.
 	past   map[hawser.TxnID]table.TxnRecord
 	places map[string][][]byte
 }
@@ -61,7 +61,7 @@ func newTxnChecker() txnChecker {
 	}
 }
 
-// value takes a stored value if it is of a transaction.
+// value records a stored value if it belongs to a transaction.
 func (x *txnChecker) value(key, value []byte) (err error) {
 	switch key[0] {
 	case table.PrefixTxn:
@@ -93,8 +93,8 @@ func (x *txnChecker) value(key, value []byte) (err error) {
 	return err
 }
 
-// checkTxns: queues, open decisions, what is due, staged votes, payloads and
-// counters are those of the transactions, and nothing else is there.
+// checkTxns checks that queues, open decisions, deadlines, staged votes, payloads and counters
+// match the transactions exactly.
 func (k *checker) checkTxns() {
 	k.t.Helper()
 	x, tallies := &k.txn, map[string]storedTally{}
@@ -140,7 +140,7 @@ func (k *checker) checkTxns() {
 	k.equal(len(x.queues)+len(x.open)+len(x.due)+len(x.payloads), 0, "left: queues %v, open %v, due %v, payloads %q", x.queues, x.open, x.due, x.payloads)
 }
 
-// checkTxn takes out what belongs to one transaction.
+// checkTxn removes the records that belong to one transaction.
 func (k *checker) checkTxn(t *table.TxnRecord) {
 	k.t.Helper()
 	x, begin := &k.txn, &twophase.BeginTxn{ID: t.ID, Manual: t.Manual, Deadline: t.Deadline}
@@ -175,7 +175,7 @@ func (k *checker) checkTxn(t *table.TxnRecord) {
 	delete(x.due, due)
 }
 
-// checkMade: the version that a participant's state became is what it voted for.
+// checkMade checks that the version created for a participant is the one that it voted for.
 func (k *checker) checkMade(t *table.TxnRecord, i int) {
 	k.t.Helper()
 	p, number := &t.Participants[i], t.Versions[i]
@@ -187,8 +187,8 @@ func (k *checker) checkMade(t *table.TxnRecord, i int) {
 	}
 }
 
-// checkStaged: what an agent has staged is of the first transaction in its
-// queue, which it has voted yes in, and fits after its head.
+// checkStaged checks that an agent's staged vote is a yes in the first transaction of its queue,
+// and is based on its head.
 func (k *checker) checkStaged(id hawser.AgentID, s *table.StagedVote) {
 	k.t.Helper()
 	t, a := k.txn.first[id], k.agents[id]

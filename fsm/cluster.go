@@ -11,14 +11,14 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// LeaderStart is the first command of every leader. The first one of all
-// gives the cluster its id and generation.
+// LeaderStart is the first command of every leader. The cluster's first LeaderStart sets its ID and
+// generation.
 type LeaderStart struct {
 	Term       uint64
 	Node       string
 	ClusterID  [16]byte
 	Generation uint64
-	// Reason says why there was an election, as far as the node knows.
+	// Reason is the cause of the election, as far as the node knows.
 	Reason string
 }
 
@@ -45,8 +45,7 @@ func (l *LeaderStart) FieldLevel() uint32 {
 	return 0
 }
 
-// RaiseLevel raises the feature level. The leader proposes it when every
-// member knows the level.
+// RaiseLevel raises the feature level. The leader proposes it once every member supports the level.
 type RaiseLevel struct {
 	Level uint32
 }
@@ -57,8 +56,8 @@ func (l *RaiseLevel) Fields(f *table.Fields) { f.Uint32(&l.Level) }
 // Traits implements [Treated].
 func (l *RaiseLevel) Traits() table.Traits { return table.Traits{DuringImport: true} }
 
-// Apply notes the leader, and at the first time of all what cluster this is.
-// Neither is visible to users, so there is no new revision.
+// Apply records the leader and, the first time, the cluster's identity. Neither is visible to
+// users, so the revision does not change.
 func (l *LeaderStart) Apply(tx *table.Tx) (table.Result, error) {
 	none := [16]byte{}
 	switch {
@@ -80,8 +79,8 @@ func (l *LeaderStart) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), audit.Tell(tx, audit.Fact{Kind: hawser.MomentLeaderElected, Node: l.Node, Other: before, Number: l.Term, Reason: l.Reason})
 }
 
-// Apply raises the feature level; it never falls. A level that this binary
-// does not know stops the replica.
+// Apply raises the feature level and never lowers it. A level that this binary does not support
+// stops the replica.
 func (l *RaiseLevel) Apply(tx *table.Tx) (table.Result, error) {
 	if l.Level > tx.MaxLevel {
 		return table.Result{}, levelError(fmt.Errorf("the cluster goes to feature level %d, this binary knows levels up to %d", l.Level, tx.MaxLevel))

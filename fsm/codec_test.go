@@ -181,7 +181,7 @@ func encodeBatch(commands ...Command) []byte {
 	return AppendBatch(nil, BatchID{1, 2, 3}, -5, encoded)
 }
 
-// Every command comes out of a batch as it went in.
+// Every command survives a round trip through a batch.
 func TestBatch_RoundTrip(t *testing.T) {
 	b, err := DecodeBatch(encodeBatch(sampleCommands...))
 	if err != nil {
@@ -200,7 +200,7 @@ func TestBatch_RoundTrip(t *testing.T) {
 	}
 }
 
-// State and log entries of builds that were never released say so.
+// States and log entries from unreleased builds are reported as such.
 func TestFormats_OfEarlierBuilds(t *testing.T) {
 	stateErr := checkFormat([]byte{1, 1, 0}, MaxLevel)
 	eventless := checkFormat([]byte{2, 1, 0}, MaxLevel)
@@ -215,7 +215,7 @@ func TestFormats_OfEarlierBuilds(t *testing.T) {
 	}
 }
 
-// A batch cut anywhere, or with a byte more, is refused.
+// A truncated or extended batch is rejected.
 func TestDecodeBatch_RefusesCutAndLonger(t *testing.T) {
 	data := encodeBatch(sampleCommands...)
 	for n := range data {
@@ -228,8 +228,8 @@ func TestDecodeBatch_RefusesCutAndLonger(t *testing.T) {
 	}
 }
 
-// FuzzDecodeBatch: whatever the bytes, no panic; what decodes encodes to the
-// same bytes, so that a command has one form.
+// DecodeBatch never panics, and a decoded batch encodes to the same bytes, so that each command has
+// one encoding.
 func FuzzDecodeBatch(f *testing.F) {
 	f.Add(encodeBatch(sampleCommands...))
 	f.Add(encodeBatch())
@@ -261,7 +261,7 @@ func recode[T any, P interface {
 	return table.Encode(nil, P(r)), nil
 }
 
-// FuzzStored: the same for every stored value.
+// Decoding a stored value never panics, and the result encodes to the same bytes.
 func FuzzStored(f *testing.F) {
 	a := table.AgentRecord{Head: 9, Live: 8, Floor: 7, Cleared: 3, Oldest: 8, Stubs: 8, Blind: 3, Versions: 1, Stored: 20, Pins: 1, Created: 1e18, Deleted: 1e17, Epoch: 2, Queued: 300, Turn: 301, Open: 302, Locked: true}
 	s := table.State{Level: 1, Cluster: [16]byte{7}, Generation: 77, Revision: 5, Time: 1e18, Agents: 4, LeaderTerm: 3, LeaderNode: "n", Segments: 11, Retention: 300, Staged: 1 << 20, Trimmed: 301, Events: 302}

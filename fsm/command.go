@@ -20,23 +20,22 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// Command is something that the machine does: a pointer to one of the command
-// types in commandTypes. Commands that came from [DecodeBatch] alias its
-// argument. All else that concerns a command is an optional method of its own:
-// see [Treated], [audit.Noted] and extended.
+// Command is an operation of the state machine: a pointer to one of the types in commandTypes.
+// Commands returned by [DecodeBatch] alias its argument. Optional methods describe everything else
+// about a command; see [Treated], [audit.Noted] and [extended].
 type Command interface {
-	// Fields names what the command says, as it is encoded.
+	// Fields encodes or decodes the command.
 	table.Record
-	// Apply changes the state, or refuses to in the result. An error stops
+	// Apply changes the state, or rejects the command in the result's Err. A returned error stops
 	// the replica.
 	Apply(tx *table.Tx) (table.Result, error)
 }
 
-// commandKind is the first byte of an encoded command: append only.
+// commandKind is the first byte of an encoded command. The values are stored, so only append.
 type commandKind uint8
 
-// commandTypes holds, by kind, the level that introduced a command and its maker. A
-// new command is of the newest level, never of level 1.
+// commandTypes maps each kind to the feature level that introduced the command and to its
+// constructor. A new command must use the newest level.
 var commandTypes = [...]struct {
 	level uint32
 	make  func() Command
@@ -117,7 +116,7 @@ func newCommand[T any, P interface {
 	return P(new(T))
 }
 
-// kinds holds the kind of each type of command.
+// kinds maps each command type to its kind.
 var kinds = func() map[reflect.Type]commandKind {
 	kinds := make(map[reflect.Type]commandKind, len(commandTypes))
 	for kind, known := range commandTypes {
@@ -130,10 +129,10 @@ var kinds = func() map[reflect.Type]commandKind {
 
 func kindOf(c Command) commandKind { return kinds[reflect.TypeOf(c)] }
 
-// Treated is a command that needs other treatment than the default.
+// Treated is implemented by commands whose [table.Traits] are not the default.
 type Treated interface{ Traits() table.Traits }
 
-// TraitsOf returns how c is to be treated.
+// TraitsOf returns the traits of c.
 func TraitsOf(c Command) table.Traits {
 	if t, ok := c.(Treated); ok {
 		return t.Traits()

@@ -9,15 +9,14 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// Compact frees at once what was removed from the store of this replica. It
-// changes nothing that anybody sees, and may take as long as reading and
-// writing the whole state. It returns the error of ctx when that ends first.
+// Compact immediately frees the disk space of data removed from this replica's store. It does not
+// change the visible state, and may take as long as reading and writing the whole state. If ctx
+// ends first, Compact returns its error.
 func (m *Machine) Compact(ctx context.Context) error {
 	return m.withStore(func(db *engine.DB) error { return db.CompactAll(ctx) })
 }
 
-// Pieces cuts the store into ranges of about size bytes on disk, for
-// [Machine.CompactPiece].
+// Pieces splits the store into key ranges of about size bytes on disk, for [Machine.CompactPiece].
 func (m *Machine) Pieces(size uint64) (pieces []engine.Range, err error) {
 	err = m.withStore(func(db *engine.DB) error {
 		pieces, err = db.Pieces(size)
@@ -26,17 +25,17 @@ func (m *Machine) Pieces(size uint64) (pieces []engine.Range, err error) {
 	return pieces, err
 }
 
-// CompactPiece is Compact for a part of the store.
+// CompactPiece is like Compact for one key range.
 func (m *Machine) CompactPiece(ctx context.Context, piece engine.Range) error {
 	return m.withStore(func(db *engine.DB) error { return db.Compact(ctx, piece) })
 }
 
-// Settle is [engine.DB.Settle] for the store of this replica.
+// Settle calls [engine.DB.Settle] on this replica's store.
 func (m *Machine) Settle(ctx context.Context) error {
 	return m.withStore(func(db *engine.DB) error { return db.Settle(ctx) })
 }
 
-// withStore runs use on the store, which stays open meanwhile.
+// withStore calls use and keeps the store open until it returns.
 func (m *Machine) withStore(use func(*engine.DB) error) error {
 	s, err := m.acquire()
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Continue makes a cluster that was filled from an archive take the place of another
-// cluster: answers say so, and clients of that one go over to this one. Saying it again
-// changes nothing; nobody can take it back, since clients may have gone over.
+// Continue declares that a cluster restored from an archive replaces another cluster. Responses
+// then name the replaced cluster, and its clients switch to this one. The command is idempotent. It
+// cannot be undone, because clients may already have switched.
 type Continue struct {
 	Cluster [16]byte
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Only a cluster that was filled from an archive takes the place of another one, of one at
-// most, and it is stored.
+// Only a cluster restored from an archive can replace another cluster. It can replace at most one,
+// and the setting is stored.
 func TestContinue(t *testing.T) {
 	g := newGenerator(t, rand.New(rand.NewPCG(1, 2)))
 	g.run(0, 50)

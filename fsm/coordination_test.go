@@ -21,7 +21,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// machine applies commands, many an entry.
+// machine applies several commands per entry.
 type machine struct {
 	t     *testing.T
 	m     *fsm.Machine
@@ -53,15 +53,15 @@ func numbered(n int) (id hawser.LeaseID) {
 	return id
 }
 
-// A queue takes 10,000 waiters and says so to the next one. It is served in
-// order, and neither the length of the queue nor how many have left its front
-// makes a step slow: a step allocates for each place that it looks at, and those
-// of a long queue allocate no more than those of a short one.
+// A queue accepts 10,000 waiters, rejects the next, and is served in order. The cost of a step
+// depends neither on the queue's length nor on the number of waiters that have left. A step
+// allocates for each slot that it reads, so the test compares allocations for a long and a short
+// queue.
 func TestAcquire_LongQueue(t *testing.T) {
 	testutil.Long(t)
 	const waiters = 10_000
 	m := newMachine(t)
-	long := strings.Repeat("long", 20) // a short name is looked at without allocating
+	long := strings.Repeat("long", 20) // reading a short name does not allocate
 	short := hawser.Resource{Kind: hawser.ResourceLock, Name: agentID("short" + long)}
 	m.enqueue(short, 20)
 	least := m.serve(short, 0, 20) / 20
@@ -86,7 +86,7 @@ func TestAcquire_LongQueue(t *testing.T) {
 	fsm.CheckStore(t, m.m)
 }
 
-// enqueue has the leases 0 to n-1 ask for a resource, one after the other.
+// enqueue makes leases 0 to n-1 request a resource, in order.
 func (m *machine) enqueue(name hawser.Resource, n int) []table.Result {
 	m.t.Helper()
 	var commands []fsm.Command
@@ -96,8 +96,8 @@ func (m *machine) enqueue(name hawser.Resource, n int) []table.Result {
 	return m.apply(commands...)
 }
 
-// serve has leases give a resource back in one entry, in the order in which they
-// have asked for it, and returns how often that allocates.
+// serve makes leases release a resource in one entry, in request order, and returns the number of
+// allocations.
 func (m *machine) serve(name hawser.Resource, from, to int) (allocations uint64) {
 	m.t.Helper()
 	var commands []fsm.Command
@@ -123,8 +123,8 @@ func (m *machine) serve(name hawser.Resource, from, to int) (allocations uint64)
 	return after.Mallocs - before.Mallocs
 }
 
-// A lease that holds much ends at once, after which no fence under it is good;
-// what it held follows in pieces, each with 1,000 events at most.
+// A lease with many holdings ends immediately, which invalidates all its fences. The holdings are
+// then released in batches of at most 1,000 events.
 func TestEndLease_InPieces(t *testing.T) {
 	const held = 1000
 	m := newMachine(t)
@@ -139,7 +139,7 @@ func TestEndLease_InPieces(t *testing.T) {
 		}
 	}
 	results := m.apply(commands...)
-	last := results[held+1].Grant.Token // of the last agent, which is given up last
+	last := results[held+1].Grant.Token // token of the last agent, which is released last
 	for pieces := 1; ; pieces++ {
 		res := m.apply(&claim.EndLease{Lease: first})[0]
 		if res.Err != nil || !res.Released || len(res.Events) > 1000 {
@@ -174,8 +174,7 @@ func TestEndLease_InPieces(t *testing.T) {
 	fsm.CheckStore(t, m.m)
 }
 
-// Events are listed by whole revisions, and what is to be trimmed is found by
-// number and by age.
+// Events are listed by whole revisions, and the trim point is found by count and by age.
 func TestEvents_ListAndTrim(t *testing.T) {
 	m := newMachine(t)
 	for i := range uint64(100) {

@@ -17,8 +17,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: to apply a save writes no more keys and bytes into the engine, and takes no more
-// allocations and bytes of the log, than the committed ones.
+// Applying a save costs no more engine keys, engine bytes, allocations and log bytes than the
+// checked-in counts.
 func TestCosts(t *testing.T) {
 	m := open(t, "state", fsm.Options{FS: vfs.NewMem()})
 	base := bytes.Repeat([]byte("0123456789abcdef"), 64)
@@ -49,7 +49,7 @@ func TestCosts(t *testing.T) {
 		}
 	}
 	apply(command(1, 1, &fsm.RaiseLevel{Level: fsm.MaxLevel}))
-	for range 200 { // numbers, and what is kept of versions, have the usual length
+	for range 200 { // warm up, so that numbers and version records have their usual length
 		apply(entry(whole))
 	}
 	now := map[string]int{}

@@ -19,10 +19,10 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// Claim: the largest cut with an owner for each agent is rolled back with at most
-// 1,000 events, as many as transactions leave room for; with one participant more
-// it is refused, and nothing is done. Method: 250 claimed agents, and undecided
-// transactions of 64 of them each and then one more.
+// Claim: rolling back the largest cut, with an owner for each agent, emits at most 1,000 events,
+// including those of aborted transactions. With one more participant the rollback is rejected and
+// has no effect. Method: 250 claimed agents, and undecided transactions of 64 agents each, then one
+// more.
 func TestRollbackCut_EventsAreBounded(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	index := uint64(0)
@@ -55,7 +55,7 @@ func TestRollbackCut_EventsAreBounded(t *testing.T) {
 		}
 		apply(b)
 	}
-	// 1,000 less the rollback's own and 250 times two are 499: 7 times 64 and 51.
+	// 1,000 minus the rollback's own event and two per agent leaves 499, which is 7*64 + 51.
 	for i := range 7 {
 		begin(fmt.Sprint("t", i), 64)
 	}
@@ -82,8 +82,8 @@ func TestRollbackCut_EventsAreBounded(t *testing.T) {
 	fsm.CheckStore(t, m)
 }
 
-// Claim: the agents that a batch has just made or deleted are in a cut of a
-// prefix, or not.
+// A cut by prefix includes agents created earlier in the same batch, and excludes agents deleted in
+// it.
 func TestMakeCut_SeesItsOwnBatch(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	save := func(name string) fsm.Command { return newSave(agentID(name), "s", name) }

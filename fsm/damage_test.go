@@ -76,8 +76,8 @@ func damages(rng *rand.Rand) map[string]func([]byte) []byte {
 	}
 }
 
-// TestMachine_DamagedFiles: with any file of the state directory damaged or
-// missing, the machine either says so or shows exactly a state that it had.
+// If any file of the state directory is damaged or missing, the machine either reports an error or
+// returns exactly one of its earlier states.
 func TestMachine_DamagedFiles(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))

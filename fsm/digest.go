@@ -13,12 +13,12 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// digestStep is how many keys are hashed between two looks at the context.
+// digestStep is the number of keys hashed between checks of the context.
 const digestStep = 1000
 
-// Digest returns a hash over the whole state but its place in the raft log
-// (index, term and configuration). Replicas that applied the same commands
-// have the same. It reads everything.
+// Digest returns a hash of the whole state, excluding its position in the Raft log (index, term and
+// configuration). Replicas that applied the same commands have the same digest. It reads the entire
+// store.
 func (m *Machine) Digest(ctx context.Context) (hawser.Hash, error) {
 	v, err := m.View()
 	if err != nil {
@@ -28,7 +28,7 @@ func (m *Machine) Digest(ctx context.Context) (hawser.Hash, error) {
 	return sum, errors.Join(err, v.Close())
 }
 
-// Digest is [Machine.Digest] of the view's moment.
+// Digest is like [Machine.Digest] for the view's state.
 func (v *View) Digest(ctx context.Context) (hawser.Hash, error) {
 	it, err := v.Snap.Iter([]byte{0}, []byte{0xff})
 	if err != nil {

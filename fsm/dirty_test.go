@@ -22,15 +22,14 @@ import (
 
 var marks = regexp.MustCompile(`«mark \d{6}»`)
 
-// Claim: of what votes have staged, nothing is seen unless the transaction has
-// committed (G5). Method: whatever comes with a vote bears a mark that is in no
-// other vote, and over a random history everything that a view and the answers
-// tell is searched for marks.
+// Claim: data staged by a vote is invisible unless the transaction commits (G5). Method: each
+// vote's data carries a unique marker, and over a random history all output of views and results is
+// searched for markers.
 func TestView_ShowsNothingStaged(t *testing.T) {
 	seed := testutil.Seed(t)
 	g := newGenerator(t, rand.New(rand.NewPCG(seed, 0)))
 	seen, hidden := 0, 0
-	for n := 0; n < 500 || (seen == 0 || hidden == 0) && n < 10_000; n++ { // few of some histories' votes commit
+	for n := 0; n < 500 || (seen == 0 || hidden == 0) && n < 10_000; n++ { // some histories commit few votes
 		var told strings.Builder
 		for _, c := range g.commands() {
 			told.WriteString(tell(g.apply(g.stamp(n), c)))
@@ -58,7 +57,7 @@ func TestView_ShowsNothingStaged(t *testing.T) {
 	}
 }
 
-// tell is all that a result says.
+// tell formats everything in a result.
 func tell(res table.Result) string {
 	return fmt.Sprintf("%+v %+v %+v %v", res, res.Txn, res.Grant, res.Err)
 }
@@ -73,7 +72,7 @@ func (g *generator) committedMarks() map[string]bool {
 	return committed
 }
 
-// staged returns what undecided votes have brought.
+// staged returns the saves of undecided votes.
 func (g *generator) staged() (staged []*history.Save) {
 	for _, t := range g.model.sortedTxns() {
 		for _, p := range t.participants {
@@ -85,7 +84,7 @@ func (g *generator) staged() (staged []*history.Save) {
 	return staged
 }
 
-// tellAll writes all that a view tells.
+// tellAll writes everything that a view exposes.
 func (g *generator) tellAll(w io.Writer, staged []*history.Save) {
 	g.t.Helper()
 	v, err := g.m.View()
@@ -132,7 +131,7 @@ func (g *generator) tellAll(w io.Writer, staged []*history.Save) {
 	g.tellArchive(w, v)
 }
 
-// tellVersion writes all that is told of one version, number 0 for the head.
+// tellVersion writes everything that a view exposes about one version. Number 0 means the head.
 func (g *generator) tellVersion(w io.Writer, v *fsm.View, id hawser.AgentID, n uint64) {
 	g.t.Helper()
 	version, state, err := v.Materialise(id, n)
@@ -157,10 +156,10 @@ func (g *generator) tellVersion(w io.Writer, v *fsm.View, id hawser.AgentID, n u
 	}
 }
 
-// tellArchive writes what an archive holds, unpacked where it is packed.
+// tellArchive writes the decompressed contents of an archive.
 func (g *generator) tellArchive(w io.Writer, v *fsm.View) {
 	g.t.Helper()
-	var open *record.Content // lacks parts
+	var open *record.Content // a content whose parts are still to come
 	unpack := func(c *record.Content) {
 		if c.Kind == record.Delta {
 			return

@@ -9,8 +9,7 @@ import (
 	"github.com/hawserdb/hawser/fsm"
 )
 
-// A machine that is discarded keeps what it had flushed and no more, and one
-// that is closed everything.
+// Discard keeps only flushed changes, and Close keeps all.
 func TestMachine_Discard(t *testing.T) {
 	for name, tt := range map[string]struct {
 		end  func(*fsm.Machine) error

@@ -19,7 +19,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// filler begins the ids of effects that only fill a journal. The model does not follow them.
+// filler is the ID prefix of effects that only fill a journal. The model does not track them.
 const filler = "z"
 
 // roomy opens a machine whose engine has the usual sizes.
@@ -28,10 +28,10 @@ func roomy(t *testing.T) *fsm.Machine {
 	return open(t, t.TempDir(), fsm.Options{})
 }
 
-// Claim: a journal forgets only what no rollback and no fork can reach, and never lets an effect run
-// again whose result it has dropped. Method: the model of [TestEffects_Model] with pins, retention,
-// and more effects than a journal keeps. The journal decides when it forgets; the model says
-// whether it may.
+// Claim: a journal forgets only effects that no rollback or fork can reach, and never reruns an
+// effect whose result it has dropped. Method: the model of [TestEffects_Model] with pins,
+// retention, and more effects than a journal keeps. The journal decides when to forget, and the
+// model checks that it may.
 func TestEffects_ModelOfALongLife(t *testing.T) {
 	testutil.Long(t)
 	r := newEffectRun(t, table.Level3, roomy(t))
@@ -102,7 +102,7 @@ func (r *effectRun) pay(id hawser.AgentID, call string) {
 	r.agents[id].pending[call] = true
 }
 
-// fill runs so many effects with results of a size.
+// fill runs count effects with results of the given size.
 func (r *effectRun) fill(id hawser.AgentID, count, size int) {
 	r.t.Helper()
 	for result := make([]byte, size); count > 0; {
@@ -115,7 +115,7 @@ func (r *effectRun) fill(id hawser.AgentID, count, size int) {
 	}
 }
 
-// retain removes all versions but the newest, or leaves a random one too, which is pinned.
+// retain removes all versions except the newest and, optionally, a random one that it pins.
 func (r *effectRun) retain(id hawser.AgentID, isAll bool) {
 	a := r.agents[id]
 	numbers := slices.Sorted(maps.Keys(a.versions))
@@ -148,7 +148,7 @@ func (r *effectRun) show(id hawser.AgentID, call string) (hawser.Effect, error) 
 	return v.Journals().Effect(id, call)
 }
 
-// follow notes what the journals have forgotten or dropped, and fails if they must not have.
+// follow records what the journals have forgotten or dropped, and fails if that was not allowed.
 func (r *effectRun) follow() {
 	r.t.Helper()
 	for id, a := range r.agents {
@@ -210,8 +210,8 @@ func (r *effectRun) journal(id hawser.AgentID) (count int, bytes int64) {
 	}
 }
 
-// Claim: a journal that was full before the upgrade goes on after it, by count, by results and by
-// open effects. It keeps the results that the next step may ask for, and otherwise 16 MiB.
+// A journal that was full before the upgrade, by count, by result bytes or by open effects, accepts
+// effects after it. It keeps the results that the next step may need, and otherwise 16 MiB.
 func TestEffects_FullJournalGoesOn(t *testing.T) {
 	testutil.Medium(t)
 	r := newEffectRun(t, table.Level2, roomy(t))
@@ -249,9 +249,8 @@ func TestEffects_FullJournalGoesOn(t *testing.T) {
 	fsm.CheckStore(t, r.m)
 }
 
-// Claim: a journal grows while an old version or a fork can reach its effects, and shrinks to
-// 10,000 after that. What was rolled back stays, a restore lists 10,000 at most, and a quota counts
-// the rest.
+// A journal grows while an old version or a fork can reach its effects, and then shrinks to 10,000.
+// Rolled-back effects are kept, a restore lists at most 10,000, and a quota counts the rest.
 func TestEffects_RememberedWhileReachable(t *testing.T) {
 	testutil.Medium(t)
 	r := newEffectRun(t, table.Level3, roomy(t))

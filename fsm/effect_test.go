@@ -24,8 +24,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// effectModel is what the journals should say: for each agent its effects, shared
-// with forks as long as they do not differ, and for each version what it reflects.
+// effectModel is the expected state of the journals: each agent's effects, shared with forks until
+// they diverge, and the effects that each version reflects.
 type effectModel struct {
 	agents map[hawser.AgentID]*effectAgent
 	// heads are the newest numbers of agents that were deleted.
@@ -38,7 +38,8 @@ type effectModel struct {
 type effectAgent struct {
 	effects map[string]*modelEffect
 	mine    map[string]bool // written by this agent, not only inherited
-	// versions holds what each reflects; nil for a number that is no version.
+	// versions holds the effects that each version reflects, or nil for a number that is not a
+	// version.
 	versions map[uint64]map[string]bool
 	pending  map[string]bool // ended on their own since the newest version
 	head     uint64
@@ -60,17 +61,17 @@ func (a *effectAgent) write(id string, e modelEffect) {
 	a.effects[id], a.mine[id] = &e, true
 }
 
-// Claim: over random histories with rollbacks, forks and deletes an effect that is
-// done is never let run again, by nobody who had it or inherited it; its key stays
-// the same; and whoever restores a version is told of all that is open and all
-// that ended and is not in it. Method: a model with a map for each agent.
+// Claim: over random histories with rollbacks, forks and deletes, a done effect never runs again
+// for an agent that ran or inherited it, and its key never changes. Restoring a version reports all
+// open effects and all finished effects that the version does not reflect. Method: a model with a
+// map for each agent.
 func TestEffects_Model(t *testing.T) {
 	testutil.Long(t)
 	names := []hawser.AgentID{agentID("a"), agentID("b"), agentID("c"), agentID("d")}
 	all := []string{"begun", "known", "retried", "finished", "saved", "committed", "aborted", "rollback", "fork", "delete", "mismatch"}
 	t.Run("four agents", func(t *testing.T) { testEffectModel(t, table.Level1, names, all...) })
 	t.Run("four agents at level 3", func(t *testing.T) { testEffectModel(t, table.Level3, names, append(all, "in pieces")...) })
-	// More rollbacks of one agent than a journal tells apart.
+	// More rollbacks of one agent than a journal records individually.
 	t.Run("one agent", func(t *testing.T) { testEffectModel(t, table.Level3, names[:1], "begun", "rollback") })
 }
 
@@ -108,7 +109,7 @@ func (r *effectRun) all(commands ...fsm.Command) []table.Result {
 
 func (r *effectRun) apply(c fsm.Command) table.Result { return r.all(c)[0] }
 
-// restore goes on in a cluster that is restored from an archive.
+// restore continues the run in a cluster restored from an archive.
 func (r *effectRun) restore() {
 	checkArchive(r.t, r.m)
 	i := restore(r.t, r.m)
@@ -116,7 +117,7 @@ func (r *effectRun) restore() {
 	r.compare(r.t, r.m)
 }
 
-// saw fails unless the run has come to all of these cases.
+// saw fails unless the run has covered all of the wanted cases.
 func (r *effectRun) saw(wanted ...string) {
 	r.t.Log(r.counts)
 	for _, what := range wanted {
@@ -261,8 +262,8 @@ func (x *effectModel) step(
 	}
 }
 
-// transact has the agent vote for a state, ends effects before the decision, which
-// that state cannot reflect, and commits or aborts.
+// transact makes the agent vote for a state, finishes effects before the decision, which that state
+// cannot reflect, and then commits or aborts.
 func (a *effectAgent) transact(
 	t *testing.T, rng *rand.Rand, n, first int, id hawser.AgentID, apply func(fsm.Command) table.Result, counts map[string]int,
 ) {
@@ -300,7 +301,7 @@ func (a *effectAgent) transact(
 	a.pending = during
 }
 
-// ends compares the answer to an end of an effect.
+// ends checks the result of finishing an effect.
 func (a *effectAgent) ends(t *testing.T, got error, end effect.EffectEnd, counts map[string]int, pending func()) {
 	t.Helper()
 	e := a.effects[end.ID]
@@ -321,8 +322,8 @@ func (a *effectAgent) ends(t *testing.T, got error, end effect.EffectEnd, counts
 	}
 }
 
-// next notes a version that reflects what another one does, and what ended on
-// its own before.
+// next records a version that reflects the given effects and those that finished on their own
+// before it.
 func (a *effectAgent) next(number uint64, reflects map[string]bool) {
 	all := maps.Clone(reflects)
 	maps.Copy(all, a.pending)
@@ -366,7 +367,7 @@ func (x *effectModel) compare(t *testing.T, m *fsm.Machine) {
 				t.Fatal(err)
 			}
 			for call, e := range a.effects {
-				// What is told again though it is reflected does no harm.
+				// Reporting an effect that is already reflected is harmless.
 				got, is := told[call]
 				if must := e.state == hawser.EffectOpen || !reflects[call]; must && !is && len(told) < hawser.MaxEffects {
 					t.Errorf("%s@%d: nothing is told of %s, which is %v", id, number, call, e.state)
@@ -382,10 +383,9 @@ func (x *effectModel) compare(t *testing.T, m *fsm.Machine) {
 
 func cmpText(a, b string) int { return slices.Compare([]byte(a), []byte(b)) }
 
-// Claim: below level 3 a journal is bounded (G10): by its effects, and by their results, of
-// which an open one has its part reserved; and forks of forks that begin effects
-// are bounded in depth. At each bound there is an error that says so, and what was
-// begun can still be ended.
+// Below level 3, a journal is bounded (G10) by the number of effects and by result bytes, where an
+// open effect reserves its share. The depth of forks that begin effects is also bounded. Each limit
+// has its own error, and begun effects can still finish.
 func TestEffects_Bounds(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	index := uint64(0)
@@ -414,7 +414,7 @@ func TestEffects_Bounds(t *testing.T) {
 	if opened != hawser.MaxEffectResults/hawser.MaxEffectResult {
 		t.Errorf("%d effects open at once", opened)
 	}
-	for i := range opened { // however long its result is, it has room
+	for i := range opened { // space is reserved for a result of any length
 		res := apply(&effect.FinishEffect{Agent: agentID("a"), End: effect.EffectEnd{ID: fmt.Sprint(i), Result: large}})
 		if res[0].Err != nil {
 			t.Fatal(res[0].Err)

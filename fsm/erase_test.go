@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: when the janitor has done its work, nothing is in the store that only removed
-// versions had, wherever they were in their chain, and the others are what they were.
-// Method: each version has a secret that neither the one before nor the one after has.
+// Claim: after garbage collection, the store holds no data that only removed versions had, wherever
+// they were in their chain, and the other versions are unchanged. Method: each version has a secret
+// that its neighbors lack.
 func TestErase_LeavesNothing(t *testing.T) {
 	const versions = 12
 	id := hawser.AgentID{Namespace: "default", Name: "a"}
@@ -66,8 +66,8 @@ func TestErase_LeavesNothing(t *testing.T) {
 	}
 }
 
-// Claim: no version gets a delta that clients and archives refuse, however much differs between
-// the versions beside a removed one.
+// No version gets a delta that clients and archives reject, however much the neighbors of a removed
+// version differ.
 func TestErase_LongDelta(t *testing.T) {
 	testutil.Medium(t)
 	id := hawser.AgentID{Namespace: "default", Name: "a"}
@@ -109,7 +109,7 @@ func TestErase_LongDelta(t *testing.T) {
 	}
 }
 
-// erasures does what the janitor does in one look, and reports whether there was anything.
+// erasures runs one erasure pass as the garbage collector does, and reports whether it found work.
 func erasures(t *testing.T, d *driver) bool {
 	t.Helper()
 	v, err := d.m.View()

@@ -8,12 +8,12 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxEvents is the most events that [View.Events] looks for at once.
+// maxEvents caps the limit of [View.Events].
 const maxEvents = 10_000
 
-// Events returns the events after a revision, oldest first, until there are
-// limit of them (10,000 at most): those of one revision are all there. Fewer
-// mean that these are all. What was before [View.EventBounds] is missing.
+// Events returns the events after a revision, oldest first. It stops after the revision that
+// reaches limit, which is capped at 10,000, so it never splits a revision. Fewer than limit events
+// means that there are no more. Trimmed events are omitted; see [View.EventBounds].
 func (v *View) Events(after hawser.Revision, limit int) ([]hawser.Event, error) {
 	limit = min(max(limit, 1), maxEvents)
 	events := make([]hawser.Event, 0, min(limit, int(v.State.Events)))
@@ -24,8 +24,8 @@ func (v *View) Events(after hawser.Revision, limit int) ([]hawser.Event, error) 
 	return events, err
 }
 
-// EventBounds returns the newest revision whose events are gone, the newest revision of all, and
-// how many events there are.
+// EventBounds returns the newest revision whose events were trimmed, the current revision, and the
+// number of stored events.
 func (v *View) EventBounds() (trimmed, newest hawser.Revision, count uint64) {
 	return hawser.Revision(v.State.Trimmed), hawser.Revision(v.State.Revision), v.State.Events
 }

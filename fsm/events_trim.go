@@ -10,12 +10,12 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxTrim is the most revisions whose events one [TrimEvents] removes. It is
-// frozen at [table.Level1].
+// maxTrim limits the revisions whose events one [TrimEvents] removes. It is frozen at
+// [table.Level1].
 const maxTrim = 4096
 
-// TrimEvents removes the events of revisions below Before, oldest first, of
-// 4,096 revisions at most. Result.Pruned is how many events went.
+// TrimEvents removes the events of at most 4,096 revisions below Before, oldest first.
+// Result.Pruned is the number of events removed.
 type TrimEvents struct {
 	Before hawser.Revision
 }
@@ -23,7 +23,7 @@ type TrimEvents struct {
 // Fields implements [table.Record].
 func (t *TrimEvents) Fields(f *table.Fields) { f.Uint((*uint64)(&t.Before)) }
 
-// Apply removes events. It makes no revision: nothing else is told by it.
+// Apply removes the events. It does not create a revision, because it emits no events.
 func (t *TrimEvents) Apply(tx *table.Tx) (table.Result, error) {
 	res := tx.Result()
 	before := min(uint64(t.Before), tx.State.Revision+1)
@@ -50,8 +50,8 @@ func (t *TrimEvents) Apply(tx *table.Tx) (table.Result, error) {
 	return res, nil
 }
 
-// loggedBelow returns the oldest revisions below before that have events,
-// maxTrim at most, as the batch has left them so far.
+// loggedBelow returns the oldest revisions that have events and are less than before, up to
+// maxTrim. It includes revisions of the current batch.
 func loggedBelow(tx *table.Tx, before uint64) ([]table.Logged, error) {
 	var revisions []table.Logged
 	err := table.ScanEvents(tx.Source, tx.State.Trimmed, func(l table.Logged, _ []hawser.Event) bool {
@@ -61,7 +61,7 @@ func loggedBelow(tx *table.Tx, before uint64) ([]table.Logged, error) {
 		return l.Revision < before && len(revisions) < maxTrim
 	})
 	tx.WriteEvents()
-	for _, l := range tx.Logged { // they follow all that the source has
+	for _, l := range tx.Logged { // these are newer than all stored revisions
 		if l.Revision > tx.State.Trimmed && l.Revision < before && len(revisions) < maxTrim {
 			revisions = append(revisions, l)
 		}
@@ -69,9 +69,9 @@ func loggedBelow(tx *table.Tx, before uint64) ([]table.Logged, error) {
 	return revisions, err
 }
 
-// EventsToTrim returns what [TrimEvents] needs to keep only the newest so many
-// events, and none from before a time, as far as one command gets; 0 when there
-// is nothing to remove.
+// EventsToTrim returns the Before value for a [TrimEvents] that retains at most keep events and
+// none older than before. The value is limited to what one command can remove. It is 0 if there is
+// nothing to remove.
 func (v *View) EventsToTrim(keep uint64, before time.Time) (hawser.Revision, error) {
 	var trim uint64
 	left, revisions := v.State.Events, 0

@@ -32,13 +32,13 @@ func CountKeys(t *testing.T, m *Machine) map[byte]int {
 	return counts
 }
 
-// PreloadSome is [Machine.Preload] of so many records, however few agents there are.
+// PreloadSome preloads the given number of records, even below the minimum number of agents.
 func PreloadSome(m *Machine, records int) error {
 	_, err := m.preload(records)
 	return err
 }
 
-// PretendStaged makes the machine believe that so many bytes are staged.
+// PretendStaged sets the machine's count of staged bytes.
 func PretendStaged(m *Machine, bytes uint64) {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -47,8 +47,7 @@ func PretendStaged(m *Machine, bytes uint64) {
 	m.published.Store(&p)
 }
 
-// PretendTally makes the machine believe that a namespace has so many open
-// transactions and so many bytes in staged votes.
+// PretendTally sets a namespace's counts of open transactions and of bytes in staged votes.
 func PretendTally(m *Machine, namespace string, open, staged uint64) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
-// factsOf returns what the history of the cluster has of a command: how agents lost their owners and got
-// others, and who was kept from writing. A save by the owner has none.
+// factsOf returns the facts that a command adds to the cluster history, such as lost claims,
+// takeovers and fenced writes. A save by the owner adds none.
 func factsOf(c Command, res *Result) (facts []audit.Fact) {
 	if res.Err != nil {
 		return refusedWrite(c, res.Err)
@@ -31,7 +31,7 @@ func factsOf(c Command, res *Result) (facts []audit.Fact) {
 		switch {
 		case fact.Kind == 0:
 		case fact.Kind == hawser.MomentTakenOver && last >= 0 && facts[last].Kind == hawser.MomentClaimLost && facts[last].Agent == e.Name:
-			facts[last].Other = fact.Instance // at once, by somebody who waited
+			facts[last].Other = fact.Instance // a waiter took over immediately
 		default:
 			fact.Agent = e.Name
 			facts = append(facts, fact)
@@ -40,7 +40,8 @@ func factsOf(c Command, res *Result) (facts []audit.Fact) {
 	return facts
 }
 
-// tellers make facts of events, by their kinds: the zero Fact of what is no news.
+// tellers converts an event to a fact, by event kind. A zero Fact means that the event is not
+// recorded.
 var tellers = [...]func(e *hawser.Event, res *Result) audit.Fact{
 	hawser.EventClaimEnded: func(e *hawser.Event, res *Result) audit.Fact {
 		if e.Reason == claim.ReasonReleased || e.Reason == claim.ReasonDeleted {
@@ -73,7 +74,7 @@ var tellers = [...]func(e *hawser.Event, res *Result) audit.Fact{
 	},
 }
 
-// refusedWrite returns that a fence has kept somebody from changing an agent.
+// refusedWrite returns a fact if err shows that a fence rejected a write to an agent.
 func refusedWrite(c Command, err error) []audit.Fact {
 	fenced, ok := errors.AsType[*hawser.FencedError](err)
 	if !ok {

@@ -36,8 +36,8 @@ func prefixes(t *testing.T, log []fsm.Entry) map[uint64]digests {
 	return digests
 }
 
-// failingFS fails every writing operation from the nth on, like a disk that
-// goes away; n counts down.
+// failingFS fails every write operation from the nth on, like a disk that is lost. The returned
+// counter counts down from n.
 func failingFS(fs vfs.FS, n int64) (vfs.FS, *atomic.Int64) {
 	left := new(atomic.Int64)
 	left.Store(n)
@@ -49,9 +49,8 @@ func failingFS(fs vfs.FS, n int64) (vfs.FS, *atomic.Int64) {
 	})), left
 }
 
-// TestMachine_DiskError: a disk that goes away at any moment stops the
-// machine with a halt error, told to Halt too, and what is then on the disk
-// is an exact prefix that holds what Durable had said.
+// A disk failure at any point stops the machine with a halt error, which is also passed to Halt.
+// The disk then holds an exact prefix of the log that includes the index last returned by Durable.
 func TestMachine_DiskError(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -78,10 +77,9 @@ func TestMachine_DiskError(t *testing.T) {
 	}
 }
 
-// untilStopped is applyAndFlush, but gives up on a machine that has told of its
-// end and does not return: a read that was under way may wait for a lock of the
-// store for ever, which whoever met the error holds for ever. A node's process
-// ends for all that.
+// untilStopped is like applyAndFlush, but gives up on a machine that has reported a fatal error and
+// does not return. An in-flight read may block forever on a store lock held by the goroutine that
+// hit the error. A real node's process exits regardless.
 func untilStopped(log []fsm.Entry, opts fsm.Options, told <-chan error) (uint64, error) {
 	var durable atomic.Uint64
 	done := make(chan error, 1)
@@ -99,7 +97,7 @@ func untilStopped(log []fsm.Entry, opts fsm.Options, told <-chan error) (uint64,
 	}
 }
 
-// applyAndFlush applies the log until an error, and notes what Durable last said.
+// applyAndFlush applies the log until an error occurs, and records the last result of Durable.
 func applyAndFlush(log []fsm.Entry, opts fsm.Options, durable *atomic.Uint64) error {
 	m, err := fsm.Open("state", opts)
 	if err != nil {
@@ -144,9 +142,8 @@ func checkDisk(t *testing.T, disk vfs.FS, digests map[uint64]digests, durable ui
 	}
 }
 
-// TestMachine_SwapIsAtomic: whichever writing operation of a swap is the
-// last, and whatever of the unsynced rest survives, the machine opens with
-// the old state or the new one; with the new one if Swap had returned nil.
+// Whichever write of a swap is the last, and whatever unsynced data survives, the machine opens
+// with either the old or the new state. It has the new state if Swap returned nil.
 func TestMachine_SwapIsAtomic(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -216,9 +213,8 @@ func indexOn(t *testing.T, disk vfs.FS) uint64 {
 	return index
 }
 
-// TestMachine_SwapRefuses: a swap that would go backward, to another cluster,
-// to damaged files or to a state that is too new changes nothing, stops
-// nobody, and leaves nothing behind.
+// A swap to an earlier index, another cluster, damaged files or a state that is too new changes
+// nothing, does not stop the machine, and leaves no files behind.
 func TestMachine_SwapRefuses(t *testing.T) {
 	build := func(t *testing.T, cluster byte, level uint32, n int) (*vfs.MemFS, fsm.Meta) {
 		t.Helper()
@@ -284,8 +280,8 @@ func TestMachine_SwapRefuses(t *testing.T) {
 	}
 }
 
-// A view taken before a swap shows the old state after it, and the old
-// store's files go when the view is closed.
+// A view taken before a swap still shows the old state, and the old store's files are deleted when
+// the view is closed.
 func TestMachine_SwapKeepsViews(t *testing.T) {
 	log := randomLog(t, rand.New(rand.NewPCG(5, 5)), 60)
 	source, r := newReplica(t, rand.New(rand.NewPCG(1, 1)), log, nil), newReplica(t, rand.New(rand.NewPCG(1, 1)), log, nil)

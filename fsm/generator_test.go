@@ -20,9 +20,9 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// randomLog returns n entries of every kind of command: most of them fit, some
-// conflict, repeat, mismatch or come too late. A machine that applies them
-// while they are made, one at a time, says what fits.
+// randomLog returns n entries with every kind of command. Most commands succeed, and some conflict,
+// repeat, mismatch or come too late. The generator applies each command to a machine as it goes, to
+// learn which commands would succeed.
 func randomLog(t *testing.T, rng *rand.Rand, n int) []fsm.Entry {
 	t.Helper()
 	g := newGenerator(t, rng)
@@ -30,14 +30,14 @@ func randomLog(t *testing.T, rng *rand.Rand, n int) []fsm.Entry {
 	return g.log(n)
 }
 
-// log is for [randomLog].
+// log implements [randomLog].
 func (g *generator) log(n int) []fsm.Entry {
 	g.t.Helper()
 	rng := g.rng
 	entries := make([]fsm.Entry, 0, n)
 	index := uint64(0)
 	for len(entries) < n {
-		index += 1 + rng.Uint64N(2) // raft keeps some indexes to itself
+		index += 1 + rng.Uint64N(2) // Raft uses some indexes for its own entries
 		if rng.IntN(20) == 0 {
 			entries = append(entries, fsm.Entry{Index: index, Term: 1, Kind: fsm.EntryConfiguration, Data: fmt.Appendf(nil, "configuration %d", index)})
 			continue
@@ -62,7 +62,7 @@ type generator struct {
 	m     *fsm.Machine
 	model *model
 	index uint64
-	// states holds every state that was saved, or tried to be.
+	// states holds every state that a command tried to save.
 	states map[hawser.Hash][]byte
 	sent   []fsm.Command
 	// newer allows commands of level 2, raised is set from the first of them on.
@@ -75,7 +75,7 @@ func newGenerator(t *testing.T, rng *rand.Rand) *generator {
 	t.Helper()
 	states := map[hawser.Hash][]byte{}
 	opts := smallEngine(vfs.NewMem())
-	opts.AgentBytes = 200 // a few; rng makes the log alone, which a test knows the digest of
+	opts.AgentBytes = 200 // caches a few agents; not random, because a test knows the digest of the log that rng produces
 	return &generator{
 		t: t, rng: rng, m: open(t, "state", opts), states: states,
 		model: &model{
@@ -104,7 +104,7 @@ func (g *generator) name() hawser.AgentID {
 
 // commands returns what to do next: mostly one command.
 func (g *generator) commands() []fsm.Command {
-	if len(g.sent) > 0 && g.rng.IntN(10) == 0 { // a repeat, maybe long after
+	if len(g.sent) > 0 && g.rng.IntN(10) == 0 { // a retry, possibly much later
 		return []fsm.Command{g.sent[len(g.sent)-1-g.rng.IntN(min(len(g.sent), 200))]}
 	}
 	commands := g.fresh()
@@ -184,7 +184,7 @@ func (g *generator) fresh() []fsm.Command {
 	return g.save(id, a, q, expect, "")
 }
 
-// number returns a number below the head's that is mostly there.
+// number returns a number below the head that usually exists.
 func (g *generator) number(a *modelAgent) uint64 {
 	if a.head() == 0 {
 		return 0
@@ -224,7 +224,7 @@ func (g *generator) remove(id hawser.AgentID, a *modelAgent) []fsm.Command {
 	return []fsm.Command{r}
 }
 
-// erase does what the janitor does after a remove.
+// erase returns the commands that the garbage collector proposes after a remove.
 func (g *generator) erase() []fsm.Command {
 	v, err := g.m.View()
 	if err != nil {
@@ -266,7 +266,7 @@ func (g *generator) markBad(id hawser.AgentID, a *modelAgent) *history.MarkBad {
 	return m
 }
 
-// replace makes the keyframe with which the dead start of a segment can go.
+// replace builds the keyframe that allows the unused start of a segment to be freed.
 func (g *generator) replace(id hawser.AgentID, a *modelAgent) []fsm.Command {
 	v, err := g.m.View()
 	if err != nil {
@@ -311,8 +311,8 @@ func (g *generator) expire() *history.ExpireUploads {
 	return e
 }
 
-// stage sets dst to content, mostly inline; else it returns what stages it,
-// mostly all of it.
+// stage sets dst to content, usually inline. Otherwise it returns the commands that upload the
+// parts, usually all of them.
 func (g *generator) stage(dst *record.Content, content record.Content) []fsm.Command {
 	*dst = content
 	if g.rng.IntN(8) > 0 && len(content.Data) <= record.MaxInline || len(content.Data) == 0 {
@@ -362,7 +362,7 @@ func (g *generator) save(id hawser.AgentID, a *modelAgent, q history.Request, ex
 func (g *generator) state(base *modelNumber) []byte {
 	if base == nil || len(base.state) == 0 || g.rng.IntN(10) == 0 {
 		state := fmt.Appendf(nil, "%d %s", g.rng.Uint64(), make([]byte, g.rng.IntN(900)))
-		for range 40 + g.rng.IntN(100) { // does not pack well
+		for range 40 + g.rng.IntN(100) { // compresses poorly
 			state = fmt.Appendf(state, "%x", g.rng.Uint64())
 		}
 		if g.rng.IntN(100) == 0 {

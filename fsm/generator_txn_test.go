@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// transact makes commands of transactions: mostly what is next.
+// transact generates transaction commands, usually the next valid step.
 func (g *generator) transact() []fsm.Command {
 	all := g.model.sortedTxns()
 	generation := g.model.generation * uint64(g.rng.IntN(2))
@@ -59,7 +59,7 @@ func (g *generator) transact() []fsm.Command {
 			ID: id, Agent: agent, Committed: (t.state == hawser.TxnCommitted) != (g.rng.IntN(15) == 0), Fence: g.fence(agent), Generation: generation,
 		}}
 	}
-	for range 9 { // somebody whose turn it is and who is let through, mostly
+	for range 9 { // usually find a participant that may vote now
 		name := g.name()
 		if live := g.model.resource(claimOf(name)).live(); live == nil && g.model.agent(name).fenced && g.rng.IntN(8) > 0 {
 			continue
@@ -87,8 +87,8 @@ func (g *generator) beginTxn(generation uint64) fsm.Command {
 	return b
 }
 
-// voteTxn votes. The state that comes with it, and all that is said of that, bears
-// a mark by which it is told from what was saved.
+// voteTxn generates a vote. Its state and metadata carry a marker that distinguishes them from
+// saved data.
 func (g *generator) voteTxn(t *modelTxn, id hawser.AgentID, generation uint64) []fsm.Command {
 	v := &twophase.VoteTxn{
 		ID: t.begin.ID, Agent: id, Yes: g.rng.IntN(8) > 0, Fence: g.fence(id), Quiet: g.rng.IntN(3) == 0, Generation: generation,

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Claim: a search for labels finds every version that has them, over as many views as it
-// takes, and ends. Method: one in 6,001 of 12,005 versions has the label, and a view reads 10,000.
+// Claim: a label search finds every matching version, over as many views as needed, and terminates.
+// Method: one in 6,001 of 12,005 versions has the label, and a view reads 10,000.
 func TestView_Labelled(t *testing.T) {
 	d := newDriver(t)
 	id := hawser.AgentID{Namespace: "default", Name: "a"}

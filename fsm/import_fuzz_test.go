@@ -20,11 +20,10 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// FuzzImport: an archive whose items were dropped, repeated, swapped or
-// changed is refused, and leaves nothing after an abort; or it is restored, and
-// then all that the machine counts is right, and it exports the same again.
-// No panic, no stop, and a rebuilt state is never wrong without an error. A
-// rehearsal takes and refuses the same.
+// An archive with dropped, repeated, swapped or changed items is either rejected, and leaves
+// nothing after an abort, or restored with consistent counters and an identical export. The machine
+// never panics or stops, and never returns a wrong state without an error. A dry run accepts and
+// rejects the same archives.
 func FuzzImport(f *testing.F) {
 	var items [][]byte
 	for word := range strings.FieldsSeq(`p::5 p:crew:3 f:default:40
@@ -45,7 +44,7 @@ func FuzzImport(f *testing.F) {
 	})
 }
 
-// mangle edits items: four bytes an edit, what, which item, and with what.
+// mangle edits items. Each edit is four bytes that select the operation, the item and the operand.
 func mangle(items [][]byte, edits []byte) [][]byte {
 	items = slices.Clone(items)
 	for ; len(edits) >= 4 && len(items) > 1; edits = edits[4:] {
@@ -143,8 +142,8 @@ func materialiseAll(t *testing.T, m *fsm.Machine, items [][]byte) {
 	}
 }
 
-// Claim: that of FuzzImport. Method: random edits of random histories, and those
-// that once broke it: a segment that an agent has twice, and an item of an unknown type.
+// Claim: as for FuzzImport. Method: random edits of random histories, and two regression cases: a
+// segment that appears twice for one agent, and an item of an unknown type.
 func TestImport_Mangled(t *testing.T) {
 	for _, seed := range []uint64{testutil.Seed(t), 18323725650863098409, 14685386920476969023} {
 		testMangled(t, seed)
@@ -175,9 +174,9 @@ func testMangled(t *testing.T, seed uint64) {
 	}
 }
 
-// FuzzImportWork: the work of agents, changed as in FuzzImport, is refused and leaves nothing after
-// an abort, or it is restored and all that the machine counts is right. No panic, and no stop, also
-// when the agents are deleted then.
+// Work items changed as in FuzzImport are either rejected, and leave nothing after an abort, or
+// restored with consistent counters. The machine never panics or stops, even when the agents are
+// deleted afterwards.
 func FuzzImportWork(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{3, 3, 5, 1})

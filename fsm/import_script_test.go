@@ -144,7 +144,7 @@ func askImport(d *datadriven.TestData, v *fsm.View) string {
 	return "unknown directive\n"
 }
 
-// short tells an item in a word.
+// short formats an item as one word.
 func short(item snapshot.Item) string {
 	switch item := item.(type) {
 	case *snapshot.Policy:

@@ -45,14 +45,14 @@ func archived(t *testing.T, m *fsm.Machine, namespace, prefix string) (items [][
 	return items
 }
 
-// importer fills a machine.
+// importer restores an archive into a machine.
 type importer struct {
 	t     *testing.T
 	m     *fsm.Machine
 	index uint64
 	stamp int64
 	name  hawser.Hash
-	// revision is that of the archive.
+	// revision is the archive's revision.
 	revision uint64
 }
 
@@ -137,10 +137,9 @@ func (i *importer) end(items [][]byte) *history.ImportEnd {
 	return end
 }
 
-// Claim: a machine that is filled from what another one exports has the same
-// agents, versions and contents, exports the same, keeps all that is counted
-// right, and goes on as the first one would: deltas, forks, prunes, deletes.
-// Method: random histories and the model that they are compared with.
+// Claim: a machine restored from another's export has the same agents, versions and contents, the
+// same export and consistent counters. It handles later deltas, forks, prunes and deletes as the
+// original would. Method: random histories, compared with the model.
 func TestImport_IsWhatWasExported(t *testing.T) {
 	seed := testutil.Seed(t)
 	for round := range uint64(3) {
@@ -166,7 +165,7 @@ func TestImport_IsWhatWasExported(t *testing.T) {
 		if again := archived(t, i.m, "", ""); !slices.EqualFunc(again, items, bytes.Equal) {
 			t.Errorf("%d items exported, %d restored, and not the same", len(items), len(again))
 		}
-		g.model.coordination = modelCoordination{term: info.LeaderTerm} // of which nothing is in an archive
+		g.model.coordination = modelCoordination{term: info.LeaderTerm} // archives hold no coordination state
 		clear(g.model.txns)
 		g.model.cuts = nil // nor of cuts
 		for _, a := range g.model.agents {
@@ -193,8 +192,8 @@ func TestImport_IsWhatWasExported(t *testing.T) {
 	}
 }
 
-// Claim: a version that an archive has brought answers the repeat of its request, also if all came
-// in one delivery, and another request was looked for in between.
+// An imported version deduplicates a retry of its request, even if everything arrives in one Apply
+// call and another request is looked up in between.
 func TestImport_KnowsRequests(t *testing.T) {
 	source, id := open(t, "state", smallEngine(vfs.NewMem())), agentID("a")
 	save := func(number uint64) *history.Save {
@@ -241,8 +240,8 @@ func newest(items [][]byte) (at time.Time) {
 
 func (g *generator) stamp(n int) int64 { return int64(1e18) + int64(n)*1e6 }
 
-// run applies so many commands, but for those of leaders, and compares with
-// the model, which knows of no policies.
+// run applies n commands other than leader commands, and compares with the model, which ignores
+// policies.
 func (g *generator) run(from, n int) {
 	g.t.Helper()
 	v, err := g.m.View()
@@ -327,7 +326,7 @@ func TestExport_Prefix(t *testing.T) {
 	}
 }
 
-// outline tells items in short.
+// outline formats items briefly.
 func outline(t *testing.T, items [][]byte) string {
 	t.Helper()
 	var words []string
@@ -341,8 +340,8 @@ func outline(t *testing.T, items [][]byte) string {
 	return strings.Join(words, " ")
 }
 
-// Claim: what an agent shares with others is exported only as far as it needs
-// it, once, and goes on where a later agent needs more.
+// Shared contents are exported once, and only as far as an agent needs them. A later agent
+// continues the segment if it needs more.
 func TestExport_SharedSegments(t *testing.T) {
 	i := newImporter(t, 1e18)
 	s := &script{t: t, m: i.m}
@@ -355,7 +354,7 @@ func TestExport_SharedSegments(t *testing.T) {
 		i.must(s.parse(line))
 	}
 	items := archived(t, i.m, "", "")
-	// c takes segment 1 on; b starts another one at its position 2.
+	// c continues segment 1; b branches from it at position 2.
 	if got, want := outline(t, items), "a:a s1 c1.0 s2 c2.0 v1 v2 a:b s1 c1.1 c1.2 s3 c3.0 v1 v2 v3 v4 a:c s1 c1.3 v1 v2"; got != want {
 		t.Errorf("exports\n%s, want\n%s", got, want)
 	}
@@ -398,9 +397,9 @@ func TestExport_Stops(t *testing.T) {
 	}
 }
 
-// Claim: an import, its abort, and what follows are the same however entries
-// are grouped into deliveries. Method: the same entries one at a time and in
-// random groups, compared by answers and digest.
+// Claim: an import, its abort and later commands have the same results however entries are grouped
+// into Apply calls. Method: apply the same entries singly and in random groups, and compare results
+// and digests.
 func TestImport_AbortWithinADelivery(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 5))
@@ -449,7 +448,7 @@ func TestImport_AbortWithinADelivery(t *testing.T) {
 	}
 }
 
-// Commands of an import that nobody proposes are refused.
+// Invalid import commands, which no node proposes, are rejected.
 func TestImport_Refuses(t *testing.T) {
 	i := newImporter(t, 1e18)
 	i.start()
@@ -460,8 +459,7 @@ func TestImport_Refuses(t *testing.T) {
 	i.must(&history.ImportItems{Archive: i.name, Items: [][]byte{parseItem("p:a:1")}})
 }
 
-// Claim: a policy with which agents expire comes back, and only into a cluster whose members
-// all know it.
+// A policy that expires agents is restored, but only into a cluster whose members all support it.
 func TestImport_ExpiringPolicy(t *testing.T) {
 	policy := hawser.Policy{Namespace: "default", Prefix: "threads", Retention: hawser.Retention{KeepLast: 3, ExpireAfter: time.Hour}}
 	item := snapshot.AppendItem(nil, &snapshot.Policy{Policy: policy})

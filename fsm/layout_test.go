@@ -28,8 +28,8 @@ func firstSaves(from, to int) (saves []fsm.Command) {
 	return saves
 }
 
-// Claim: at level 3 a save writes three keys of its own, an entry one for its events unless they are
-// many, and a delivery one for the machine.
+// At level 3 a save writes three keys, an entry writes one key for its events unless there are
+// many, and an Apply call writes one key for the machine.
 func TestLayout_Keys(t *testing.T) {
 	i := newImporter(t, 1)
 	i.must(&fsm.RaiseLevel{Level: table.Level3})
@@ -45,9 +45,10 @@ func TestLayout_Keys(t *testing.T) {
 	}
 }
 
-// Claim: events that share a key are listed and trimmed by revision, as those with keys of their own are,
-// also in the entry that made them, and the stored bytes do not depend on the deliveries. Method: one log
-// at level 2, and with the level raised within an entry, both entry by entry and at once.
+// Claim: events that share a key are listed and trimmed by revision like events with their own
+// keys, even in the entry that created them, and the stored bytes do not depend on batching.
+// Method: apply one log at level 2 and with the level raised within an entry, both entry by entry
+// and all at once.
 func TestLayout_SharedEvents(t *testing.T) {
 	trim := func(before hawser.Revision) []fsm.Command { return []fsm.Command{&fsm.TrimEvents{Before: before}} }
 	logAt := func(level uint32) (log []fsm.Entry) {
@@ -100,8 +101,8 @@ func TestLayout_SharedEvents(t *testing.T) {
 	}
 }
 
-// Claim: a damaged lone keyframe changes nothing that a replica decides, and is repaired while its
-// version is there, but not afterwards.
+// A damaged lone keyframe does not affect a replica's decisions. It can be repaired only while its
+// version exists.
 func TestLayout_DamagedLoneKeyframe(t *testing.T) {
 	fs, ids := vfs.NewMem(), []hawser.AgentID{agentID("alone"), agentID("forked"), agentID("pruned")}
 	var savers [2]*saver
@@ -157,8 +158,8 @@ func TestLayout_DamagedLoneKeyframe(t *testing.T) {
 	}
 }
 
-// Claim: a state of level 3 whose two records of the machine are apart opens and goes on, and a
-// binary of level 2 refuses the joined record by its level.
+// A level 3 state that still has two separate machine records opens and keeps working, and a level
+// 2 binary rejects the combined record because of its level.
 func TestLayout_RecordOfTheMachine(t *testing.T) {
 	fs := vfs.NewMem()
 	s := newSaver(t, open(t, "state", smallEngine(fs)))

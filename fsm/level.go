@@ -10,23 +10,23 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// MaxLevel is the feature level of this binary: it knows every command, field and
-// rule that was introduced at or below it.
+// MaxLevel is the feature level of this binary. The binary supports every command, field and rule
+// introduced at or below it.
 const MaxLevel = table.Level4
 
-// extended is a command with fields that are newer than the command itself. They
-// stand at the end of its body and are encoded only if one of them is set, so that
-// a command without them has the same bytes at every level; Fields asks
-// [table.Fields.More]. The body of a [history.Save] ends with its content: its newer fields go
-// before that, announced by a bit of the byte of Force.
+// extended is implemented by commands with fields that are newer than the command itself. Those
+// fields come at the end of the body and are encoded only if one of them is set (see
+// [table.Fields.More]), so a command without them has the same bytes at every level. The body of a
+// [history.Save] ends with its content, so its newer fields precede the content and are signaled by
+// a bit in the Force byte.
 type extended interface {
-	// FieldLevel returns the level of the newest field that is set, 0 for none. A
-	// command that holds commands asks them too.
+	// FieldLevel returns the level of the newest field that is set, or 0. A command that contains
+	// other commands includes their fields.
 	FieldLevel() uint32
 }
 
-// LevelOf returns the feature level that the cluster must have reached before c may
-// be proposed: that of the command, or of its newest field that is set.
+// LevelOf returns the feature level that the cluster must reach before c may be proposed: the
+// higher of the command's level and the level of its newest set field.
 func LevelOf(c Command) uint32 {
 	level := commandTypes[kindOf(c)].level
 	if e, ok := c.(extended); ok {
@@ -35,9 +35,9 @@ func LevelOf(c Command) uint32 {
 	return level
 }
 
-// CheckLevel refuses c while the cluster is at a level below that of c: a member that
-// does not know it would stop. The level never falls, so that what passes may be
-// proposed whenever that happens.
+// CheckLevel returns an error if c needs a higher level than have, the cluster's level, because a
+// member that does not support c would stop. The level never decreases, so a command that passes
+// may be proposed at any later time.
 func CheckLevel(c Command, have uint32) error {
 	need := LevelOf(c)
 	if have >= need {

@@ -21,21 +21,22 @@ import (
 
 // Options configures [Open]. The zero value is ready to use.
 type Options struct {
-	// Logger gets what an operator cares about; nil discards it.
+	// Logger receives messages for operators. If nil, they are discarded.
 	Logger *slog.Logger
-	// CacheBytes and MemTableBytes size the engine; 0 for its defaults.
+	// CacheBytes and MemTableBytes size the engine. Zero selects the engine's default.
 	CacheBytes, MemTableBytes int64
-	// AgentBytes is how much memory the records of agents may take, beside the engine's cache;
-	// 0 for 128 MiB. What else a save reads of them may take half of that, and twice that with many agents.
+	// AgentBytes is the size of the cache of agent records, in addition to the engine's cache. Zero
+	// means 128 MiB. The cache of other rows that a save reads starts at half of that size, and
+	// grows to twice that size with many agents.
 	AgentBytes int
-	// Halt is told when the engine fails between two calls; the calls return
-	// the error too. May be nil.
+	// Halt, if not nil, is called when the engine fails between calls. Later calls also return the
+	// error.
 	Halt halt.Func
-	// MaxLevel replaces the constant of that name, for tests; 0 keeps it.
+	// MaxLevel overrides the constant MaxLevel in tests, unless it is 0.
 	MaxLevel uint32
-	// FS is the file system; nil for the machine's.
+	// FS is the file system. If nil, the operating system's is used.
 	FS engine.FS
-	// Keys encrypt the state; nil leaves it plain.
+	// Keys encrypt the state. If nil, the state is not encrypted.
 	Keys *encryption.Keys
 }
 
@@ -48,11 +49,12 @@ type Machine struct {
 	applying sync.Mutex
 	recent   *table.Recent
 
-	// mu guards which store is in use; the store itself counts who uses it.
+	// mu guards the store pointer. The store has its own reference count.
 	mu    sync.RWMutex
 	store *store
 
-	// published is the state after the last applied batch, for all readers. It is never modified.
+	// published is the state after the last applied batch. All readers share it, and it is never
+	// modified.
 	published atomic.Pointer[progress]
 	waiters   waiters
 	// failed is the error that stopped the machine.
@@ -62,9 +64,9 @@ type Machine struct {
 // errClosed is the error of a closed machine.
 var errClosed error = &hawser.Error{Code: hawser.CodeUnavailable, Op: "state machine", Msg: "it is closed"}
 
-// Open opens the machine in dir, or makes it. Errors are *halt.Error values:
-// Level for a state that a newer binary wrote, Damaged for files that are not
-// what was written, Directory for a directory that cannot be used.
+// Open opens the machine in dir, creating it if necessary. Errors are *halt.Error values with
+// reason Level for a state written by a newer binary, Damaged for corrupt files, or Directory for
+// an unusable directory.
 func Open(dir string, opts Options) (*Machine, error) {
 	opts.MaxLevel = cmp.Or(opts.MaxLevel, MaxLevel)
 	if opts.Logger == nil {
@@ -93,18 +95,17 @@ func (m *Machine) publish(p *progress) {
 	m.waiters.reached(p.Index)
 }
 
-// Applied returns index and term of the last entry that Apply took, which
-// need not be durable.
+// Applied returns the index and term of the last applied entry, which may not be durable yet.
 func (m *Machine) Applied() (index, term uint64) {
 	p := m.published.Load()
 	return p.Index, p.Term
 }
 
-// Info returns what the machine knows of the cluster, as of the last applied batch.
+// Info returns the cluster-wide state as of the last applied batch.
 func (m *Machine) Info() Info { return infoOf(&m.published.Load().state) }
 
-// Meta returns how far the machine has come, which need not be durable. The
-// configuration must not be modified.
+// Meta returns the machine's position in the log, which may not be durable yet. The caller must not
+// modify the configuration.
 func (m *Machine) Meta() (Meta, error) {
 	if err := m.stopped(); err != nil {
 		return Meta{}, err
@@ -112,7 +113,7 @@ func (m *Machine) Meta() (Meta, error) {
 	return m.published.Load().Meta, nil
 }
 
-// Marks returns the replica digests that go with [Machine.Meta].
+// Marks returns the replica digests that correspond to [Machine.Meta].
 func (m *Machine) Marks() (Marks, error) {
 	if err := m.stopped(); err != nil {
 		return Marks{}, err
@@ -120,8 +121,7 @@ func (m *Machine) Marks() (Marks, error) {
 	return m.published.Load().Marks, nil
 }
 
-// Durable returns how far a machine would have come that is opened after a
-// power cut now.
+// Durable returns the position in the log that would survive a power failure now.
 func (m *Machine) Durable() (Meta, error) {
 	s, err := m.acquire()
 	if err != nil {
@@ -136,8 +136,8 @@ func (m *Machine) Durable() (Meta, error) {
 	return p.Meta, err
 }
 
-// Disk returns what notes the writes of the machine. Whoever writes to the same disk notes
-// its own there too, and learns whether the disk still does anything.
+// Disk returns the tracker of the machine's disk writes. Other writers to the same disk record
+// their writes there too, and use it to detect a stalled disk.
 func (m *Machine) Disk() *disk.Progress { return m.home.Disk() }
 
 // Flush makes everything durable that was applied before the call.
@@ -150,11 +150,13 @@ func (m *Machine) Flush() error {
 	return s.db.Flush()
 }
 
-// Fewer than minPreload agents stay in the engine's cache. preloadStep records take about a millisecond.
+// Preload is skipped below minPreload agents, which fit in the engine's cache. Reading preloadStep
+// records takes about a millisecond.
 const minPreload, preloadStep = 10_000, 1000
 
-// Preload reads some agents into memory, and reports whether more are left. After a start, a Swap or
-// an import, the first save of each agent would otherwise search the disk. Apply waits meanwhile.
+// Preload reads some agents into memory, and reports whether more remain. Without it, the first
+// save of each agent after a start, a Swap or an import would read from disk. Preload blocks Apply
+// while it runs.
 func (m *Machine) Preload() (more bool, err error) {
 	if m.Info().Agents < minPreload {
 		return false, nil
@@ -174,7 +176,7 @@ func (m *Machine) preload(records int) (more bool, err error) {
 	return more, err
 }
 
-// Metrics returns numbers about the engine.
+// Metrics returns the engine's metrics.
 func (m *Machine) Metrics() (engine.Metrics, error) {
 	s, err := m.acquire()
 	if err != nil {
@@ -184,14 +186,14 @@ func (m *Machine) Metrics() (engine.Metrics, error) {
 	return s.db.Metrics(), nil
 }
 
-// Close flushes and closes the machine and fails who waits. Views stay valid;
-// the engine ends with the last of them. Close may be called again.
+// Close flushes and closes the machine, and fails all pending calls of Wait. Open views stay valid,
+// and the engine closes with the last of them. Close is idempotent.
 func (m *Machine) Close() error {
 	return m.close(func(s *store) error { return s.db.Flush() })
 }
 
-// Discard is Close without the flush: what was not durable is left to the log,
-// as after a crash.
+// Discard is like Close without the flush. As after a crash, changes that were not durable must be
+// replayed from the log.
 func (m *Machine) Discard() error {
 	return m.close(func(*store) error { return nil })
 }
@@ -218,7 +220,7 @@ func (m *Machine) stopped() error {
 	return nil
 }
 
-// stop latches the first error after which the machine does nothing.
+// stop records the first fatal error and returns it. The machine rejects all later calls.
 func (m *Machine) stop(err error) error {
 	err = halt.Wrap(halt.Engine, "state machine", err)
 	if m.failed.CompareAndSwap(nil, &err) {
@@ -227,7 +229,7 @@ func (m *Machine) stop(err error) error {
 	return m.stopped()
 }
 
-// String returns where the machine is in the log.
+// String describes the machine's position in the log.
 func (m *Machine) String() string {
 	index, term := m.Applied()
 	return fmt.Sprintf("machine at index %d of term %d", index, term)

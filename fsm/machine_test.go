@@ -77,7 +77,7 @@ func TestMachine_Wait(t *testing.T) {
 	}
 }
 
-// A deadline ends a wait at its time, on a machine that stands still.
+// A deadline ends a wait on time, even if the machine applies nothing.
 func TestMachine_WaitDeadline(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	synctest.Test(t, func(t *testing.T) {
@@ -90,8 +90,8 @@ func TestMachine_WaitDeadline(t *testing.T) {
 	})
 }
 
-// Readers of every kind beside Apply and Swap see whole states only: the
-// number of versions, the head and the revision of a view belong together.
+// Readers that run concurrently with Apply and Swap see only consistent states: a view's version
+// count, head and revision agree.
 func TestMachine_ReadersBesideApply(t *testing.T) {
 	fs := vfs.NewMem()
 	m := open(t, "state", smallEngine(fs))
@@ -198,7 +198,8 @@ func again(m *fsm.Machine) error {
 	return err
 }
 
-// What no node proposes is refused the same way everywhere, and stops nobody.
+// Invalid commands, which no node proposes, are rejected deterministically and do not stop the
+// machine.
 func TestMachine_RefusesInvalidCommands(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	bad := func(change func(*history.Save)) fsm.Command {
@@ -271,8 +272,8 @@ func TestMachine_ReclaimFreesEverything(t *testing.T) {
 	}
 }
 
-// The machine knows neither raft nor grpc nor the network, and its code uses
-// no randomness; see the depguard rules of the linter for the clock.
+// The machine imports neither Raft, gRPC nor the network, and uses no randomness. The linter's
+// depguard rules cover the clock.
 func TestDependencies(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").Output()
 	if err != nil {

@@ -7,14 +7,12 @@ import "github.com/hawserdb/hawser/fsm/table"
 
 // Mark is the replica digest of one replica after one entry.
 //
-// The digest after a command entry is a hash of the digest before, the entry
-// with its index and term, and everything that applying it wrote. So replicas
-// with the same digest have applied the same entries to the same effect, since
-// the beginning of the log, and replicas that once differed differ for ever. A
-// state that is fetched from another replica brings its digest along, and with it
-// that replica's past: the bytes themselves are not in it, nor are configurations
-// and results. It is made to find defects and altered memory or disks, not
-// forgeries.
+// The digest after a command entry is a hash of the previous digest, the entry with its index and
+// term, and all writes that the entry caused. Replicas with the same digest have therefore applied
+// the same entries with the same effect since the start of the log, and digests that diverge once
+// never match again. A state fetched from another replica includes that replica's digest, and so
+// inherits its history. The digest does not cover data at rest, configurations or results. It
+// detects bugs and corrupt memory or disks, not deliberate tampering.
 type Mark struct {
 	Index  uint64
 	Digest uint64
@@ -26,15 +24,17 @@ func (m *Mark) Fields(f *table.Fields) {
 	f.Fixed64(&m.Digest)
 }
 
-// Marks are what a machine keeps of its past. They are stored with its [Meta] and
-// change together with it.
+// Marks holds the replica digests that a machine keeps. They are stored and updated atomically with
+// its [Meta].
 type Marks struct {
-	// Applied is of the last command entry, Checked of the last one with a CheckDigest.
+	// Applied is the digest after the last command entry. Checked is the digest after the last
+	// entry with a CheckDigest.
 	Applied, Checked Mark
 }
 
-// CheckDigest states the leader's replica digest after the entry of an earlier CheckDigest. The machine
-// only notes its own digest at this entry, for the next check. Package cluster/digest compares the two.
+// CheckDigest carries the leader's replica digest at the entry of an earlier CheckDigest. The
+// machine only records its own digest at this entry, for the next check. Package cluster/digest
+// compares the digests.
 type CheckDigest struct {
 	Mark Mark
 }
@@ -45,8 +45,8 @@ func (c *CheckDigest) Fields(f *table.Fields) { c.Mark.Fields(f) }
 // Traits implements [Treated].
 func (c *CheckDigest) Traits() table.Traits { return table.Traits{DuringImport: true} }
 
-// Apply has the digest of this entry noted. It is not visible to users, so
-// there is no new revision.
+// Apply makes the machine record the digest of this entry. That is not visible to users, so the
+// revision does not change.
 func (c *CheckDigest) Apply(tx *table.Tx) (table.Result, error) {
 	tx.ChecksDigest = true
 	return tx.Result(), nil

@@ -14,9 +14,9 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// A record that one replica has with another byte shows in the digest as soon
-// as an entry's effect depends on it, and from then on for ever, over restarts.
-// Until then replicas agree: the digest is of what was done, not of what is.
+// A corrupt record on one replica changes the digest as soon as an entry's effect depends on it,
+// and the difference persists across restarts. Until then the replicas agree, because the digest
+// covers writes, not data at rest.
 func TestCheckDigest_ShowsADifference(t *testing.T) {
 	a, b := agentID("a"), agentID("b")
 	dirs := [2]string{filepath.Join(t.TempDir(), "one"), filepath.Join(t.TempDir(), "two")}
@@ -99,10 +99,9 @@ func alterValues(t *testing.T, dir string, from, to []byte) {
 	}
 }
 
-// The digest of a log of level 1 that never changes is always the same: two versions of the
-// program that write other things for the same entry stop each other (ADR 0019).
-// When this fails, and neither the generator of the log nor the library that packs
-// contents has changed, the change needs a feature level.
+// A fixed level 1 log always has the same digest, because two versions that write different data
+// for the same entry stop each other (ADR 0019). If this test fails, and neither the log generator
+// nor the compression library has changed, the change needs a feature level.
 func TestCheckDigest_SameEntriesSameWrites(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	r := newReplica(t, rng, newGenerator(t, rng).log(400), nil)

@@ -12,9 +12,9 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// Garbage lists agents with deleted versions that no Reclaim has freed yet,
-// at most limit (0 for hawser.DefaultPage, never more than hawser.MaxPage).
-// The leader proposes a [history.Reclaim] for each.
+// Garbage lists up to limit agents with deleted versions that have not been reclaimed. A limit of 0
+// means hawser.DefaultPage, and the maximum is hawser.MaxPage. The leader proposes a
+// [history.Reclaim] for each agent.
 func (m *Machine) Garbage(limit int) ([]hawser.AgentID, error) {
 	v, err := m.View()
 	if err != nil {
@@ -24,14 +24,14 @@ func (m *Machine) Garbage(limit int) ([]hawser.AgentID, error) {
 	return ids, errors.Join(err, v.Close())
 }
 
-// Repair replaces a content whose bytes are not what was stored, on this replica only. It refuses,
-// with hawser.ErrConflict, if the segment has changed since the content was read. Parts follow with
-// [Machine.RepairPart]. The log has nothing of it: a crash may undo it.
+// Repair replaces a corrupt content on this replica only. It returns hawser.ErrConflict if the
+// segment has changed since the content was read. Parts are repaired afterwards with
+// [Machine.RepairPart]. A repair is not in the log, so a crash may undo it.
 func (m *Machine) Repair(r history.Repair) error {
 	return m.repair(func(db *engine.DB) ([]byte, []byte, error) { return r.Put(db) })
 }
 
-// RepairPart is [Machine.Repair] for one part of r.Content.
+// RepairPart is like [Machine.Repair] for one part of r.Content.
 func (m *Machine) RepairPart(r history.Repair, index uint32, data []byte) error {
 	return m.repair(func(db *engine.DB) ([]byte, []byte, error) { return r.PutPart(db, index, data) })
 }

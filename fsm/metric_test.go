@@ -41,7 +41,7 @@ func (d *driver) metricSets(id hawser.AgentID) (sets []metric.Set) {
 	return sets
 }
 
-// Claim: an agent keeps its newest 500 sets in order, an odd set counts for an hour, and a delete
+// An agent keeps its newest 500 sets in order, an anomalous set counts for an hour, and a delete
 // leaves nothing behind.
 func TestMetrics_NewestAreKept(t *testing.T) {
 	d, id := newDriver(t), inDefault("crew/a")

@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// modelCoordination is what leases, claims and locks should be.
+// modelCoordination is the expected state of leases, claims and locks.
 type modelCoordination struct {
 	term      uint64
 	grants    uint64
@@ -70,7 +70,7 @@ func (r *modelResource) live() *modelHolder {
 	return nil
 }
 
-// fence is what a write with this authority meets at the fence.
+// fence returns the code that the fence check must give a write with this authority.
 func (m *model) fence(id hawser.AgentID, fence uint64, force bool) hawser.Code {
 	a, live := m.agent(id), m.resource(claimOf(id)).live()
 	switch {
@@ -92,7 +92,7 @@ func (m *model) force(id hawser.AgentID, forced bool) {
 	}
 }
 
-// coordinate does what a command should, and returns its code.
+// coordinate applies a command to the model and returns the expected code.
 func (m *model) coordinate(c fsm.Command, res table.Result) hawser.Code {
 	m.t.Helper()
 	m.resource(claimOf(agentID("a"))) // makes the maps
@@ -293,8 +293,7 @@ func (m *model) acquire(c *claim.Acquire, res table.Result) hawser.Code {
 	return hawser.CodeOK
 }
 
-// claimFree claims what is free, and compares with what the machine says that the
-// lease holds.
+// claimFree claims the free agents, and compares them with the claims in the machine's result.
 func (m *model) claimFree(c *claim.ClaimFree, res table.Result) hawser.Code {
 	m.t.Helper()
 	if l := m.coordination.leases[c.Lease]; l == nil || l.ended {
@@ -388,7 +387,7 @@ func (m *model) checkHoldings(v *fsm.View) {
 	}
 }
 
-// fence returns the fence of an agent's claim, mostly: 0 when there is none.
+// fence usually returns the fence of an agent's claim, or 0 if there is none.
 func (g *generator) fence(id hawser.AgentID) uint64 {
 	live := g.model.resource(claimOf(id)).live()
 	switch n := g.rng.IntN(30); {

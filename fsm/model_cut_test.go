@@ -15,7 +15,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// modelCut is what a cut should be.
+// modelCut is the expected state of a cut.
 type modelCut struct {
 	asked    string
 	revision uint64
@@ -75,7 +75,7 @@ func (g *generator) saveAll() fsm.Command {
 	return all
 }
 
-// several does what a command about several agents should.
+// several applies a multi-agent command to the model.
 func (m *model) several(c fsm.Command, res table.Result, states map[hawser.Hash][]byte) (code hawser.Code, repeated bool) {
 	m.t.Helper()
 	before := m.revision
@@ -99,7 +99,7 @@ func (m *model) several(c fsm.Command, res table.Result, states map[hawser.Hash]
 		code, repeated = m.saveAll(c, res, states)
 	}
 	if m.revision > before {
-		m.revision = before + 1 // all at one
+		m.revision = before + 1 // all share one revision
 	}
 	return code, repeated
 }
@@ -207,7 +207,7 @@ func (m *model) rollBack(c *cut.RollbackCut, res table.Result) (hawser.Code, boo
 	return hawser.CodeOK, false
 }
 
-// made compares what a rollback says that it made.
+// made checks the versions that a rollback reports.
 func (m *model) made(res table.Result, want []uint64) {
 	m.t.Helper()
 	var got []uint64

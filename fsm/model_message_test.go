@@ -22,7 +22,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// messageModel is what inboxes and sessions should be, told in the simplest way.
+// messageModel is a simple model of inboxes and sessions.
 type messageModel struct {
 	agents   map[string]*messageAgent
 	sessions map[hawser.SessionID]*messageSession
@@ -58,7 +58,7 @@ func (a *messageAgent) deliver(text string) uint64 {
 	return a.last
 }
 
-// send says what becomes of a message, and does it.
+// send applies a message to the model and returns the expected result.
 func (m *messageModel) send(c *inbox.SendMessage) (code hawser.Code, number uint64) {
 	s, a := m.sessions[c.ID.Session], m.agent(c.Agent.Name)
 	text := string(c.Payload)
@@ -81,7 +81,7 @@ func (m *messageModel) send(c *inbox.SendMessage) (code hawser.Code, number uint
 	return hawser.CodeOK, s.number
 }
 
-// save says what becomes of a save whose request is new and whose condition holds.
+// save returns the expected code for a save whose request is new and whose condition holds.
 func (m *messageModel) save(c *history.Save) hawser.Code {
 	a := m.agent(c.Agent.Name)
 	for _, n := range c.Consume {
@@ -106,8 +106,8 @@ func (m *messageModel) save(c *history.Save) hawser.Code {
 	return hawser.CodeOK
 }
 
-// Sends, saves that consume and emit, deletes and repeats leave what the model
-// has, however the commands were grouped and whatever restarts lay between.
+// Sends, saves that consume and emit, deletes and retries match the model, regardless of batching
+// and restarts.
 func TestMessages_Model(t *testing.T) {
 	testutil.Long(t)
 	first := testutil.Seed(t)
@@ -234,7 +234,7 @@ func messageRun(t *testing.T, rng *rand.Rand) {
 	}
 }
 
-// messageSave is a save that consumes, mostly what is there, and sends.
+// messageSave returns a save that sends messages and consumes messages, usually existing ones.
 func messageSave(rng *rand.Rand, model *messageModel, name string, names []string) *history.Save {
 	a := model.agent(name)
 	state := fmt.Sprint(rng.Uint64())

@@ -20,20 +20,19 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// model is what a machine should be, told in the simplest way: every number of
-// every agent with its whole state.
+// model is a simple model of the machine: every number of every agent, with its whole state.
 type model struct {
 	t          *testing.T
 	agents     map[hawser.AgentID]*modelAgent
 	generation uint64
 	revision   uint64
-	// refused counts deltas that were refused though their base was the head,
-	// which the model cannot tell beforehand.
+	// refused counts deltas that were rejected although their base was the head, which the model
+	// cannot predict.
 	refused      int
 	coordination modelCoordination
 	txns         map[hawser.TxnID]*modelTxn
-	// time is the newest stamp, states are all that were sent, committed those
-	// that transactions have made versions of. Outcomes are counted.
+	// time is the newest timestamp. states holds all states sent, and committed holds those that
+	// transactions turned into versions. Outcomes are counted.
 	time      int64
 	states    map[hawser.Hash][]byte
 	committed map[hawser.Hash]bool
@@ -46,9 +45,9 @@ type model struct {
 
 type modelAgent struct {
 	live, floor uint64
-	// grave is what it was before each delete that can be undone, the oldest first.
+	// grave holds the agent's state before each delete that can be undone, oldest first.
 	grave []modelGrave
-	// numbers holds what every number was given to; number n is at n-1.
+	// numbers holds the use of each number; number n is at index n-1.
 	numbers []*modelNumber
 	// epoch and fenced are of its claims.
 	epoch  uint64
@@ -112,8 +111,8 @@ func (a *modelAgent) find(q history.Request) uint64 {
 	return 0
 }
 
-// answered is what is expected of a request before it is looked into; go on
-// when decided is false.
+// answered returns the expected result of the checks that precede a request. If decided is false,
+// the request proceeds.
 func (m *model) answered(id hawser.AgentID, kind hawser.RequestKind, q history.Request, fenced hawser.Code, expect *uint64, sha *hawser.Hash) (code hawser.Code, number uint64, decided bool) {
 	if q.Generation != 0 && q.Generation != m.generation {
 		return hawser.CodeWrongGeneration, 0, true
@@ -146,7 +145,7 @@ func (m *model) answered(id hawser.AgentID, kind hawser.RequestKind, q history.R
 	return hawser.CodeOK, 0, false
 }
 
-// step compares what became of a command with what should, and does the same.
+// step applies a command to the model and checks the machine's result.
 func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]byte) {
 	m.t.Helper()
 	got := hawser.CodeOf(res.Err)
@@ -271,10 +270,10 @@ func (m *model) save(c *history.Save, got hawser.Code, states map[hawser.Hash][]
 	return hawser.CodeOK, a.live
 }
 
-// mayStage is whether the content of a save can be stored.
+// mayStage returns the expected code for storing the content of a save.
 func (m *model) mayStage(a *modelAgent, c *history.Save, got hawser.Code) hawser.Code {
 	if c.Content.Parts > 0 && got == hawser.CodeInvalid {
-		return got // what is staged is not the model's
+		return got // the model does not track uploads
 	}
 	if c.Base != nil {
 		if a.live == 0 || c.Base.Number != a.live || a.numbers[a.live-1].sha != c.Base.SHA256 || a.numbers[a.live-1].bad {

@@ -17,7 +17,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// modelTxn is what a transaction should be.
+// modelTxn is the expected state of a transaction.
 type modelTxn struct {
 	begin        *twophase.BeginTxn
 	state        hawser.TxnState
@@ -65,8 +65,8 @@ func (m *model) locked(id hawser.AgentID) bool {
 	return len(queue) > 0 && queue[0].participant(id).vote == hawser.VoteYes
 }
 
-// transact does what a command should, and returns its code and whether it is a
-// repeat. All that it does is of one revision.
+// transact applies a command to the model, and returns the expected code and whether the command is
+// a retry. All its changes share one revision.
 func (m *model) transact(c fsm.Command, res table.Result) (code hawser.Code, repeated bool) {
 	m.t.Helper()
 	before := m.revision
@@ -321,7 +321,7 @@ func (m *model) sweep(c *twophase.SweepTxns, res table.Result) {
 	}
 }
 
-// checkTxn compares what is told of a transaction.
+// checkTxn compares a reported transaction with the model.
 func (m *model) checkTxn(got *hawser.TxnInfo, want *modelTxn) {
 	m.t.Helper()
 	if got == nil {

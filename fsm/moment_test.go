@@ -47,7 +47,7 @@ func (d *driver) moments(q audit.MomentQuery) (found []string) {
 	return found
 }
 
-// book returns what is known of the trail as a whole, which changes with everything on it.
+// book returns the audit log's metadata record, which changes with every entry.
 func (d *driver) book() (book string) {
 	d.tb.Helper()
 	d.view(func(v *View) {
@@ -60,9 +60,9 @@ func (d *driver) book() (book string) {
 	return book
 }
 
-// Claim: the history tells who lost an agent, for how long it had no owner, who took it over and who
-// was kept from writing, and counts refusals. Owners that come and go in good order, and their saves,
-// write nothing into it. Replicas that got the same log in other portions agree.
+// The cluster history records who lost an agent, how long it had no owner, who took it over and
+// whose writes were fenced, and counts those rejections. Orderly changes of owner and saves add
+// nothing. Replicas agree regardless of batching.
 func TestMoments_OfAgents(t *testing.T) {
 	id := inDefault("crew/a")
 	resource := claim.Of(id)
@@ -138,8 +138,8 @@ func TestMoments_OfAgents(t *testing.T) {
 	}
 }
 
-// Claim: agents that lose their owners again and again push out the oldest of their own moments and no
-// election, take no more room than they may, and leave nothing behind.
+// Agents that repeatedly lose their owners evict only the oldest agent moments, never an election.
+// They stay within the size limit and leave no keys behind.
 func TestMoments_AreBounded(t *testing.T) {
 	testutil.Medium(t)
 	d := newDriver(t)
@@ -182,8 +182,8 @@ func TestMoments_AreBounded(t *testing.T) {
 	})
 }
 
-// Claim: whoever leads says who the members are, and the machine tells what has changed, once. What a node
-// has seen is kept, but nobody can tell of agents in place of the machine.
+// Each leader reports the members, and the machine records each change once. A node's observations
+// are stored, but a node cannot record agent moments, which only the machine creates.
 func TestMoments_OfNodes(t *testing.T) {
 	d := newDriver(t)
 	d.now = int64(time.Hour)

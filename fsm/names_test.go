@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Claim: a name with a joiner comes into the state when every member takes calls for it.
+// A name with a zero-width joiner can be stored only once every member accepts calls for it.
 func TestLevelOf_NamesWithJoiners(t *testing.T) {
 	for name, level := range map[string]uint32{"crew/a": table.Level1, "\u0646\u200c\u0646": table.Level2, "\U0001f469\u200d\U0001f4bb": table.Level2} {
 		id := hawser.AgentID{Namespace: "n", Name: name}

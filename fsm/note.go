@@ -9,13 +9,13 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Note records something that happened to an agent outside of the machine: an event and
-// nothing else.
+// Note records something that happened to an agent outside the state machine. It only emits an
+// event.
 type Note struct {
 	Agent hawser.AgentID
 	// Kind is one of the RUNTIME kinds.
 	Kind hawser.EventKind
-	// Number is a version that it is about, 0 for none.
+	// Number is the version concerned, or 0.
 	Number           uint64
 	Instance, Reason string
 	Generation       uint64
@@ -30,7 +30,7 @@ func (n *Note) Fields(f *table.Fields) {
 	f.Uint(&n.Generation)
 }
 
-// Apply records an event. It checks, in this order: form, generation.
+// Apply emits the event. It validates the fields first, then the generation.
 func (n *Note) Apply(tx *table.Tx) (table.Result, error) {
 	switch {
 	case !table.ValidAgent(n.Agent) || len(n.Instance) > table.MaxKeyPart || len(n.Reason) > claim.MaxReason:

@@ -12,9 +12,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// TestMachine_OneLogOneDigest: one log gives the same answers and the same
-// state whatever the batching, and with restarts, power cuts and swaps in
-// between. The seed is printed; each run takes another one.
+// One log produces the same results and state regardless of batching, restarts, power failures and
+// swaps. Each run uses a new seed and prints it.
 func TestMachine_OneLogOneDigest(t *testing.T) {
 	seed := testutil.Seed(t)
 	for round := range uint64(3) {
@@ -42,9 +41,9 @@ func TestMachine_OneLogOneDigest(t *testing.T) {
 	}
 }
 
-// TestMachine_Model: after every command each version that is there is rebuilt
-// to its exact bytes, every other one says why not, and a recount of all that
-// is stored finds what the machine counted, and nothing that nothing leads to.
+// After every command, each existing version is rebuilt to its exact bytes, and every other version
+// returns the right error. A recount of the store matches the machine's counters and finds no
+// orphans.
 func TestMachine_Model(t *testing.T) {
 	seed := testutil.Seed(t)
 	g := newGenerator(t, rand.New(rand.NewPCG(seed, 0)))
@@ -91,9 +90,8 @@ func (r *replica) applied() uint64 {
 	return index
 }
 
-// TestMachine_PowerCutKeepsPrefix: after a power cut at any moment the state
-// is exactly that of the applied index it names, which is not older than what
-// Durable said. The digest of every prefix is known from another replica.
+// After a power failure at any point, the state is exactly the state at its applied index, which is
+// at least the index that Durable returned. Another replica provides the digest of every prefix.
 func TestMachine_PowerCutKeepsPrefix(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))

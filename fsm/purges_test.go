@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// purges returns how many there were.
+// purges returns the number of purges.
 func (i *importer) purges() (count uint64) {
 	i.t.Helper()
 	i.see(func(v *fsm.View) (err error) {
@@ -28,7 +28,7 @@ func (i *importer) purges() (count uint64) {
 	return count
 }
 
-// purged returns of how many agents an archive of a revision must have nothing.
+// purged returns how many of the agents must be removed from an archive of revision at.
 func (i *importer) purged(at hawser.Revision, agents ...hawser.AgentID) (n int) {
 	i.t.Helper()
 	i.see(func(v *fsm.View) error {
@@ -58,8 +58,9 @@ func (i *importer) see(look func(*fsm.View) error) {
 	}
 }
 
-// Claim: the machine remembers which agents were purged and up to which revision archives hold them. A
-// delete that can be undone is none, a repeat counts once, and a later agent of the name is safe.
+// The machine remembers which agents were purged and up to which revision archives hold them. A
+// delete that can be undone is not a purge, a retry counts once, and a later agent with the same
+// name is unaffected.
 func TestPurges(t *testing.T) {
 	i := newImporter(t, 1e18)
 	i.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{8}, Generation: 77})
@@ -89,8 +90,9 @@ func TestPurges(t *testing.T) {
 	fsm.CheckStore(t, i.m)
 }
 
-// Claim: an agent that was deleted can be purged while it can come back, and after that, also by a repeat
-// and from archives of just before the delete. It does not come back then, and a new agent of the name is not purged.
+// A deleted agent can be purged before and after it stops being restorable, including by a retry
+// and from archives made just before the delete. It then cannot be undeleted, and a new agent with
+// the same name is not purged.
 func TestPurges_DeletedBefore(t *testing.T) {
 	i := newImporter(t, 1e18)
 	i.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{8}, Generation: 77})
@@ -118,8 +120,8 @@ func TestPurges_DeletedBefore(t *testing.T) {
 	fsm.CheckStore(t, i.m)
 }
 
-// Claim: however many agents are purged, each purge is remembered at least for as long as the tomb, also
-// that of an agent that only archives know. 65,536 are remembered for good.
+// However many agents are purged, each purge is remembered at least as long as the tombstone, even
+// for an agent that exists only in archives. 65,536 purges are remembered permanently.
 func TestPurges_Many(t *testing.T) {
 	testutil.Medium(t)
 	const kept, more, group = 1 << 16, 300, 512

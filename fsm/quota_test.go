@@ -36,10 +36,9 @@ func (d *driver) agent(id hawser.AgentID) (a *table.Agent) {
 	return a
 }
 
-// Claim: what a namespace has is counted exactly, for data of the released version too, whatever
-// happens to agents before, while and after they are counted, and however commands are grouped.
-// Method: 2,300 agents are made at level 1; then there are random changes among the steps of the
-// count. CheckStore counts anew.
+// Claim: a namespace's usage is exact, also for data from a released version, regardless of
+// batching and of changes before, during and after the count. Method: create 2,300 agents at level
+// 1, then make random changes between the steps of the count. CheckStore recounts.
 func TestQuota_CountsExactly(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -98,8 +97,8 @@ func TestQuota_CountsExactly(t *testing.T) {
 	}
 }
 
-// Claim: a version that would exceed a limit is refused and changes nothing; other namespaces go
-// on, deletes make room again, and several saves are refused as a whole.
+// A version that would exceed a limit is rejected and changes nothing. Other namespaces are
+// unaffected, deletes free quota, and a multi-save is rejected as a whole.
 func TestQuota_Refuses(t *testing.T) {
 	d := newDriver(t)
 	d.must(&RaiseLevel{Level: table.Level2})

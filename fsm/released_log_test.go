@@ -21,8 +21,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// releasedLogs holds the entries that the scripts made of the release, up to 48 KiB of
-// each, with the digest that its machine had after each entry.
+// releasedLogs holds the entries that the scripts produced in a release, up to 48 KiB per script,
+// with the release's digest after each entry.
 const (
 	releasedLogs = "logs.json.gz"
 	maxLog       = 48 << 10
@@ -34,8 +34,8 @@ type releasedEntry struct {
 	Digest uint64 `json:"digest"`
 }
 
-// Claim: this binary takes the entries that the released one wrote, and makes of each the
-// same state: they run side by side during a rolling upgrade.
+// This binary applies a release's entries and reaches the same state after each one, because both
+// run side by side during a rolling upgrade.
 func TestReleased_Logs(t *testing.T) {
 	if compat.Writing() {
 		writeLogs(t)
@@ -57,8 +57,8 @@ func TestReleased_Logs(t *testing.T) {
 	}
 }
 
-// Claim: whoever raises a limit of the public packages changes no rule of the machine.
-// Method: the tests of the rules and logs, with all of those limits twice as high.
+// Claim: raising a limit in the public packages changes no rule of the machine. Method: run the
+// tests of rules and logs with all those limits doubled.
 func TestReleased_LimitsMayRise(t *testing.T) {
 	testutil.Long(t)
 	if compat.Writing() {

@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil/compat"
 )
 
-// notRules are constants that may differ between replicas: they bound what one reads,
-// holds or packs for itself.
+// notRules lists constants that may differ between replicas, because they only limit a replica's
+// own reads, caches or encodings.
 var notRules = []string{
 	"MaxLevel", "actionLabel", "allMessages", "defaultAgentBytes", "defaultScan", "digestStep", "firstChunk", "inboxBytes",
 	"inboxMessages", "isKept", "isWaiting", "keepRebuilt", "lineLength", "maxCandidates", "maxDistinct", "maxDueRanges", "maxEvents",
@@ -28,10 +28,10 @@ var notRules = []string{
 	"packedPage", "minPreload", "preloadStep", "records", "runLabel", "runs", "sampled", "samples", "scanWaiting", "valueBytes", "waitingEach",
 }
 
-// Claim: the numbers by which replicas decide are those of the release: a replica with
-// another one would diverge during a rolling upgrade. A rule changes with a new feature
-// level, as a constant beside the old one. Method: a constant of a package below fsm
-// counts as one of fsm, exported or not, so that it may move.
+// Claim: the constants that determine replicated behavior equal those of the releases, since a
+// replica with different values would diverge during a rolling upgrade. To change a rule, add a
+// feature level and a new constant beside the old one. Method: a constant of a subpackage of fsm
+// counts as a constant of fsm, exported or not, so that it may move.
 func TestReleased_Rules(t *testing.T) {
 	testutil.Medium(t)
 	var lines []string
@@ -73,7 +73,7 @@ func releasedName(command reflect.Type) string {
 	return command.Name()
 }
 
-// inFSM finds the packages below fsm in the name of a type: each was part of fsm in the release.
+// inFSM matches subpackages of fsm in a type name. The recordings name their types as part of fsm.
 var inFSM = regexp.MustCompile(`\b(claim|cut|effect|history|inbox|table|twophase)\.`)
 
 // releasedPackages replaces the names of renamed packages with their names in the recordings.
@@ -82,9 +82,9 @@ var releasedPackages = strings.NewReplacer("alert.", "signal.", "audit.", "trail
 // releasedLevels has the MaxLevel of each release.
 var releasedLevels = map[string]uint32{"4d792ae": table.Level1, "bc06c10a": table.Level2, "8fa9f673": table.Level3}
 
-// Claim: a member of the released version never gets a command, or a field of one, that it
-// does not know. Method: the commands and fields that are not in the list, each set by
-// itself, need a higher feature level.
+// Claim: a member that runs a release never receives a command or field that it does not support.
+// Method: each command and field that is missing from the recording must, when set alone, need a
+// higher feature level.
 func TestReleased_Commands(t *testing.T) {
 	var lines []string
 	examples := map[string]Command{}
@@ -123,7 +123,7 @@ func TestReleased_Commands(t *testing.T) {
 	}
 }
 
-// eachField tells the way to each field of a struct, those of structs in it too.
+// eachField visits the path to each field of a struct, including nested fields.
 func eachField(t reflect.Type, path []reflect.StructField, tell func([]reflect.StructField)) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()

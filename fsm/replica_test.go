@@ -36,7 +36,7 @@ func newReplica(t *testing.T, rng *rand.Rand, log []fsm.Entry, want [][]table.Re
 	return r
 }
 
-// agentBytes has agents kept all, a few, or none.
+// agentBytes returns a cache size that holds all agents, a few, or none.
 func agentBytes(rng *rand.Rand) int { return []int{0, 200, 1}[rng.IntN(3)] }
 
 func (r *replica) open() {
@@ -51,7 +51,7 @@ func (r *replica) open() {
 	r.seek()
 }
 
-// seek finds where to go on in the log, sometimes a little before.
+// seek finds the position at which to resume the log, and sometimes picks a slightly earlier one.
 func (r *replica) seek() {
 	applied, _ := r.m.Applied()
 	r.next = 0
@@ -89,8 +89,8 @@ func (r *replica) apply(n int) {
 	r.next += len(entries)
 }
 
-// digests is what replicas that applied the same have in common, however it
-// was delivered to them.
+// digests holds the values that must be equal on replicas that applied the same log, regardless of
+// batching.
 type digests struct {
 	state hawser.Hash
 	marks fsm.Marks
@@ -109,7 +109,7 @@ func (r *replica) digest() digests {
 	return digests{sum, marks}
 }
 
-// crash cuts the power: of what was not synced some survives.
+// crash simulates a power failure, in which some unsynced data survives.
 func (r *replica) crash() {
 	r.t.Helper()
 	durable, err := r.m.Durable()

@@ -67,7 +67,7 @@ func (d *driver) must(c Command) table.Result {
 	return res
 }
 
-// view shows f the newest state.
+// view calls f with a view of the newest state.
 func (d *driver) view(f func(*View)) {
 	d.tb.Helper()
 	v, err := d.m.View()
@@ -101,10 +101,9 @@ func inDefault(name string) hawser.AgentID {
 	return hawser.AgentID{Namespace: "default", Name: name}
 }
 
-// Claim: what a scan says is due is what the rules do not keep, whichever way
-// it goes about it; pruned, nothing is due any more. Method: random histories
-// with pins, bad versions, gaps, and saves after a delete, against a plain
-// reading of the rules.
+// Claim: a scan finds exactly the versions that the rules do not keep, whichever strategy it uses,
+// and nothing is due after pruning them. Method: random histories with pins, bad versions, gaps and
+// saves after a delete, compared with a naive implementation of the rules.
 func TestView_PrunableIsWhatRulesDoNotKeep(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 2))
@@ -139,7 +138,7 @@ func TestView_PrunableIsWhatRulesDoNotKeep(t *testing.T) {
 	}
 }
 
-// pruneAsTheRulesSay checks and prunes what is due, and returns how much that was.
+// pruneAsTheRulesSay checks and prunes the due versions, and returns their number.
 func (d *driver) pruneAsTheRulesSay(id hawser.AgentID, rules hawser.Retention) int {
 	d.tb.Helper()
 	now := time.Unix(0, d.now)
@@ -249,8 +248,8 @@ func TestView_RetentionOf(t *testing.T) {
 	})
 }
 
-// A scan goes on where it ended, looks at each agent once, and a dry run
-// counts the agents that the policy would be for.
+// A scan resumes where it stopped and visits each agent once, and a dry run counts the agents that
+// the policy would cover.
 func TestView_PruneScanPages(t *testing.T) {
 	d := newDriver(t)
 	d.now = 1e18
@@ -309,7 +308,7 @@ func TestView_PruneScanPages(t *testing.T) {
 	}
 }
 
-// Policies are limited; setting what is there is no change.
+// The number of policies is limited, and setting an identical policy changes nothing.
 func TestSetRetention_Limits(t *testing.T) {
 	d := newDriver(t)
 	set := func(n int, rules *hawser.Retention) *history.SetRetention {
@@ -351,9 +350,8 @@ func TestSetRetention_Limits(t *testing.T) {
 	}
 }
 
-// BenchmarkPruneScan looks at agents of which nothing is due: few versions,
-// many versions that are all young, and many of which only the oldest counts.
-// One operation is one agent.
+// BenchmarkPruneScan scans agents with nothing due: with few versions, with many young versions,
+// and with many versions where only the oldest matters. One operation is one agent.
 func BenchmarkPruneScan(b *testing.B) {
 	for name, tc := range map[string]struct {
 		versions int

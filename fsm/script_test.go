@@ -41,7 +41,7 @@ type script struct {
 	m     *fsm.Machine
 	index uint64
 	time  int64
-	// applied is told each entry that the machine took, unless it is nil.
+	// applied, if not nil, is called with each applied entry.
 	applied func(fsm.Entry, fsm.Applied)
 }
 

@@ -121,7 +121,7 @@ func (p *parser) yes(id hawser.TxnID, w []string) fsm.Command {
 	return v
 }
 
-// describeTxn tells how a transaction stands in a line.
+// describeTxn formats the state of a transaction on one line.
 func describeTxn(info hawser.TxnInfo) string {
 	s := fmt.Sprintf("%s is %s", info.ID.ID, info.State)
 	if info.Manual {

@@ -113,7 +113,7 @@ func TestSave_ChainRule(t *testing.T) {
 	for name, step := range map[string]func(*historian) error{
 		"one segment": (*historian).step,
 		"a segment a delta": func(h *historian) error {
-			// The head's place is made one that something follows already.
+			// Give the head's content a successor first.
 			n := uint64(len(h.states))
 			if err := h.step(); err != nil {
 				return err
@@ -146,8 +146,8 @@ func TestSave_ChainRule(t *testing.T) {
 	}
 }
 
-// A delta that is too long, deltas that together outweigh their keyframe, and
-// ones after an empty state need a keyframe instead.
+// A keyframe is required for a delta that is too long, for deltas that together outweigh their
+// keyframe, and after an empty state.
 func TestSave_DeltasThatDoNotPay(t *testing.T) {
 	h := newHistorian(t, 1000)
 	random := rand.NewChaCha8([32]byte{2})
@@ -185,7 +185,7 @@ func TestSave_DeltasThatDoNotPay(t *testing.T) {
 	}
 }
 
-// What no node proposes is refused, with nothing changed.
+// Invalid saves, which no node proposes, are rejected and change nothing.
 func TestSave_RefusesForms(t *testing.T) {
 	delta, ok := record.EncodeDelta([]byte("a"), []byte("b"))
 	if !ok {
@@ -271,8 +271,8 @@ func TestView_Corrupt(t *testing.T) {
 	}
 }
 
-// The parts that belong to no content yet are bounded together: at the bound
-// there is place for one more when one goes, and for one that is there already.
+// The total size of uploaded parts that belong to no content is limited. At the limit, a part is
+// accepted only if another is removed or the part already exists.
 func TestPart_Bound(t *testing.T) {
 	h := &historian{t: t, m: open(t, "state", smallEngine(vfs.NewMem()))}
 	part := func(upload byte, index uint32) error {

@@ -14,8 +14,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Claim: from level 3 on, the sessions of one identity use up nobody else's. Sessions from before stay in the count of
-// the namespace until they end, and no count is left behind. Method: one identity fills all it can at both levels.
+// Claim: from level 3 on, each identity has its own session limit. Older sessions count toward the
+// namespace until they end, and no counter is left behind. Method: one identity opens as many
+// sessions as it can at both levels.
 func TestSessions_CountPerIdentity(t *testing.T) {
 	d := newDriver(t)
 	d.now = int64(1e18)

@@ -13,8 +13,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// MaySignal returns the agents that may need a signal. It reads limit keys of one family: first the
-// agents with a version, then the agents without a version, then the inboxes. The first call begins at nil, and the next call at next, which is nil at the end.
+// MaySignal returns agents that may need an alert. Each call reads up to limit keys per key family,
+// in this order: agents with a version, agents without a version, inboxes. Pass nil as from in the
+// first call, and the returned next in later calls. next is nil when the scan is complete.
 func (v *View) MaySignal(from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
 	if from == nil {
 		from = []byte{table.PrefixAgent}
@@ -35,7 +36,7 @@ func (v *View) MaySignal(from []byte, limit int) (found []hawser.AgentID, next [
 	return append(found, more...), next, err
 }
 
-// maySignalIn is the part of MaySignal that reads the records of agents in the family of from.
+// maySignalIn scans the agent records in the key family of from, for MaySignal.
 func (v *View) maySignalIn(from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
 	w := newWaits(v)
 	err = w.tx.Scan(from, []byte{from[0] + 1}, func(key, value []byte) (bool, error) {
@@ -69,7 +70,7 @@ func maySignal(name string, labels alert.Labels) bool {
 	return asks || isDue && strings.HasPrefix(name, alert.Runs) || labels.IsQuarantine() && strings.HasPrefix(name, alert.Records)
 }
 
-// withInbox is the part of MaySignal that returns agents with messages. Such an agent may have no version.
+// withInbox scans for agents with messages, for MaySignal. Such an agent may have no version.
 func (v *View) withInbox(from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
 	it, err := v.Snap.Iter(from, []byte{table.PrefixInbox + 1})
 	if err != nil {

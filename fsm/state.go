@@ -17,7 +17,8 @@ import (
 // firstLevel is the feature level of a new machine.
 const firstLevel = 1
 
-// checkFormat returns *halt.Error{Level} for a stored state of another version of Hawser.
+// checkFormat returns a *halt.Error with reason Level if the stored state is from an incompatible
+// version of Hawser.
 func checkFormat(state []byte, maxLevel uint32) error {
 	f := table.Decoder(state)
 	var format byte
@@ -40,24 +41,24 @@ type Info struct {
 	// ClusterID and Generation are zero before the first LeaderStart.
 	ClusterID  [16]byte
 	Generation hawser.Generation
-	// Continues is the cluster whose place this one has taken by [Continue], zero for none.
+	// Continues is the ID of the cluster that this one replaced (see [Continue]), or zero.
 	Continues [16]byte
 	// Revision counts the commands that changed something a user can see.
 	Revision hawser.Revision
-	// Time is the machine's clock: the newest stamp, never going back.
+	// Time is the machine's clock: the newest batch timestamp. It never decreases.
 	Time time.Time
 	// Level is the feature level.
 	Level uint32
 	// Agents counts the agents that have a live version.
 	Agents uint64
-	// LeaderTerm and LeaderNode are of the last LeaderStart.
+	// LeaderTerm and LeaderNode come from the last LeaderStart.
 	LeaderTerm uint64
 	LeaderNode string
-	// Importing is set while the machine is being filled from an archive. What
-	// is there is incomplete then, and all reads of agents are refused.
+	// Importing is set while an archive is being restored. The state is then incomplete, and all
+	// reads of agents are rejected.
 	Importing bool
-	// Limits counts the changes of the limits of identities and namespaces, 0 if there never
-	// were any.
+	// Limits counts the changes to the limits of identities and namespaces. It is 0 if no limit was
+	// ever set.
 	Limits uint64
 }
 
@@ -69,10 +70,10 @@ func infoOf(s *table.State) Info {
 	}
 }
 
-// Meta says how far a state has come in the raft log. It is kept in the state
-// itself and changes together with it.
+// Meta is a state's position in the Raft log. It is stored in the state and updated atomically with
+// it.
 type Meta struct {
-	// Index and Term are of the last applied entry, 0 for none.
+	// Index and Term identify the last applied entry. They are 0 if there is none.
 	Index, Term uint64
 	// Configuration is the newest cluster configuration up to Index, as it
 	// was given to Apply, and ConfigurationIndex its index.
@@ -80,18 +81,19 @@ type Meta struct {
 	ConfigurationIndex uint64
 }
 
-// The keys of the machine's own records. From [table.Level3] on the state follows the progress in
-// appliedKey, and stateKey holds only format and level, by which older binaries refuse the store.
+// Keys of the machine's own records. From [table.Level3] on, appliedKey holds the state after the
+// progress fields, and stateKey holds only the format and level, which make older binaries reject
+// the store.
 const appliedKey, configurationKey, stateKey = "mapplied", "mconfiguration", "mstate"
 
-// progress is how far a machine has come, and its state.
+// progress combines a machine's log position, digests and cluster-wide state.
 type progress struct {
 	Meta
 	Marks
 	state table.State
 }
 
-// Fields implements [table.Record]. The configuration is stored by itself.
+// Fields implements [table.Record]. The configuration is stored under a separate key.
 func (p *progress) Fields(f *table.Fields) {
 	f.Format()
 	f.Uint(&p.Index, &p.Term, &p.ConfigurationIndex)
@@ -104,7 +106,8 @@ func (p *progress) Fields(f *table.Fields) {
 	}
 }
 
-// parseProgress reads the two stored values; nil is a machine that applied nothing.
+// parseProgress decodes the two stored values. A nil applied means that the machine has applied
+// nothing.
 func parseProgress(applied, configuration []byte) (p progress, err error) {
 	if applied == nil {
 		return p, nil
@@ -116,7 +119,7 @@ func parseProgress(applied, configuration []byte) (p progress, err error) {
 	return p, nil
 }
 
-// load reads a state and how far it has come, those of a new machine if there are none.
+// load reads the stored progress, or returns that of a new machine if there is none.
 func load(src table.Source, maxLevel uint32) (p progress, err error) {
 	var values [3][]byte
 	for i, key := range [...]string{stateKey, appliedKey, configurationKey} {
@@ -136,8 +139,9 @@ func load(src table.Source, maxLevel uint32) (p progress, err error) {
 	return p, err
 }
 
-// put writes what differs from the stored progress. None of it is of an entry, so it goes
-// past the sum for the replica digest, in which each entry has its state.
+// put writes p, omitting records that are unchanged from stored. These writes belong to no entry,
+// so they bypass the write sum of the replica digest, which hashes the state after each entry
+// separately.
 func (p *progress) put(batch *engine.Batch, stored *progress) {
 	value := table.Encode(make([]byte, 0, 256), p)
 	batch.Set([]byte(appliedKey), value)

@@ -9,13 +9,13 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// store is an engine with a count of its users: the machine while it is the
-// one in use, and each view.
+// store is a reference-counted engine. The machine holds one reference to its current store, and
+// each view holds one.
 type store struct {
 	db   *engine.DB
 	refs atomic.Int64
-	// retired is set, before the machine lets go, when another store took its place: then nothing
-	// in it is needed.
+	// retired is set when another store replaces this one, before the machine releases its
+	// reference. The files are then no longer needed.
 	retired atomic.Bool
 }
 
@@ -25,7 +25,7 @@ func newStore(db *engine.DB) *store {
 	return s
 }
 
-// acquire returns the store in use, which must be released.
+// acquire returns the current store, which the caller must release.
 func (m *Machine) acquire() (*store, error) {
 	if err := m.stopped(); err != nil {
 		return nil, err
@@ -35,18 +35,18 @@ func (m *Machine) acquire() (*store, error) {
 	if m.store == nil {
 		return nil, errClosed
 	}
-	m.store.refs.Add(1) // it is above zero, because the machine still counts
+	m.store.refs.Add(1) // already positive, because the machine holds a reference
 	return m.store, nil
 }
 
-// release ends a use; the last one closes the store, and removes it when
-// another took its place.
+// release drops a reference. Dropping the last one closes the store, and deletes its files if it is
+// retired.
 func (m *Machine) release(s *store) error {
 	if s.refs.Add(-1) > 0 {
 		return nil
 	}
 	dir := s.db.Dir()
-	if err := s.db.Discard(); err != nil { // whoever needs it durable has flushed
+	if err := s.db.Discard(); err != nil { // callers that need durability have flushed
 		return err
 	}
 	if !s.retired.Load() {
@@ -59,7 +59,7 @@ func (m *Machine) release(s *store) error {
 	return nil
 }
 
-// done is release where there is nobody to return an error to.
+// done calls release and logs its error.
 func (m *Machine) done(s *store) {
 	if err := m.release(s); err != nil {
 		m.opts.Logger.Warn("cannot close a store", "dir", s.db.Dir(), "error", err)

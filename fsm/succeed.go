@@ -9,10 +9,10 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Succeed makes the state that of a new cluster, which takes the place of the one that it was of:
-// clients go over to it, as after [Continue]. Everything in the state stays; what ends with a
-// generation, such as claims, ends. It is for a copy of the state on which no raft runs, and
-// does by itself what no log entry can say.
+// Succeed assigns the state to a new cluster that replaces the old one, so that clients switch as
+// they do after [Continue]. All data is kept, but anything bound to a generation, such as a claim,
+// ends. Succeed writes directly, without a log entry, and is only for a copy of the state on which
+// Raft is not running.
 func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
@@ -29,7 +29,7 @@ func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
 		return errors.New("the new cluster needs an id of its own and a newer generation")
 	}
 	next.Continues, next.Cluster, next.Generation = next.Cluster, cluster, generation
-	next.Level = max(next.Level, table.Level2) // which Continues needs; all nodes of the new cluster know it
+	next.Level = max(next.Level, table.Level2) // Continues needs level 2, which all nodes of the new cluster support
 	s, err := m.acquire()
 	if err != nil {
 		return err

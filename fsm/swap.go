@@ -12,9 +12,9 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// Checkpoint makes a consistent and durable copy of the state in dir, which
-// must not exist, by hard links where it can. It returns how far the copy has
-// come, which is at least what was applied before the call.
+// Checkpoint makes a consistent and durable copy of the state in dir, which must not exist. It uses
+// hard links where possible. It returns the copy's log position, which includes everything applied
+// before the call.
 func (m *Machine) Checkpoint(dir string) (Meta, error) {
 	s, err := m.acquire()
 	if err != nil {
@@ -27,14 +27,14 @@ func (m *Machine) Checkpoint(dir string) (Meta, error) {
 	return ReadMeta(dir, m.opts)
 }
 
-// ReadMeta returns how far the state in dir has come, which [Machine.Checkpoint]
-// made and nobody has open. It changes nothing. Errors are *halt.Error values.
+// ReadMeta returns the log position of the checkpoint in dir, which must not be open. It does not
+// modify dir. Errors are *halt.Error values.
 func ReadMeta(dir string, opts Options) (Meta, error) {
 	p, err := read(dir, opts)
 	return p.Meta, err
 }
 
-// ReadMarks is [ReadMeta] for the replica digests.
+// ReadMarks is like [ReadMeta], but returns the replica digests.
 func ReadMarks(dir string, opts Options) (Marks, error) {
 	p, err := read(dir, opts)
 	return p.Marks, err
@@ -49,21 +49,21 @@ func read(dir string, opts Options) (progress, error) {
 	return p, errors.Join(err, db.Discard())
 }
 
-// Swap replaces the whole state by the one in dir, a checkpoint on the same
-// file system, which it moves. Index, term and configuration become those of
-// meta. When it returns nil the new state is durable and in use; after a crash
-// it is either the old or the new one. Views of the old state stay valid.
+// Swap replaces the whole state with the checkpoint in dir, which must be on the same file system
+// and is moved. The index, term and configuration are taken from meta. When Swap returns nil, the
+// new state is durable and in use. A crash leaves either the old or the new state. Views of the old
+// state stay valid.
 //
-// It refuses, changing nothing, to go backward, and a state of another cluster
-// or of a feature level that this binary does not know; dir is then gone. The
-// machine goes on after such a refusal, but not after an error of the engine.
+// Swap rejects an index below the applied index, the state of another cluster, and an unsupported
+// feature level. The machine is then unchanged and keeps running, but dir may have been removed. An
+// engine error stops the machine.
 func (m *Machine) Swap(dir string, meta Meta) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
 	if err := m.stopped(); err != nil {
 		return err
 	}
-	if m.store == nil { // changed under applying only
+	if m.store == nil { // written only while applying is held
 		return errClosed
 	}
 	if have := m.published.Load().Index; meta.Index < have {
@@ -79,14 +79,15 @@ func (m *Machine) Swap(dir string, meta Meta) error {
 		return errors.Join(fmt.Errorf("swap: %w", err), db.Discard(), m.home.Unstage())
 	}
 	if err := m.home.Switch(); err != nil {
-		// Whether the pointer is durable is unknown: only a restart can tell.
+		// The switch may or may not be durable. Only a restart resolves that.
 		return m.stop(halt.Wrap(halt.Engine, "state directory", err))
 	}
 	m.use(newStore(db), p)
 	return nil
 }
 
-// adopt checks a staged state and writes meta into it, durably. Its marks stay.
+// adopt validates a staged state and durably writes meta into it. The state keeps its replica
+// digests.
 func (m *Machine) adopt(db *engine.DB, meta Meta) (*progress, error) {
 	p, err := load(db, m.opts.MaxLevel)
 	if err != nil {
@@ -106,7 +107,7 @@ func (m *Machine) adopt(db *engine.DB, meta Meta) (*progress, error) {
 	return &p, db.Flush()
 }
 
-// use makes next the store in use and retires the one before.
+// use makes next the current store and retires the previous one.
 func (m *Machine) use(next *store, p *progress) {
 	m.recent = table.NewRecent(m.opts.AgentBytes)
 	m.mu.Lock()

@@ -63,10 +63,9 @@ func (d *driver) trail(q audit.Query) (found []string) {
 	return found
 }
 
-// Claim: a change and its entry are one, whatever else is delivered with them: replicas that got
-// the same log in other portions have the same entries. What was refused has one too, and a
-// repetition has none. An import that is given up leaves them. "Who removed version 2?" finds
-// the removal, the delete of the agent and nothing else.
+// A change and its audit entry are atomic, and replicas have the same entries regardless of
+// batching. A rejected command has an entry, and a retry has none. An aborted import keeps the
+// entries. A query for who removed version 2 finds only the removal and the delete of the agent.
 func TestTrail_ChangesAndEntriesAreOne(t *testing.T) {
 	one, many := newDriver(t), newDriver(t)
 	archive, id := hawser.Hash{1}, inDefault("crew/a")
@@ -120,8 +119,8 @@ func TestTrail_ChangesAndEntriesAreOne(t *testing.T) {
 	}
 }
 
-// Claim: entries take no more room than they may, and go at their age. Refusals, however many,
-// push out no change.
+// Entries stay within the size limit and expire by age. Entries of rejected commands never evict
+// entries of changes.
 func TestTrail_IsBounded(t *testing.T) {
 	d := newDriver(t)
 	d.now = int64(time.Hour)

@@ -73,9 +73,9 @@ func newVote(id, agent, state string, n uint64) *twophase.VoteTxn {
 	return &twophase.VoteTxn{ID: txnID(id), Agent: agentID(agent), Yes: true, State: s}
 }
 
-// An agent takes part in 1,000 undecided transactions, a namespace has 10,000
-// that are not done, and 1 GiB in staged votes; beyond that it says so, and what
-// is over makes room again.
+// An agent can be in 1,000 undecided transactions, and a namespace can have 10,000 unfinished ones
+// and 1 GiB of staged votes. Beyond a limit the command is rejected, and finished transactions free
+// capacity.
 func TestTxn_Limits(t *testing.T) {
 	const queued, open, staged = 1000, 10_000, 1 << 30
 	m := newMachine(t)
@@ -114,14 +114,14 @@ func TestTxn_Limits(t *testing.T) {
 			t.Errorf("4 bytes more than %d: %v", c.staged, err)
 		}
 	}
-	if err := fsm.PretendTally(m.m, "default", queued+1, 0); err != nil { // as it is
+	if err := fsm.PretendTally(m.m, "default", queued+1, 0); err != nil { // the actual count
 		t.Fatal(err)
 	}
 	fsm.CheckStore(t, m.m)
 }
 
-// The first of many whose turn it is is found at once, however many have been
-// before it; and they are served in order.
+// The head of a long queue is found in constant time, however many transactions preceded it, and
+// the queue is served in order.
 func TestTxn_LongQueue(t *testing.T) {
 	const n = 1000
 	m := newMachine(t)
@@ -145,8 +145,8 @@ func TestTxn_LongQueue(t *testing.T) {
 	fsm.CheckStore(t, m.m)
 }
 
-// A sweep has to do with 256 transactions, and 256 participants of them; it says
-// when some are left, and what is due again and again comes to its end.
+// A sweep handles at most 256 transactions and 256 of their participants, and reports whether more
+// remain. Repeated sweeps terminate.
 func TestSweepTxns_InPieces(t *testing.T) {
 	const agents = 20
 	m := newMachine(t)
@@ -198,7 +198,7 @@ func TestSweepTxns_InPieces(t *testing.T) {
 	fsm.CheckStore(t, m.m)
 }
 
-// Whoever lost the answer to a vote asks whether it was taken.
+// A caller that lost the response to a vote can ask whether the vote was accepted.
 func TestView_Voted(t *testing.T) {
 	m := newMachine(t)
 	m.at(1, newSave(agentID("a"), "a", "a"), newSave(agentID("b"), "b", "b"), newTxn("t", 10, "a", "b"))
@@ -224,9 +224,8 @@ func TestView_Voted(t *testing.T) {
 	}
 }
 
-// Claim: an archive that is taken while transactions are in flight holds nothing
-// of them, nor of an agent that is only claimed so far, and where it is restored
-// nobody is bound or waits.
+// An archive taken while transactions are in flight holds nothing of them, nor of an agent that has
+// only been claimed. After a restore, no agent is locked or queued.
 func TestExport_BesideTransactions(t *testing.T) {
 	m := newMachine(t)
 	m.at(1, newSave(agentID("a"), "a1", "a"), newSave(agentID("b"), "b1", "b"), newTxn("done", 10, "a", "b"))
@@ -277,8 +276,8 @@ func TestExport_BesideTransactions(t *testing.T) {
 	fsm.CheckStore(t, into.m)
 }
 
-// Whoever begins a transaction again learns how it stands from a view. It learns nothing of another
-// transaction with the same id.
+// A caller that retries a begin can read the transaction's state from a view, but not that of
+// another transaction with the same ID.
 func TestTxns_Begun(t *testing.T) {
 	m := newMachine(t)
 	m.at(1, newSave(agentID("a"), "x", "a"))

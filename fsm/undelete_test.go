@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// lives drives a name whose agents are deleted and made anew.
+// lives drives one name whose agent is repeatedly deleted and recreated.
 type lives struct {
 	*importer
 	id         hawser.AgentID
@@ -33,7 +33,7 @@ func newLives(t *testing.T, level uint32) *lives {
 	return l
 }
 
-// save saves so many versions. The state of each has its number.
+// save saves the given number of versions. Each state contains its version number.
 func (l *lives) save(versions int) {
 	for range versions {
 		l.head = l.must(newSaveAt(l.id, int(l.head+1), history.Request{Nonce: hawser.NewNonce(), Seen: l.head})).Number
@@ -47,7 +47,8 @@ func (l *lives) delete() {
 	l.stamp++
 }
 
-// undelete undeletes, and fails unless the agent then has so many versions, all intact.
+// undelete restores the agent, and fails unless it then has the given number of versions, all
+// intact.
 func (l *lives) undelete(versions int) {
 	l.t.Helper()
 	l.must(&history.Reclaim{Agent: l.id})
@@ -73,8 +74,8 @@ func (l *lives) undelete(versions int) {
 	})
 }
 
-// Claim: all versions come back, however often a new agent of the name has saved, and also if that
-// one was deleted too. Each delete expires by itself, and a name keeps eight of them.
+// Undelete restores all versions, however often a new agent with the same name has saved, and even
+// if that agent was deleted too. Each delete expires separately, and a name keeps eight of them.
 func TestUndelete_BeforeANewAgent(t *testing.T) {
 	t.Run("more saves than the window", func(t *testing.T) {
 		l := newLives(t, table.Level3)

@@ -56,7 +56,7 @@ func TestView_VerifyRebuildsOnce(t *testing.T) {
 	if most := int64(5 * len(state) / 2); bytes > most {
 		t.Errorf("%d bytes were read and rebuilt, want at most %d", bytes, most)
 	}
-	// What packs and unpacks comes from pools, which the race detector empties by chance.
+	// Compression buffers come from pools, which the race detector empties at random.
 	if more := int64(largest) - int64(before.HeapAlloc); more > 9*int64(len(state))/4 {
 		t.Errorf("%d bytes of memory are held for a state of %d", more, len(state))
 	}

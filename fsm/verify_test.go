@@ -46,12 +46,12 @@ func (s *saver) apply(c fsm.Command) table.Result {
 	return out[0].Results[0]
 }
 
-// request is one that has seen the agent's head.
+// request returns a request that has seen the agent's head.
 func (s *saver) request(id hawser.AgentID) history.Request {
 	return history.Request{Nonce: nonce(fmt.Sprint(s.index)), Seen: s.heads[id].Number}
 }
 
-// save saves a state that says it has the hash sha.
+// save saves a state with the claimed hash sha.
 func (s *saver) save(id hawser.AgentID, state []byte, sha hawser.Hash) hawser.Version {
 	s.t.Helper()
 	c := &history.Save{
@@ -126,9 +126,8 @@ func numbers(from, to uint64) (list []uint64) {
 	return list
 }
 
-// Claim: a walk over a chain with several keyframes, a branch and a rollback
-// verifies every version once, from any start; a version that says another hash
-// than its bytes have is found, and no other.
+// A walk over a chain with several keyframes, a branch and a rollback verifies every version once,
+// from any start. It reports exactly the versions whose bytes do not match their hash.
 func TestView_Verify(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	s, id := newSaver(t, m), agentID("a")
@@ -213,7 +212,7 @@ func (s *saver) upload(name byte, c record.Content) record.Content {
 	return c
 }
 
-// alter changes values of a machine that is closed, behind its back.
+// alter changes values directly in the store of a closed machine.
 func alter(t *testing.T, fs vfs.FS, dir string, change func(key, value []byte) []byte) {
 	t.Helper()
 	_, db, err := engine.OpenHome(dir, engine.Options{FS: fs})
@@ -235,9 +234,8 @@ func alter(t *testing.T, fs vfs.FS, dir string, change func(key, value []byte) [
 	}
 }
 
-// Claim: bytes that were altered, in a content or in a part, make the versions
-// that need them fail and no others; their sums differ from those of a replica
-// that is sound; with that replica's contents a repair makes the states equal.
+// Corrupt bytes in a content or a part fail exactly the versions that need them, and the checksums
+// differ from a healthy replica's. A repair from that replica's contents makes the states equal.
 func TestMachine_Repair(t *testing.T) {
 	for name, change := range map[string]func(key, value []byte) []byte{
 		"inline": func(key, value []byte) []byte {
@@ -357,9 +355,8 @@ func sums(t *testing.T, m *fsm.Machine, id hawser.AgentID) []history.Sum {
 	return list
 }
 
-// Claim: the weights say what a Replace frees, also in the segments before a
-// branch, and after it there is no dead weight left; every version that stays
-// is what it was.
+// The weights predict what a Replace frees, also in the segments before a branch. No dead weight
+// remains afterwards, and the remaining versions are unchanged.
 func TestView_Rewrites(t *testing.T) {
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	s, id := newSaver(t, m), agentID("a")
@@ -417,7 +414,7 @@ func rewrites(t *testing.T, m *fsm.Machine, id hawser.AgentID) []history.Rewrite
 	return list
 }
 
-// segments is the bytes in all segments.
+// segments returns the total size of all segments.
 func segments(t *testing.T, m *fsm.Machine) (total int64) {
 	t.Helper()
 	v, err := m.View()

@@ -18,9 +18,9 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// View is the state of one moment. It must be closed. All methods are safe
-// for concurrent use; Close comes last. Errors are *hawser.Error values, or
-// *halt.Error for what must stop the node.
+// View is an immutable snapshot of the state. The caller must close it after all other calls have
+// returned. Its methods are safe for concurrent use. Errors are *hawser.Error values, or
+// *halt.Error if the node must stop.
 type View struct {
 	history.View
 	m      *Machine
@@ -28,7 +28,7 @@ type View struct {
 	closed atomic.Bool
 }
 
-// View returns the newest state. Whatever Wait has returned for is in it.
+// View returns a view of the newest state. It includes every index for which Wait has returned.
 func (m *Machine) View() (*View, error) {
 	s, err := m.acquire()
 	if err != nil {
@@ -36,20 +36,20 @@ func (m *Machine) View() (*View, error) {
 	}
 	snap, err := s.db.Snapshot()
 	if err != nil {
-		_ = m.release(s) // the engine has failed; err says so
+		_ = m.release(s) // the engine has failed; report err
 		return nil, err
 	}
 	v := &View{View: history.View{Snap: snap}, m: m, store: s}
 	state, err := snap.Once(func() (any, error) { return stateOf(snap, m.opts.MaxLevel) })
 	if err != nil {
-		_ = v.Close() // the error to report is the first
+		_ = v.Close() // report the first error
 		return nil, err
 	}
-	v.State = state.(table.State) // nothing else is made of a snapshot
+	v.State = state.(table.State) // this is the only use of snap.Once
 	return v, nil
 }
 
-// stateOf returns what the machine knew of the cluster at the moment of a snapshot.
+// stateOf reads the cluster-wide state from a snapshot.
 func stateOf(snap *engine.Snapshot, maxLevel uint32) (table.State, error) {
 	var p progress
 	value, _, err := snap.Get([]byte(appliedKey))
@@ -59,7 +59,7 @@ func stateOf(snap *engine.Snapshot, maxLevel uint32) (table.State, error) {
 	return p.state, err
 }
 
-// Close releases the view. It may be called again.
+// Close releases the view. It is idempotent.
 func (v *View) Close() error {
 	if v.closed.Swap(true) {
 		return nil
@@ -71,20 +71,20 @@ func (v *View) Close() error {
 	return err
 }
 
-// Info returns what the machine knew of the cluster at the view's moment.
+// Info returns the view's cluster-wide state.
 func (v *View) Info() Info { return infoOf(&v.State) }
 
-// Txns returns the transactions of the view's moment. It is for one goroutine.
+// Txns returns the view's transactions. The result is not safe for concurrent use.
 func (v *View) Txns() twophase.Txns { return twophase.Of(v.Tx()) }
 
-// DueTxns is [twophase.Txns.Due].
+// DueTxns calls [twophase.Txns.Due] on the view.
 func (v *View) DueTxns(from, now time.Time) ([]hawser.TxnID, error) { return v.Txns().Due(from, now) }
 
-// Cuts returns the cuts of the view's moment. It is for one goroutine.
+// Cuts returns the view's cuts. The result is not safe for concurrent use.
 func (v *View) Cuts() cut.Cuts { return cut.Cuts{Txns: v.Txns()} }
 
-// HasWork reports whether archives of the view hold the work of agents. They do from
-// [table.Level2] on: older members cannot restore it.
+// HasWork reports whether archives of the view include work items. They do from [table.Level2] on,
+// because older members cannot restore them.
 func (v *View) HasWork() bool { return v.State.Level >= table.Level2 }
 
 // ExportAll yields the items of [View.Export] and, if [View.HasWork], those of [View.ExportWork].
@@ -100,8 +100,8 @@ func (v *View) ExportWork(ctx context.Context, namespace, prefix string, yield f
 	return ExportWork(ctx, v.Cuts(), namespace, prefix, yield)
 }
 
-// ExportAccess returns the tokens and rules that an archive of everything holds. It holds none below
-// [table.Level3]: older members cannot read such an archive.
+// ExportAccess returns the tokens and rules for a whole-cluster archive. It returns none below
+// [table.Level3], because older members cannot read such an archive.
 func (v *View) ExportAccess() (snapshot.Access, error) {
 	if v.State.Level < table.Level3 {
 		return snapshot.Access{}, nil
@@ -120,5 +120,5 @@ func (v *View) ExportAccess() (snapshot.Access, error) {
 	return out, nil
 }
 
-// Access returns tokens and rules of the view's moment.
+// Access returns the view's tokens and rules.
 func (v *View) Access() (*access.Record, error) { return access.Read(v.Tx()) }

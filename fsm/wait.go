@@ -9,15 +9,15 @@ import (
 	"sync"
 )
 
-// Wait returns when the machine has applied the entry at index, or a later
-// one. It returns the cause of ctx, or the error that stopped the machine.
+// Wait blocks until the machine has applied the entry at index or a later one. If ctx ends or the
+// machine stops first, it returns the cause of ctx or the machine's error.
 func (m *Machine) Wait(ctx context.Context, index uint64) error {
 	if m.published.Load().Index >= index {
 		return nil
 	}
 	w := &waiter{index: index, done: make(chan error, 1)}
 	m.waiters.add(w)
-	// What was applied or failed in between has not seen the waiter.
+	// Check again: the index may have been applied before the waiter was added.
 	if m.published.Load().Index >= index {
 		m.waiters.drop(w)
 		return nil
@@ -31,17 +31,17 @@ func (m *Machine) Wait(ctx context.Context, index uint64) error {
 	}
 }
 
-// waiters wakes who waits for an index, and nobody else.
+// waiters holds the callers of Wait, and wakes only those whose index was reached.
 type waiters struct {
 	mu   sync.Mutex
 	heap waiterHeap
 	err  error
 }
 
-// waiter waits for an index. Done gets one value.
+// waiter is one caller of Wait. done receives one value.
 type waiter struct {
 	index uint64
-	at    int // place in the heap, -1 when not in it
+	at    int // index in the heap, or -1
 	done  chan error
 }
 
@@ -72,7 +72,7 @@ func (w *waiters) reached(index uint64) {
 	}
 }
 
-// fail wakes everybody, now and later, with err.
+// fail wakes all current and future waiters with err.
 func (w *waiters) fail(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

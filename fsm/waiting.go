@@ -19,17 +19,19 @@ import (
 )
 
 const (
-	// scanWaiting is how many agents one [View.Waiting] looks at.
+	// scanWaiting limits the agents that one [View.Waiting] call scans.
 	scanWaiting = 5000
-	// waitingEach is how many of a kind an agent is listed with.
+	// waitingEach limits the items listed per agent and kind.
 	waitingEach = 10
-	// The search for questions reads inboxMessages and inboxBytes of an inbox. A page ends after allMessages.
+	// The search for questions reads at most inboxMessages messages and inboxBytes bytes per inbox.
+	// A page ends once allMessages messages have been read.
 	inboxMessages, inboxBytes, allMessages = 1000, 1 << 20, 10_000
 )
 
-// Waiting lists what waits for a person at the agents of a namespace below a prefix, in the order of their
-// names: of those after the name after, at most limit and then the rest of the last agent. It looks
-// at 5,000 agents at most, including agents without a version. The next call goes on after last, which is empty when these were all.
+// Waiting lists the items that need a person's attention, for the agents under prefix in a
+// namespace. It visits agents in name order, starting after the name after, and stops after the
+// agent that reaches limit. It scans at most 5,000 agents, including agents without a version. Pass
+// last as after to continue; last is empty when the scan is complete.
 func (v *View) Waiting(namespace, prefix, after string, limit int) (found []hawser.Waiting, last string, err error) {
 	s, err := table.Select(namespace, prefix)
 	if err != nil {
@@ -51,18 +53,18 @@ func (v *View) Waiting(namespace, prefix, after string, limit int) (found []haws
 	return found, last, nil
 }
 
-// waits looks at the agents of a view, in the order of their names.
+// waits collects the waiting items of a view's agents, which must be visited in name order.
 type waits struct {
 	v        *View
 	tx       *table.Tx
 	key      []byte
 	versions forward
-	boxes    forward // of agents with an inbox
+	boxes    forward // reads inbox records
 	claims   claim.Claims
 	journals effect.Journals
 	inboxes  inbox.Inboxes
 	txns     twophase.Txns
-	// messages is how many more may be looked at.
+	// messages is the remaining budget of messages to read.
 	messages int
 }
 
@@ -82,15 +84,15 @@ func (w *waits) close() error {
 	return errors.Join(w.versions.Close(), w.boxes.Close())
 }
 
-// forward reads keys of one family that come in their order. It knows the next one that is there, so that those
-// before it cost no read, and the others a short one.
+// forward reads keys of one family in ascending order. Its iterator stays at the next existing key,
+// so a lookup before that key costs no read, and any other lookup costs a short seek.
 type forward struct {
 	*engine.Snapshot
 	it   *engine.Iterator
 	more bool
 }
 
-// Get returns the value of a key until the next call.
+// Get returns the value of key. The value is valid until the next call.
 func (f *forward) Get(key []byte) (value []byte, ok bool, err error) {
 	switch {
 	case f.it == nil:
@@ -115,7 +117,7 @@ func (f *forward) Close() error {
 	return f.it.Close()
 }
 
-// of returns what waits at an agent.
+// of returns the waiting items of one agent.
 func (w *waits) of(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool) (found []hawser.Waiting, err error) {
 	owner, err := w.claims.Owner(&table.Agent{ID: id, AgentRecord: *rec})
 	if err != nil {
@@ -167,7 +169,7 @@ func (w *waits) effects(id hawser.AgentID, owner *claim.Holder) (found []hawser.
 	return found, err
 }
 
-// asks returns what an agent asks, by the labels of its newest version.
+// asks returns the question in the labels of the agent's head version, if any.
 func (w *waits) asks(id hawser.AgentID, number uint64) ([]hawser.Waiting, error) {
 	if number == 0 {
 		return nil, nil
@@ -188,7 +190,7 @@ func (w *waits) asks(id hawser.AgentID, number uint64) ([]hawser.Waiting, error)
 	}}, nil
 }
 
-// quarantine tells if nobody is to run an agent.
+// quarantine returns an item if the supervisor has quarantined the agent.
 func (w *waits) quarantine(id hawser.AgentID) ([]hawser.Waiting, error) {
 	record := hawser.AgentID{Namespace: id.Namespace, Name: alert.Records + id.Name}
 	version, err := w.v.Version(record, 0)
@@ -198,7 +200,8 @@ func (w *waits) quarantine(id hawser.AgentID) ([]hawser.Waiting, error) {
 	return []hawser.Waiting{{Kind: hawser.WaitingQuarantine, Agent: id, Since: version.CreatedAt, Instance: version.Instance}}, nil
 }
 
-// questions are those to an agent that nobody owns.
+// questions returns the inbox messages that expect an answer. The caller has checked that the agent
+// has no owner.
 func (w *waits) questions(id hawser.AgentID) (found []hawser.Waiting, err error) {
 	w.key = table.AgentKey(w.key[:0], table.PrefixInbox, id)
 	if _, known, err := w.boxes.Get(w.key); err != nil || !known {

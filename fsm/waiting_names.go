@@ -17,8 +17,8 @@ import (
 // supervisor's record names, and isSupervised reports whether such a record exists.
 type visitName func(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool) (bool, error)
 
-// eachName visits the selected agents after a name, in the order of their names. It merges the agents
-// with a version, the agents without a version, and the agents that have a supervisor's record.
+// eachName visits the selected agents after a name, in name order. It combines the agents with a
+// version, the agents without a version, and the agents that have a supervisor's record.
 func (v *View) eachName(s table.Selection, after string, visit visitName) error {
 	more := true
 	key := func(name string) []byte { return append([]byte{0}, name...) }

@@ -45,8 +45,8 @@ func opened(t *testing.T, file []byte) *snapshot.Archive {
 	return a
 }
 
-// checkWithout fails unless an archive from which some agents were taken out is whole, restores,
-// and has nothing of them and everything of the others. Method: several halves of all agents.
+// checkWithout removes several halves of the agents from an archive. It fails unless each result is
+// valid, restores, and holds nothing of the removed agents and everything of the others.
 func checkWithout(t *testing.T, m *fsm.Machine) {
 	t.Helper()
 	a := packed(t, m)
@@ -62,7 +62,7 @@ func checkWithout(t *testing.T, m *fsm.Machine) {
 		}
 		less := opened(t, file.Bytes())
 		report, err := less.Verify(t.Context(), nil)
-		if err != nil || before.OK() && !report.OK() { // scripts may store what is no state
+		if err != nil || before.OK() && !report.OK() { // scripts may store invalid states
 			t.Fatal(err, report.Err())
 		}
 		checkOthers(t, a, less, gone)

@@ -9,59 +9,56 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Agent is an agent as a [Tx] has left it so far.
+// Agent is an agent's row, including the pending changes of a [Tx].
 type Agent struct {
 	ID hawser.AgentID
 	AgentRecord
-	// wasLive and wasTomb say in which family the engine or the batch has it.
+	// wasLive and wasTomb indicate under which key prefix the engine or the batch stores the agent.
 	wasLive, wasTomb bool
 	Changed          bool
-	// counted is what the usage of its namespace has of it, as far as that is counted.
+	// counted is the agent's contribution to its namespace's usage, as last accounted.
 	counted holding
-	// Under is the epoch under which the command at hand writes, 0 for none.
+	// Under is the epoch under which the current command writes, or 0.
 	Under uint64
-	// Nonces are of its newest numbers.
+	// Nonces summarizes the request nonces of the agent's newest numbers.
 	Nonces Nonces
 }
 
 // AgentRecord is the stored form of an agent.
 type AgentRecord struct {
-	// Head is the newest number of the chain. It only grows.
+	// Head is the highest number in the agent's chain. It never decreases.
 	Head uint64
 	// Live is the number of the newest live version, 0 for none.
 	Live uint64
-	// Floor is the number of the last delete: every version at or below it is
-	// gone. Cleared is the number up to which that has been cleaned up.
-	// Invariant: cleared <= floor <= head, and live == 0 or live > floor.
+	// Floor is the number of the last delete; every version at or below it is deleted. Cleared is
+	// the number up to which those versions have been reclaimed. Invariant: Cleared <= Floor <=
+	// Head, and Live == 0 or Live > Floor.
 	Floor, Cleared uint64
-	// Oldest is at most the number of the oldest version that is there.
+	// Oldest is a lower bound on the number of the oldest existing version.
 	Oldest uint64
-	// Stubs is at least the newest number above floor whose version was pruned
-	// and whose record the window keeps.
+	// Stubs is an upper bound on the newest number above Floor whose version was pruned but whose
+	// record the deduplication window still keeps.
 	Stubs uint64
-	// Blind is the number up to which the records of versions that are gone may
-	// be missing, though the window would keep them: those of an agent whose
-	// tomb was removed, or of an archive. 0 for none.
+	// Blind is the number up to which records of removed versions may be missing even within the
+	// deduplication window, because the agent's tombstone was removed or the agent was imported. It
+	// is 0 if none are missing.
 	Blind uint64
-	// Versions counts the versions that are there, stored their bytes, pins
-	// those that are pinned.
+	// Versions counts the existing versions, Stored their bytes, and Pins the pinned ones.
 	Versions, Stored, Pins uint64
-	// Created is when the first version since the last delete was made,
-	// deleted when the last delete was, 0 for never.
-	// The end of a claim while there was no version counts as a delete.
+	// Created is the time of the first version since the last delete, and Deleted is the time of
+	// the last delete, or 0. The end of a claim on an agent without a version counts as a delete.
 	Created, Deleted int64
 	// Epoch counts the grants and ends of claims.
 	Epoch uint64
-	// Fenced is set when writes need the fence of a claim; Busy when there is a
-	// claim, or somebody waits for one: its resource tells more.
+	// Fenced is set if writes need a claim's fence. Busy is set if the agent is claimed or has
+	// waiters; its resource row has the details.
 	Fenced, Busy bool
-	// Queued counts the undecided transactions that the agent takes part in, turn
-	// is the revision at which the first of them was begun, 0 for none; locked is
-	// set when it has voted yes in that one. open counts the decisions that it has
-	// not acknowledged.
+	// Queued counts the agent's undecided transactions. Turn is the revision at which the first of
+	// them began, or 0, and Locked is set if the agent has voted yes in it. Open counts the
+	// decisions that the agent has not acknowledged.
 	Queued, Turn, Open uint64
 	Locked             bool
-	// Journal holds its effects, 0 for none.
+	// Journal is the number of the agent's effect journal, or 0.
 	Journal uint64
 }
 
@@ -76,14 +73,14 @@ func (a *AgentRecord) Fields(f *Fields) {
 		(!a.Locked || a.Queued > 0) && (a.Turn == 0) == (a.Queued == 0))
 }
 
-// Removable reports whether a, which has no live version, was deleted before
-// a stamp, is reclaimed, not claimed or waited for, and in no transaction.
+// Removable reports whether the tombstone a can be removed: it was deleted before the given time,
+// is fully reclaimed, has no claim or waiter, and is in no transaction.
 func (a *AgentRecord) Removable(before int64) bool {
 	return a.Deleted < before && a.Cleared == a.Floor && !a.Busy && a.Queued == 0 && a.Open == 0
 }
 
-// Agent returns the agent as the batch has left it so far; one that never was
-// starts at the floor of its namespace, which is mostly zero.
+// Agent returns an agent, including pending changes. An agent that does not exist starts at its
+// namespace's floor, which is usually zero.
 func (tx *Tx) Agent(id hawser.AgentID) (*Agent, error) {
 	a, ok := tx.agents[id]
 	if !ok {
@@ -100,7 +97,7 @@ func (tx *Tx) Agent(id hawser.AgentID) (*Agent, error) {
 	if a.wasLive || a.wasTomb || a.Changed {
 		return a, nil
 	}
-	floor, err := tx.floor(id.Namespace) // which may have risen since the last look
+	floor, err := tx.floor(id.Namespace) // the floor may have risen since the agent was loaded
 	a.AgentRecord = floor.Start()
 	return a, err
 }
@@ -128,18 +125,18 @@ func (tx *Tx) readAgent(id hawser.AgentID) (*Agent, error) {
 	return a, nil
 }
 
-// fields names what [Recent] has of an agent.
+// fields encodes or decodes the form of an agent that [Recent] caches.
 func (a *Agent) fields(f *Fields) {
 	rec := &a.AgentRecord
 	rec.Fields(f)
 	a.Nonces.fields(f, a.Head)
 }
 
-// Seen returns the agents that were looked at since the batch began.
+// Seen returns the agents loaded since the batch began.
 func (tx *Tx) Seen() []*Agent { return tx.order }
 
-// ReadAgent returns the record of an agent and the family that it is in, 0
-// for an agent that never was.
+// ReadAgent returns an agent's record and its key prefix. The prefix is 0 if the agent does not
+// exist.
 func ReadAgent(src Source, scratch *[]byte, id hawser.AgentID) (AgentRecord, byte, error) {
 	for _, prefix := range [...]byte{PrefixAgent, PrefixTomb} {
 		*scratch = AgentKey((*scratch)[:0], prefix, id)
@@ -174,7 +171,7 @@ func (tx *Tx) putAgent(a *Agent) {
 	a.wasLive, a.wasTomb, a.Changed = a.Live != 0, a.Live == 0, false
 }
 
-// MarkGarbage notes that an agent has something left to reclaim, or nothing.
+// MarkGarbage adds an agent to the index of agents with data to reclaim, or removes it.
 func (tx *Tx) MarkGarbage(id hawser.AgentID, is bool) {
 	tx.Key = AgentKey(tx.Key[:0], PrefixGarbage, id)
 	if is {
@@ -184,12 +181,12 @@ func (tx *Tx) MarkGarbage(id hawser.AgentID, is bool) {
 	}
 }
 
-// IsTomb reports whether there is something to remove of an agent without a
-// live version: one that never was has no time of a delete.
+// IsTomb reports whether a is a tombstone: it has no live version, but has a stored or pending
+// record. An agent that never existed is not a tombstone.
 func (a *Agent) IsTomb() bool { return a.Live == 0 && (a.wasTomb || a.wasLive || a.Changed) }
 
-// DropAgent removes all that is stored of an agent but its versions. New agents of the
-// namespace start above it.
+// DropAgent removes an agent's record, but not its versions. It raises the namespace's floor, so
+// that new agents start above the removed one.
 func (tx *Tx) DropAgent(a *Agent) error {
 	if err := tx.Account(a); err != nil {
 		return err
@@ -209,8 +206,8 @@ func (tx *Tx) DropAgent(a *Agent) error {
 	return nil
 }
 
-// FloorRecord is where new agents of a namespace start: no agent whose tomb
-// was removed had a higher number or epoch.
+// FloorRecord holds the number and epoch at which new agents of a namespace start. No agent whose
+// tombstone was removed had higher values.
 type FloorRecord struct{ Number, Epoch uint64 }
 
 // Fields implements [Record].
@@ -219,7 +216,8 @@ func (r *FloorRecord) Fields(f *Fields) {
 	f.Uint(&r.Number, &r.Epoch)
 }
 
-// Start is an agent that never was: as if it had been deleted at the floor.
+// Start returns the record of an agent that does not exist yet, as if it had been deleted at the
+// floor.
 func (r FloorRecord) Start() AgentRecord {
 	a := AgentRecord{Head: r.Number, Floor: r.Number, Cleared: r.Number, Blind: r.Number, Epoch: r.Epoch}
 	if r.Number > 0 {
@@ -228,7 +226,7 @@ func (r FloorRecord) Start() AgentRecord {
 	return a
 }
 
-// FloorKey is the key of the floor of a namespace.
+// FloorKey returns the key of a namespace's floor.
 func FloorKey(namespace string) []byte { return append([]byte{PrefixFloor}, namespace...) }
 
 // floor returns the floor of a namespace, zero when there is none.
@@ -240,7 +238,7 @@ func (tx *Tx) floor(namespace string) (FloorRecord, error) {
 	return NamedFloor(namespace, value)
 }
 
-// NamedFloor reads the floor of a namespace, nil for none.
+// NamedFloor decodes the floor of a namespace. A nil value yields the zero floor.
 func NamedFloor(namespace string, value []byte) (FloorRecord, error) {
 	if value == nil {
 		return FloorRecord{}, nil
@@ -252,7 +250,7 @@ func NamedFloor(namespace string, value []byte) (FloorRecord, error) {
 	return *f, err
 }
 
-// ForgetAgents forgets what was looked at of all agents but one.
+// ForgetAgents drops all loaded agents from tx except the given one.
 func (tx *Tx) ForgetAgents(but hawser.AgentID) {
 	last := tx.agents[but]
 	clear(tx.agents)

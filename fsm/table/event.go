@@ -10,18 +10,18 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// sharedEventBytes is the length at which a value takes no events of further revisions. It is frozen at [Level3].
+// sharedEventBytes is the size at which a stored value stops accepting the events of further
+// revisions. It is frozen at [Level3].
 const sharedEventBytes = 16 << 10
 
-// Logged is a revision and how many events it made.
+// Logged is a revision and its number of events.
 type Logged struct {
 	Revision, Events uint64
 	// isKey is set for the last revision of a stored value.
 	isKey bool
 }
 
-// Emit notes what the command that is being applied has made happen. The
-// command raises the revision.
+// Emit adds an event to the current command, which must also advance the revision.
 func (tx *Tx) Emit(e hawser.Event) {
 	tx.events = append(tx.events, e)
 }
@@ -52,7 +52,7 @@ func (tx *Tx) LogEvents() []hawser.Event {
 	return events
 }
 
-// WriteEvents writes the value that LogEvents has gathered.
+// WriteEvents writes the value that LogEvents has buffered.
 func (tx *Tx) WriteEvents() {
 	if len(tx.recent.events) == 0 {
 		return
@@ -63,7 +63,8 @@ func (tx *Tx) WriteEvents() {
 	tx.recent.events = tx.recent.events[:0]
 }
 
-// DropEvents removes the events of the oldest revision. Their bytes go with the last revision of their value.
+// DropEvents removes the events of l, which must be the oldest revision. The stored value is
+// deleted along with its last revision.
 func (tx *Tx) DropEvents(l Logged) {
 	tx.Key = EventKey(tx.Key[:0], l.Revision)
 	if tx.batch.note(writeDelete, tx.Key); l.isKey {
@@ -71,8 +72,8 @@ func (tx *Tx) DropEvents(l Logged) {
 	}
 }
 
-// ScanEvents calls yield with the stored events of each revision above after, oldest first, until it
-// returns false. After is at least [State.Trimmed]. Yield must not keep the slice.
+// ScanEvents calls yield with the stored events of each revision above after, oldest first, until
+// yield returns false. after must be at least [State.Trimmed]. yield must not retain the slice.
 func ScanEvents(src Source, after uint64, yield func(Logged, []hawser.Event) bool) error {
 	it, err := src.Iter(append(EventKey(nil, after), 0), []byte{PrefixEvent + 1})
 	if err != nil {
@@ -102,12 +103,12 @@ func ScanEvents(src Source, after uint64, yield func(Logged, []hawser.Event) boo
 	return it.Close()
 }
 
-// EventKey is the key of the events of a revision.
+// EventKey appends the key of a revision's events to dst.
 func EventKey(dst []byte, revision uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, PrefixEvent), revision)
 }
 
-// EventsRecord is the events of one revision.
+// EventsRecord holds the events of one revision.
 type EventsRecord struct {
 	Time   int64
 	Events []hawser.Event
@@ -137,5 +138,5 @@ func eventFields(f *Fields, e *hawser.Event) {
 	}
 }
 
-// minEvent is the fewest bytes that an event takes.
+// minEvent is the minimum encoded size of an event.
 const minEvent = 12

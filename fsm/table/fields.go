@@ -14,26 +14,25 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// StoredFormat is the first byte of every stored value but contents and parts.
-// Formats 1 to 5 were those of development builds that knew no deltas, no events,
-// no transactions, no messages or no replica digest.
+// StoredFormat is the first byte of every stored value except contents and parts. Formats 1 to 5
+// belong to unreleased development builds.
 const StoredFormat = 6
 
-// ErrMalformed is the error for bytes that no encoder makes.
+// ErrMalformed reports bytes that no encoder produces.
 var ErrMalformed = errors.New("malformed")
 
-// Fields encodes a list of fields or decodes it. A type names its fields once, in a
-// method that calls one method of Fields for each, and has both.
+// Fields encodes or decodes a list of fields. A type lists its fields once, in a method that calls
+// a method of Fields for each, and that method serves both directions.
 //
-// Encoding changes nothing. While decoding the first fault sticks: all later fields
-// are zero. Nothing is allocated by a length that the input cannot hold, and byte
-// slices alias the input.
+// Encoding does not modify the fields. During decoding, the first failure is sticky, and all later
+// fields are zero. Decoding never allocates for a length that the input cannot hold, and decoded
+// byte slices alias the input.
 type Fields struct {
 	b             []byte // encoded so far, or left to decode
 	decoding, bad bool
 }
 
-// Record is something that names its fields.
+// Record is a type that can be encoded and decoded with [Fields].
 type Record interface{ Fields(f *Fields) }
 
 // Encode appends the fields of r to dst.
@@ -43,14 +42,14 @@ func Encode(dst []byte, r Record) []byte {
 	return f.b
 }
 
-// Decode reads the fields of r, which is zero before, and expects nothing after them.
+// Decode decodes b into r, which must be zero. Trailing bytes are an error.
 func Decode(b []byte, r Record) error {
 	f := Decoder(b)
 	r.Fields(&f)
 	return f.End()
 }
 
-// Decoder returns the fields in b.
+// Decoder returns a Fields that decodes b.
 func Decoder(b []byte) Fields { return Fields{b: b, decoding: true} }
 
 // Decoding reports whether the fields are being decoded.
@@ -59,7 +58,7 @@ func (f *Fields) Decoding() bool { return f.decoding }
 // Bad reports whether a field was malformed.
 func (f *Fields) Bad() bool { return f.bad }
 
-// Check notes a fault of the input unless ok. It does nothing while encoding.
+// Check marks the input as malformed unless ok is true. It does nothing while encoding.
 func (f *Fields) Check(ok bool) {
 	if f.decoding && !ok {
 		f.fail()
@@ -68,7 +67,7 @@ func (f *Fields) Check(ok bool) {
 
 func (f *Fields) fail() { f.bad, f.b = true, nil }
 
-// End returns an error unless everything was well formed and all was read.
+// End returns an error unless the input was well formed and fully consumed.
 func (f *Fields) End() error {
 	if f.bad || len(f.b) != 0 {
 		return ErrMalformed
@@ -76,9 +75,9 @@ func (f *Fields) End() error {
 	return nil
 }
 
-// More announces fields of a later level, which stand at the end. While encoding it
-// returns set, while decoding whether anything is left. The record then checks that the
-// fields are set, since without them it has a shorter form.
+// More guards trailing fields that a later feature level added. While encoding it returns set, and
+// while decoding it reports whether input remains. The record must then check that the fields are
+// set, because otherwise the shorter encoding is the canonical one.
 func (f *Fields) More(set bool) bool {
 	if f.decoding {
 		return len(f.b) > 0
@@ -86,7 +85,7 @@ func (f *Fields) More(set bool) bool {
 	return set
 }
 
-// Grow makes room for n bytes more while encoding.
+// Grow reserves capacity for n more bytes while encoding.
 func (f *Fields) Grow(n int) {
 	if !f.decoding {
 		f.b = slices.Grow(f.b, n)
@@ -104,9 +103,9 @@ func (f *Fields) Take(n uint64) []byte {
 	return out
 }
 
-// uvarint takes the shortest form only, so that a value has one encoding.
+// uvarint accepts only the shortest form, so that each value has one encoding.
 func (f *Fields) uvarint() uint64 {
-	if len(f.b) > 0 && f.b[0] < 0x80 { // as most are
+	if len(f.b) > 0 && f.b[0] < 0x80 { // fast path for one byte
 		v := f.b[0]
 		f.b = f.b[1:]
 		return uint64(v)
@@ -120,14 +119,14 @@ func (f *Fields) uvarint() uint64 {
 	return v
 }
 
-// Format is the byte with which every stored value begins, but contents and parts.
+// Format encodes or checks the leading [StoredFormat] byte.
 func (f *Fields) Format() {
 	format := byte(StoredFormat)
 	f.Byte(&format)
 	f.Check(format == StoredFormat)
 }
 
-// Byte is one byte.
+// Byte encodes or decodes one byte.
 func (f *Fields) Byte(v *byte) {
 	if !f.decoding {
 		f.b = append(f.b, *v)
@@ -139,7 +138,7 @@ func (f *Fields) Byte(v *byte) {
 	}
 }
 
-// Bool is a byte each, 0 or 1.
+// Bool encodes or decodes each value as a byte, 0 or 1.
 func (f *Fields) Bool(values ...*bool) {
 	for _, v := range values {
 		if f.decoding {
@@ -157,7 +156,7 @@ func (f *Fields) Bool(values ...*bool) {
 	}
 }
 
-// Uint is a uvarint each.
+// Uint encodes or decodes each value as a uvarint.
 func (f *Fields) Uint(values ...*uint64) {
 	if f.decoding {
 		for _, v := range values {
@@ -172,7 +171,7 @@ func (f *Fields) Uint(values ...*uint64) {
 	f.b = b
 }
 
-// Number is Uint for one value, which it returns: the fast way for long lists.
+// Number is like Uint for one value, which it returns. It is faster for long lists.
 func (f *Fields) Number(v uint64) uint64 {
 	if f.decoding {
 		return f.uvarint()
@@ -181,7 +180,7 @@ func (f *Fields) Number(v uint64) uint64 {
 	return v
 }
 
-// Uint32 is a uvarint each.
+// Uint32 encodes or decodes each value as a uvarint.
 func (f *Fields) Uint32(values ...*uint32) {
 	for _, v := range values {
 		if !f.decoding {
@@ -194,7 +193,7 @@ func (f *Fields) Uint32(values ...*uint32) {
 	}
 }
 
-// Int is the uvarint of the same bits each.
+// Int encodes or decodes each value as the uvarint of its bits.
 func (f *Fields) Int(values ...*int64) {
 	for _, v := range values {
 		if f.decoding {
@@ -205,7 +204,7 @@ func (f *Fields) Int(values ...*int64) {
 	}
 }
 
-// Int63 is Int for what is not negative.
+// Int63 is like Int, but rejects negative values.
 func (f *Fields) Int63(values ...*int64) {
 	for _, v := range values {
 		f.Int(v)
@@ -213,7 +212,7 @@ func (f *Fields) Int63(values ...*int64) {
 	}
 }
 
-// Fixed32 is 4 bytes.
+// Fixed32 encodes or decodes 4 big-endian bytes.
 func (f *Fields) Fixed32(v *uint32) {
 	if !f.decoding {
 		f.b = binary.BigEndian.AppendUint32(f.b, *v)
@@ -225,7 +224,7 @@ func (f *Fields) Fixed32(v *uint32) {
 	}
 }
 
-// Fixed64 is 8 bytes.
+// Fixed64 encodes or decodes 8 big-endian bytes.
 func (f *Fields) Fixed64(v *uint64) {
 	if !f.decoding {
 		f.b = binary.BigEndian.AppendUint64(f.b, *v)
@@ -237,7 +236,7 @@ func (f *Fields) Fixed64(v *uint64) {
 	}
 }
 
-// Raw is the bytes of an array, whose length both sides know.
+// Raw encodes or decodes len(v) bytes without a length prefix.
 func (f *Fields) Raw(v []byte) {
 	if f.decoding {
 		copy(v, f.Take(uint64(len(v))))
@@ -246,7 +245,7 @@ func (f *Fields) Raw(v []byte) {
 	}
 }
 
-// Bytes is a length and as many bytes.
+// Bytes encodes or decodes a length-prefixed byte slice.
 func (f *Fields) Bytes(v *[]byte) {
 	if f.decoding {
 		*v = f.Take(f.uvarint())
@@ -255,7 +254,7 @@ func (f *Fields) Bytes(v *[]byte) {
 	}
 }
 
-// String is Bytes for each string.
+// String is like Bytes for each string.
 func (f *Fields) String(values ...*string) {
 	for _, v := range values {
 		if f.decoding {
@@ -266,7 +265,7 @@ func (f *Fields) String(values ...*string) {
 	}
 }
 
-// Labels are pairs in ascending order of their keys.
+// Labels encodes or decodes key-value pairs in ascending key order.
 func (f *Fields) Labels(labels *map[string]string) {
 	if f.decoding {
 		*labels = f.labels()
@@ -300,39 +299,39 @@ func (f *Fields) labels() map[string]string {
 	return labels
 }
 
-// Agent is the id of an agent, or another name in a namespace.
+// Agent encodes or decodes an agent ID, or any other name in a namespace.
 func (f *Fields) Agent(id *hawser.AgentID) { f.String(&id.Namespace, &id.Name) }
 
-// Resource is a kind and a name.
+// Resource encodes or decodes a resource's kind and name.
 func (f *Fields) Resource(r *hawser.Resource) {
 	f.Byte((*byte)(&r.Kind))
 	f.Agent(&r.Name)
 }
 
-// Txn is the id of a transaction.
+// Txn encodes or decodes a transaction ID.
 func (f *Fields) Txn(id *hawser.TxnID) { f.String(&id.Namespace, &id.ID) }
 
-// Ref is a version.
+// Ref encodes or decodes a version reference.
 func (f *Fields) Ref(ref *hawser.VersionRef) {
 	f.Agent(&ref.Agent)
 	f.Uint(&ref.Number)
 }
 
-// Refs is a list of versions.
+// Refs encodes or decodes a list of version references.
 func (f *Fields) Refs(refs *[]hawser.VersionRef) {
 	for i := range Items(f, 3, refs) {
 		f.Ref(&(*refs)[i])
 	}
 }
 
-// Leases is a list of leases.
+// Leases encodes or decodes a list of lease IDs.
 func (f *Fields) Leases(leases *[]hawser.LeaseID) {
 	for i := range Items(f, len(hawser.LeaseID{}), leases) {
 		f.Raw((*leases)[i][:])
 	}
 }
 
-// Content is the stored form of a content. It stands at the end.
+// Content encodes or decodes the stored form of a content. It must be the last field.
 func (f *Fields) Content(c *record.Content) {
 	if !f.decoding {
 		f.b = record.AppendContent(f.b, *c)
@@ -343,15 +342,15 @@ func (f *Fields) Content(c *record.Content) {
 	*c = content
 }
 
-// Optional is a number that may be missing.
+// Optional encodes or decodes a number that may be nil.
 func (f *Fields) Optional(v **uint64) {
 	if Some(f, v) {
 		f.Uint(*v)
 	}
 }
 
-// Some begins a value that may be missing: the caller names its fields if it returns
-// true. While decoding it makes the value.
+// Some encodes or decodes whether *v is present. If it returns true, the caller must process the
+// value's fields. While decoding, Some allocates the value.
 func Some[T any](f *Fields, v **T) bool {
 	some := *v != nil
 	if f.Bool(&some); some && f.decoding {
@@ -360,9 +359,9 @@ func Some[T any](f *Fields, v **T) bool {
 	return some
 }
 
-// Items begins a list: the caller names the fields of each item that it returns. An
-// item takes at least size bytes. While decoding it makes the list, nil for an empty one,
-// unless the caller has made room for it.
+// Items encodes or decodes the length of a list, and returns the list so that the caller can
+// process each item's fields. size is the minimum encoded size of an item. While decoding, Items
+// reuses the capacity of *items or allocates the list; a nil list stays nil if it is empty.
 func Items[T any](f *Fields, size int, items *[]T) []T {
 	if !f.decoding {
 		f.b = binary.AppendUvarint(f.b, uint64(len(*items)))
@@ -386,7 +385,7 @@ func (f *Fields) Count(size int) int {
 	return int(n)
 }
 
-// Parse returns the record in b, never nil.
+// Parse decodes b into a new record. The record is never nil, even with an error.
 func Parse[T any, P interface {
 	*T
 	Record

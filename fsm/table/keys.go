@@ -11,74 +11,74 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Keys sort as bytes. Names hold no control characters, so a zero byte ends
-// them and keeps an agent's keys together:
+// Key prefixes. Keys sort as bytes. Names contain no control characters, so a zero byte terminates
+// a name and keeps an agent's keys together:
 //
 //	a ns 0 name              agent with a live version
-//	b ns 0 txn 0 index       what a transaction tells a participant
-//	c ns 0 name 0 ^number    one record a number of the chain, newest first
+//	b ns 0 txn 0 index       a transaction's payload for a participant
+//	c ns 0 name 0 ^number    version record, newest first
 //	d ns 0 name 0 number ns 0 name 0 number
-//	                         the second version was computed from the first
-//	e revision               events of a revision, and of those before it in its entry
-//	f ns                     floors: where new agents of the namespace start
+//	                         the second version was derived from the first
+//	e revision               events of a revision and of earlier ones in its entry
+//	f ns                     floor at which new agents of the namespace start
 //	g ns 0 name              agent with deleted versions left to reclaim
 //	h kind ns 0 name         resource that is held or waited for
 //	i ns                     number at which new inboxes of the namespace start
-//	i ns 0 name              inbox: its counters
+//	i ns 0 name              counters of an inbox
 //	i ns 0 name 0 number     message
-//	j                        newest number of a journal
-//	j journal                journal: the effects of an agent
+//	j                        highest journal number
+//	j journal                journal of an agent's effects
 //	j journal d since sequence
-//	                         effect that ended: the first version that may reflect it
+//	                         finished effect, by the first version that may reflect it
 //	j journal e id           effect
-//	j journal o sequence     effect that is open
+//	j journal o sequence     open effect
 //	j journal p id 0 digest  the first pieces of a long result
 //	j journal r id           result of an effect
-//	k time ns 0 txn          transaction with something due at a time
+//	k time ns 0 txn          transaction, by the time its next action is due
 //	l lease                  lease
 //	m access|applied|configuration|import|state
 //	m limits                 limits of identities and namespaces
-//	m trail                  settings and counters of the audit trail
-//	m trail shelf number     entry of the audit trail, or moment of the cluster's history
-//	m trail m                nodes that the history knows
+//	m trail                  settings and counters of the audit log
+//	m trail queue number     audit entry, or moment of the cluster history
+//	m trail m                nodes known to the cluster history
 //	m trail o what ns 0 name 0 instance
-//	                         moment that may end, or be counted up
+//	                         moment that can still end or be counted again
 //	n ns                     counters of a namespace's transactions
-//	o lease kind ns 0 name   what a lease holds or waits for
-//	p upload index           part of a content that is staged in parts
+//	o lease kind ns 0 name   resource that a lease holds or waits for
+//	p upload index           part of an uploaded content
 //	q ns 0 name 0 revision   undecided transactions of an agent, in order
 //	r                        number of retention policies
 //	r ns 0 prefix            retention policy
-//	s segment                segment: what is in it, and who refers to it; none for a lone keyframe
+//	s segment                segment's contents and references; absent for a lone keyframe
 //	s segment position       content
-//	t ns 0 name              agent without a live version: its counters
+//	t ns 0 name              tombstone: agent without a live version
 //	u upload                 upload that belongs to no content yet
 //	v ns                     number of sessions of a namespace
 //	v ns 1 identity          number of sessions that count for an identity instead
-//	v ns 0 session           session of a sender of messages
-//	w kind ns 0 name 0 turn  who waits for a resource, in order
+//	v ns 0 session           session of a message sender
+//	w kind ns 0 name 0 turn  waiters for a resource, in order
 //	x ns 0 txn               transaction
-//	y ns 0 name              what an agent has staged with its vote
+//	y ns 0 name              an agent's staged vote
 //	z ns 0 name 0 revision   decision that an agent has not acknowledged
 //	C ns                     number of cuts of a namespace
 //	C ns 0 name              cut
-//	G ns 0 name              agents of that name that were deleted and can come back: as they were
-//	E segment position       content of a version that somebody removed, to be erased
-//	M ns                     bytes that the metrics of a namespace take
-//	M ns 0 name              metrics of an agent: their counters, and what was odd
-//	M ns 1 time name         agents with metrics, by when they last had some
-//	M ns 2 name 0 place      set of metrics
-//	S                        counts of signals
+//	G ns 0 name              trash: deleted agents with this name that can be undeleted
+//	E segment position       content of a removed version, to be erased
+//	M ns                     size of a namespace's metrics
+//	M ns 0 name              counters and anomalies of an agent's metrics
+//	M ns 1 time name         agents with metrics, by the time of their last set
+//	M ns 2 name 0 slot       set of metrics
+//	S                        alert counters
 //	S n|s ns 0 name 0 kind number
-//	                         open signal: new, or sent to the webhook
-//	U ns                     what a namespace has of what is limited there
-//	P ns 0 txn               committed transaction that is over
-//	P ns 0 0 place           which of them has a place among those that are remembered
+//	                         open alert: new, or sent to the webhook
+//	U ns                     usage of a namespace that has a quota
+//	P ns 0 txn               finished transaction that committed
+//	P ns 0 0 slot            slot in the list of remembered transactions
 //	V                        number of purges
-//	V name                   hash of an agent's name: archives from before a revision must not have it
+//	V name                   hash of a purged agent's name, which older archives must drop
 //
-// Numbers, revisions and times are big endian: 8 bytes, a position and an index 4; an
-// upload, a session and a lease are 16 bytes, a kind is one, a turn 12.
+// Numbers, revisions and times take 8 bytes, and positions and indexes take 4, all big-endian.
+// Upload, session and lease IDs take 16 bytes, a kind 1, and a turn 12.
 const (
 	PrefixAgent    = 'a'
 	PrefixPayload  = 'b'
@@ -116,16 +116,16 @@ const (
 	PrefixPurge    = 'V'
 )
 
-// AccessKey is the key of the record of package access. It outlives [Tx.Wipe].
+// AccessKey returns the key of the record of package access. The record survives [Tx.Wipe].
 func AccessKey() []byte { return append([]byte{prefixMeta}, "access"...) }
 
-// AgentKey is the key of an agent in the family of prefix a, g or t.
+// AgentKey appends to dst the key of an agent under a prefix such as a, g or t.
 func AgentKey(dst []byte, prefix byte, id hawser.AgentID) []byte {
 	dst = append(append(dst, prefix), id.Namespace...)
 	return append(append(dst, 0), id.Name...)
 }
 
-// SplitAgentKey is the reverse of [AgentKey].
+// SplitAgentKey is the inverse of [AgentKey].
 func SplitAgentKey(key []byte) (hawser.AgentID, bool) {
 	for i, c := range key {
 		if c == 0 && i > 0 {
@@ -135,7 +135,7 @@ func SplitAgentKey(key []byte) (hawser.AgentID, bool) {
 	return hawser.AgentID{}, false
 }
 
-// VersionKey is the key of the record of a number. The newest sorts first.
+// VersionKey appends to dst the key of a version record. The newest number sorts first.
 func VersionKey(dst []byte, id hawser.AgentID, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(AgentKey(dst, PrefixChain, id), 0), ^number)
 }
@@ -143,7 +143,7 @@ func VersionKey(dst []byte, id hawser.AgentID, number uint64) []byte {
 // NumberOf returns the number of a [VersionKey].
 func NumberOf(key []byte) uint64 { return ^binary.BigEndian.Uint64(key[len(key)-8:]) }
 
-// KeyAfter is the first key after all that start with prefix.
+// KeyAfter returns the smallest key that is greater than all keys with the given prefix.
 func KeyAfter(prefix []byte) []byte {
 	upper := append([]byte{}, prefix...)
 	for i := len(upper) - 1; i >= 0; i-- {
@@ -154,7 +154,7 @@ func KeyAfter(prefix []byte) []byte {
 	return upper // no family starts with 0xff
 }
 
-// SplitRef takes ns 0 name 0 number off key.
+// SplitRef parses a leading "ns 0 name 0 number" from key and returns the rest.
 func SplitRef(key []byte) (ref hawser.VersionRef, rest []byte, ok bool) {
 	namespace, key, ok := bytes.Cut(key, []byte{0})
 	if !ok {
@@ -168,14 +168,14 @@ func SplitRef(key []byte) (ref hawser.VersionRef, rest []byte, ok bool) {
 	return hawser.VersionRef{Agent: id, Number: binary.BigEndian.Uint64(key)}, key[8:], true
 }
 
-// MaxKeyPart is the longest part of a name. The rules that keep keys in order are frozen, unlike the limits of
-// package hawser: replicas of different versions must agree on what they refuse.
+// MaxKeyPart is the maximum length of a namespace or a name. Unlike the limits of package hawser,
+// the rules for keys are frozen, because replicas of different versions must reject the same names.
 const MaxKeyPart = 4096
 
-// ValidAgent reports whether both parts of a name can be in a key.
+// ValidAgent reports whether the namespace and name of id can be used in a key.
 func ValidAgent(id hawser.AgentID) bool { return ValidPart(id.Namespace) && ValidPart(id.Name) }
 
-// ValidPart reports whether a part of a name can be in a key.
+// ValidPart reports whether s can be used as a namespace or name in a key.
 func ValidPart(s string) bool {
 	if s == "" || len(s) > MaxKeyPart {
 		return false
@@ -188,9 +188,9 @@ func ValidPart(s string) bool {
 	return true
 }
 
-// JoinerLevel is the level of a name. One with a zero-width joiner or non-joiner counts as a
-// newer field of the commands by which it comes into the state: older members would apply
-// them in the same way, but refuse every call for such an agent.
+// JoinerLevel returns the feature level that a name needs, or 0. A name with a zero-width joiner or
+// non-joiner counts as a newer field of the commands that store it. Older members would apply those
+// commands identically, but would reject every call for such an agent.
 func JoinerLevel(name hawser.AgentID) uint32 {
 	if strings.ContainsAny(name.Name, "\u200c\u200d") {
 		return Level2

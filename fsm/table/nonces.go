@@ -9,33 +9,33 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// maxNonces is how many numbers [Nonces] can know.
+// maxNonces is the number of nonces that [Nonces] covers.
 const maxNonces = 64
 
-// Nonces has 16 bits of the nonce of each of an agent's newest numbers. Most new requests are
-// known to be new by it, and need no search.
+// Nonces holds a 16-bit fingerprint of the request nonce of each of an agent's newest numbers. It
+// identifies most new requests as new without a search of the store.
 type Nonces struct {
-	// known is how many of the newest numbers it has.
+	// known counts the newest numbers whose fingerprints are known.
 	known uint64
-	parts [maxNonces]uint16 // that of number n is at n%maxNonces
+	parts [maxNonces]uint16 // the fingerprint of number n is at n%maxNonces
 }
 
-// Add notes the nonce of the next number.
+// Add records the nonce of the agent's next number.
 func (n *Nonces) Add(number uint64, nonce hawser.Nonce) {
 	n.Found(number, nonce)
 	n.Searched(n.known + 1)
 }
 
-// Found notes the nonce of a number that was met in a search, which ends with Searched.
+// Found records a nonce seen during a search. The search must end with a call of Searched.
 func (n *Nonces) Found(number uint64, nonce hawser.Nonce) {
 	n.parts[number%maxNonces] = partOf(nonce)
 }
 
-// Searched notes that the nonces of so many of the newest numbers, as far as there are
-// records, were found.
+// Searched records that a search has covered the given count of newest numbers, and called Found
+// for each one that has a record.
 func (n *Nonces) Searched(numbers uint64) { n.known = max(n.known, min(numbers, maxNonces)) }
 
-// MayHave reports whether a number above low, up to the newest, can have a nonce.
+// MayHave reports whether any number in (low, newest] may have the given nonce.
 func (n *Nonces) MayHave(low, newest uint64, nonce hawser.Nonce) bool {
 	if newest-low > n.known {
 		return true
@@ -49,7 +49,7 @@ func (n *Nonces) MayHave(low, newest uint64, nonce hawser.Nonce) bool {
 	return false
 }
 
-// fields names what is known.
+// fields encodes or decodes the known fingerprints.
 func (n *Nonces) fields(f *Fields, newest uint64) {
 	known := byte(n.known)
 	f.Byte(&known)
@@ -64,7 +64,7 @@ func (n *Nonces) fields(f *Fields, newest uint64) {
 	}
 }
 
-// partOf returns 16 bits that depend on all of a nonce.
+// partOf returns a 16-bit fingerprint that depends on every byte of nonce.
 func partOf(nonce hawser.Nonce) (part uint16) {
 	for i := 0; i < len(nonce); i += 2 {
 		part ^= binary.BigEndian.Uint16(nonce[i:])

@@ -10,23 +10,25 @@ import (
 )
 
 const (
-	// packedPage is the most bytes of a page, packedHead what comes before each key.
+	// packedPage is the maximum size of a page, and packedHead is the size of the header before
+	// each key.
 	packedPage = 2 << 10
 	packedHead = 4
 )
 
-// packed holds small values by key, in few pieces of memory that the garbage collector does
-// not look into. Keys are spread over pages. In a page that is full, the values that were set
-// longest ago make room:
+// packed is a cache of small values, stored in pointer-free pages that the garbage collector does
+// not scan. Keys are hashed to pages. A full page evicts the values that were set longest ago. Each
+// entry has this layout:
 //
 //	length of the key, length of the value (2 bytes each), key, value
 type packed struct {
-	// bytes is the most memory that they take.
+	// bytes limits the total size of the pages.
 	bytes int
 	pages [][]byte
 }
 
-// find returns the page of a key, and from where to where the key is in it: nowhere if both are the same.
+// find returns the page for key and the byte range of its entry. The range is empty if the key is
+// absent.
 func (p *packed) find(key []byte) (page *[]byte, from, to int) {
 	page = &p.pages[xxhash.Sum64(key)%uint64(len(p.pages))]
 	for b := *page; from < len(b); from = to {
@@ -39,7 +41,7 @@ func (p *packed) find(key []byte) (page *[]byte, from, to int) {
 	return page, from, from
 }
 
-// get returns the value of a key, nil if it is not there. It is valid until the next set.
+// get returns the value of key, or nil if it is absent. The value is valid until the next set.
 func (p *packed) get(key []byte) []byte {
 	if p.pages == nil {
 		return nil
@@ -51,7 +53,7 @@ func (p *packed) get(key []byte) []byte {
 	return (*page)[from+packedHead+len(key) : to]
 }
 
-// set sets the value of a key, nil to remove it. One that is too long is not kept.
+// set stores value under key, or removes the key if value is nil. An oversized value is not cached.
 func (p *packed) set(key, value []byte) {
 	if p.pages == nil {
 		p.pages = make([][]byte, max(p.bytes/packedPage, 1))
@@ -65,7 +67,7 @@ func (p *packed) set(key, value []byte) {
 			oldest += packedHead + int(binary.LittleEndian.Uint16(b[oldest:])) + int(binary.LittleEndian.Uint16(b[oldest+2:]))
 		}
 		b = append(b[:0], b[oldest:]...)
-		if len(b)+size > cap(b) { // append would take a fourth more
+		if len(b)+size > cap(b) { // append would allocate 25% extra
 			b = append(make([]byte, 0, min((len(b)+size+0xff)&^0xff, packedPage)), b...)
 		}
 		b = binary.LittleEndian.AppendUint16(b, uint16(len(key)))
@@ -75,7 +77,7 @@ func (p *packed) set(key, value []byte) {
 	*page = b
 }
 
-// change sets the value of a key that has one.
+// change updates the value of key only if the key is cached.
 func (p *packed) change(key, value []byte) {
 	if p.get(key) != nil {
 		p.set(key, value)

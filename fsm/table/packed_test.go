@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Claim: a value is there as it was set last, or not at all; the newest one is there, and all
-// together take no more memory than they may.
+// A value is either absent or as last set. The newest value is always present, and the cache stays
+// within its size limit.
 func TestPacked(t *testing.T) {
 	for _, bytes := range []int{1, 100, packedPage, 10 * packedPage} {
 		t.Run(fmt.Sprint(bytes), func(t *testing.T) {
@@ -50,8 +50,7 @@ func TestPacked(t *testing.T) {
 	}
 }
 
-// Claim: the nonce of a number is never missed, whatever was found by searches and whatever was
-// added, and one that is new is mostly known to be.
+// MayHave has no false negatives after any mix of searches and additions, and few false positives.
 func TestNonces(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	random := func() (nonce hawser.Nonce) {
@@ -68,7 +67,7 @@ func TestNonces(t *testing.T) {
 			a.Head++
 			a.Nonces.Add(a.Head, chain[a.Head])
 		}
-		if rng.IntN(50) == 0 { // out of memory, or a restart
+		if rng.IntN(50) == 0 { // simulate an eviction or a restart
 			a.Nonces = Nonces{}
 		}
 		if rng.IntN(3) == 0 {

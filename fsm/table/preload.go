@@ -10,14 +10,15 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Preload reads the next agents into [Recent], with the nonces of their newest numbers, until it has read
-// about so many records. It reports whether more agents are left and have room. The Tx must have written nothing.
+// Preload reads the next agents into [Recent], with the nonces of their newest numbers, until it
+// has read about the given number of records. It reports whether more agents remain and the cache
+// has space for them. The Tx must have no pending writes.
 func (tx *Tx) Preload(records int) (more bool, err error) {
 	r := tx.recent
 	if r.isLoaded {
 		return false, nil
 	}
-	r.isLoaded = true // also after an error
+	r.isLoaded = true // an error also ends preloading
 	agents, err := tx.Source.Iter(append([]byte{PrefixAgent}, r.loadFrom...), []byte{PrefixAgent + 1})
 	if err != nil {
 		return false, err
@@ -31,10 +32,10 @@ func (tx *Tx) Preload(records int) (more bool, err error) {
 		a := Agent{wasLive: true}
 		r.loadFrom, records = append(append(r.loadFrom[:0], agents.Key()[1:]...), 0), records-1
 		if a.ID, _ = SplitAgentKey(agents.Key()); Decode(agents.Value(), &a.AgentRecord) != nil || a.Live == 0 {
-			continue // the command that needs the agent reports that
+			continue // the command that needs the agent reports the damage
 		}
 		tx.Key = VersionKey(tx.Key[:0], a.ID, a.Head)
-		if !ok || bytes.Compare(chains.Key(), tx.Key) < 0 { // mostly it is there already
+		if !ok || bytes.Compare(chains.Key(), tx.Key) < 0 { // usually the iterator is already there
 			ok = chains.Seek(tx.Key)
 		}
 		for ; ok && bytes.HasPrefix(chains.Key(), tx.Key[:len(tx.Key)-8]); ok = chains.Next() {

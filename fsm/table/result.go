@@ -14,70 +14,70 @@ import (
 
 // Result is the outcome of one command. It is the same on every replica.
 type Result struct {
-	// Err refuses the command, nil when it was executed: a
-	// *hawser.Error or *hawser.ConflictError.
+	// Err is the reason why the command was rejected, or nil if it was executed. It is a
+	// *hawser.Error or a *hawser.ConflictError.
 	Err error
-	// Version was made by a save, rollback or fork, or by the first attempt of a
-	// repeat, and is described as it is now; Pin and MarkBad have changed it.
+	// Version is the current description of the version that a save, rollback or fork created, or
+	// that a Pin or MarkBad changed. For a retry, it is the version that the first attempt created.
 	Version hawser.Version
-	// Chain sums up how that version is stored, or what a vote has staged; zero
-	// when it is gone.
+	// Chain summarizes how that version, or a vote's staged state, is stored. It is zero if the
+	// version was removed.
 	Chain record.Chain
-	// Place is where the content of a new version is stored; zero for a repeat.
+	// Place is the location of a new version's content. It is zero for a retry.
 	Place Place
-	// Number in the agent's chain was given to the save or delete.
+	// Number is the number in the agent's chain that the save or delete was assigned.
 	Number uint64
-	// Pruned is how many versions a Prune removed.
+	// Pruned is the number of versions that a Prune removed.
 	Pruned uint64
 	// Repeated is set when an earlier attempt had executed the command.
 	Repeated bool
-	// Revision is the one that the command made; of a repeat the one that the
-	// first attempt made, else the machine's.
+	// Revision is the revision that the command created or, for a retry, that the first attempt
+	// created. Otherwise it is the machine's current revision.
 	Revision hawser.Revision
 	// Time is the machine's clock when the command was executed or refused.
 	Time time.Time
-	// Grant answers an Acquire.
+	// Grant is the result of an Acquire.
 	Grant *Grant
-	// Claims are held by the lease of a ClaimFree, of the agents that it names.
+	// Claims lists the agents of a ClaimFree that its lease holds.
 	Claims []Claimed
-	// Released is set when a lease, hold or place in a queue was there and has ended,
-	// More when EndLease is to be repeated.
+	// Released is set if an existing lease, hold or queue position ended. More is set if EndLease
+	// must be repeated.
 	Released, More bool
-	// Silent is for how long at least the holder of a lease gave no sign of life, if an EndLease has
-	// ended it for that.
+	// Silent is the minimum time for which the holder did not renew a lease that an EndLease
+	// expired.
 	Silent time.Duration
-	// Txn is how the transaction stands after a command that concerns one, nil
-	// when there is none.
+	// Txn is the state of the command's transaction after the command, or nil.
 	Txn *hawser.TxnInfo
-	// Message was sent by a SendMessage, or by its first attempt. Labels and payload
-	// are left out.
+	// Message is the message that a SendMessage or its first attempt sent, without labels and
+	// payload.
 	Message *hawser.Message
-	// Cut was made by a MakeCut; Rollback reports on a RollbackCut.
+	// Cut is the result of a MakeCut, and Rollback is the result of a RollbackCut.
 	Cut      *hawser.Cut
 	Rollback *hawser.RollbackReport
 	// Saves are the results of the parts of a SaveAll, in their order.
 	Saves []Result
-	// Effect is how the effect stands after a command that concerns one, with its
-	// result; Begun is set when the caller of a BeginEffect may run it.
+	// Effect is the state of the command's effect after the command, with its result. Begun is set
+	// if the caller of a BeginEffect may run the effect.
 	Effect *hawser.Effect
 	Begun  bool
-	// Events of the command, in order, 1,000 at most; a repeat has none. They must not be modified.
+	// Events lists the command's events in order, at most 1,000. A retry has none. They must not be
+	// modified.
 	Events []hawser.Event
 }
 
-// Result is that of a command that was executed and has nothing to tell.
+// Result returns a successful result with only the revision and time set.
 func (tx *Tx) Result() Result {
 	return Result{Revision: hawser.Revision(tx.State.Revision), Time: Unix(tx.State.Time)}
 }
 
-// Refuse is the result of a command that was refused.
+// Refuse returns a result that rejects the command with err.
 func (tx *Tx) Refuse(err error) (Result, error) {
 	res := tx.Result()
 	res.Err = err
 	return res, nil
 }
 
-// Conflict is a refusal because a's head is not the one expected.
+// Conflict rejects the command because the head of a is not the expected one.
 func (tx *Tx) Conflict(a *Agent, expected *uint64) (Result, error) {
 	e := &hawser.ConflictError{Agent: a.ID, Expected: expected}
 	head, err := tx.HeadOf(a)
@@ -90,7 +90,7 @@ func (tx *Tx) Conflict(a *Agent, expected *uint64) (Result, error) {
 	return tx.Refuse(e)
 }
 
-// WrongGeneration refuses a request about a version that is of another generation.
+// WrongGeneration returns the error for a request that refers to a version of another generation.
 func WrongGeneration(op string, id hawser.AgentID, asked, have uint64) error {
 	return &hawser.Error{
 		Code: hawser.CodeWrongGeneration, Op: op, Key: id.String(),
@@ -98,27 +98,27 @@ func WrongGeneration(op string, id hawser.AgentID, asked, have uint64) error {
 	}
 }
 
-// NotFound refuses a request about an agent that is not there.
+// NotFound returns the error for a request about an agent that does not exist.
 func NotFound(op string, id hawser.AgentID, msg string) error {
 	return &hawser.Error{Code: hawser.CodeNotFound, Op: op, Key: id.String(), Msg: msg}
 }
 
-// Invalid refuses what no node proposes.
+// Invalid returns the error for a malformed command, which no correct node proposes.
 func Invalid(op, msg string) error {
 	return &hawser.Error{Code: hawser.CodeInvalid, Op: op, Msg: msg}
 }
 
-// Grant answers a lease that asks for a resource.
+// Grant is the response to a lease's request for a resource.
 type Grant struct {
-	// Granted is set when the lease holds the resource, and waits no more.
+	// Granted is set if the lease holds the resource, rather than waiting for it.
 	Granted bool
-	// Token is the fence.
+	// Token is the fencing token.
 	Token uint64
-	// Head is the head of the agent, nil when it has no version, and Seen the
-	// newest number of its chain.
+	// Head is the agent's head version, or nil if it has none. Seen is the highest number in its
+	// chain.
 	Head *hawser.Version
 	Seen uint64
-	// Position is how many are before it in the queue, 100 for more than that.
+	// Position is the number of waiters ahead of the lease in the queue, capped at 100.
 	Position int
 }
 
@@ -128,7 +128,8 @@ type Claimed struct {
 	Grant
 }
 
-// RefuseOr refuses, or stops the replica.
+// RefuseOr returns err, which stops the replica, if it is not nil. Otherwise it rejects the command
+// with refusal.
 func (tx *Tx) RefuseOr(refusal, err error) (Result, error) {
 	if err != nil {
 		return Result{}, err
@@ -136,22 +137,23 @@ func (tx *Tx) RefuseOr(refusal, err error) (Result, error) {
 	return tx.Refuse(refusal)
 }
 
-// Token makes a fencing token of the number of a claim or lock.
+// Token returns the fencing token for a claim's or lock's number.
 func (tx *Tx) Token(number uint64) uint64 {
 	return hawser.NewToken(hawser.Generation(tx.State.Generation), number)
 }
 
-// Damaged stops the node: a stored value is not what was written.
+// Damaged returns an error that stops the node because a stored value is corrupt.
 func Damaged(where string, err error) error {
 	return &halt.Error{Reason: halt.Damaged, Where: where, Err: err}
 }
 
-// ErrImporting refuses what has to wait until an archive was restored.
+// ErrImporting returns the error for operations that must wait until a restore has finished.
 func ErrImporting() error {
 	return &hawser.Error{Code: hawser.CodeUnavailable, Op: "cluster", Msg: "an archive is being restored into it"}
 }
 
-// DamagedOr is err, or [DamagedKey] for something that must be there.
+// DamagedOr returns err if it is not nil, and otherwise [DamagedKey] for a required record that is
+// missing.
 func DamagedOr(err error, what string, id hawser.AgentID, number uint64) error {
 	if err != nil {
 		return err
@@ -159,8 +161,8 @@ func DamagedOr(err error, what string, id hawser.AgentID, number uint64) error {
 	return DamagedKey(what, id, number)
 }
 
-// OrDamaged is for what was possible when it was planned: if it is refused, the
-// state is not what it says.
+// OrDamaged returns err if it is not nil, and otherwise a corruption error. It is for steps that
+// were validated earlier, whose rejection shows that the state is inconsistent.
 func OrDamaged(err error, where string) error {
 	if err != nil {
 		return err
@@ -168,7 +170,8 @@ func OrDamaged(err error, where string) error {
 	return Damaged(where, ErrMalformed)
 }
 
-// OtherGeneration refuses a request about something that ends with a generation.
+// OtherGeneration returns the error for a request about something, such as a lease, that ended with
+// an earlier generation.
 func OtherGeneration(op, key string, asked, have uint64) error {
 	return &hawser.Error{
 		Code: hawser.CodeWrongGeneration, Op: op, Key: key,

@@ -12,44 +12,46 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Row notes whether a [Tx] has to write a record. A type of rows embeds it.
+// Row tracks whether a [Tx] must write a record. Row types embed it.
 type Row struct {
-	// Changed is set with every change of the row, which has it written after the entry.
+	// Changed must be set whenever the row changes, so that it is written after the entry.
 	Changed bool
-	// Implied is set while the row is not written, because another record says all of it.
+	// Implied is set while the row is not stored because it can be derived from another record.
 	Implied bool
-	// stored is set when the engine or the batch has it, or implies it.
+	// stored is set if the engine or the batch contains or implies the row.
 	stored bool
 }
 
-// Imply notes that the row was filled in from the record that implies it.
+// Imply marks the row as derived from another record.
 func (r *Row) Imply() { r.Implied, r.stored = true, true }
 
 func (r *Row) row() *Row { return r }
 
-// Keyed is a pointer to a type of rows, which embeds [Row].
+// Keyed is a pointer to a row type, which embeds [Row].
 type Keyed interface {
 	Record
 	// AppendKey appends the key under which the record is stored.
 	AppendKey(dst []byte) []byte
-	// IsThere is false for a row that was never stored, or is to be removed.
+	// IsThere reports whether the row exists. It is false for a row that was never stored or is to
+	// be deleted.
 	IsThere() bool
 	row() *Row
 }
 
-// Family is all rows of one type. Their keys begin with Prefix, which no other family has.
+// Family describes all rows of one type. Their keys begin with Prefix, which is unique among
+// families.
 type Family[K comparable, R Keyed] struct {
 	Prefix byte
 	// What names a row in errors, before its key.
 	What string
-	// New returns a row that is not there.
+	// New returns an empty row, for which IsThere is false.
 	New func(K) R
-	// Recent has rows kept for later batches: what a transaction, a claim or an agent
-	// that is written to again and again needs is not read and parsed for every command.
+	// Recent enables caching across batches, so that the rows of busy transactions, claims and
+	// agents are not read and decoded for every command.
 	Recent bool
 }
 
-// Get returns a row as the batch has left it so far.
+// Get returns the row for key, including pending changes.
 func (f *Family[K, R]) Get(tx *Tx, key K) (R, error) {
 	rows := f.In(tx)
 	if r, ok := rows.known[key]; ok {
@@ -83,19 +85,19 @@ func (f *Family[K, R]) Get(tx *Tx, key K) (R, error) {
 	return r, nil
 }
 
-// Known returns a row if the batch has looked at it.
+// Known returns the row for key if the batch has already loaded it.
 func (f *Family[K, R]) Known(tx *Tx, key K) (R, bool) {
 	r, ok := f.In(tx).known[key]
 	return r, ok
 }
 
-// Add adds a row that is new. Nobody has asked for its key.
+// Add adds a new row. The batch must not have loaded its key.
 func (f *Family[K, R]) Add(tx *Tx, key K, r R) { f.In(tx).add(key, r) }
 
-// In returns the rows that were looked at.
+// In returns the rows of this family that tx has loaded.
 func (f *Family[K, R]) In(tx *Tx) *Rows[K, R] { return rowsOf(f, &tx.rows) }
 
-// familyRows is the [Rows] of some family.
+// familyRows is a [Rows] of any family.
 type familyRows interface {
 	prefix() byte
 	finish(tx *Tx)
@@ -103,7 +105,7 @@ type familyRows interface {
 }
 
 func rowsOf[K comparable, R Keyed](f *Family[K, R], families *[]familyRows) *Rows[K, R] {
-	for _, rows := range *families { // there are a few
+	for _, rows := range *families { // a linear search, since there are few families
 		if rows.prefix() == f.Prefix {
 			return rows.(*Rows[K, R])
 		}
@@ -113,11 +115,11 @@ func rowsOf[K comparable, R Keyed](f *Family[K, R], families *[]familyRows) *Row
 	return rows
 }
 
-// Rows are the rows of a family that a [Tx] has looked at.
+// Rows holds the rows of a family that a [Tx] has loaded.
 type Rows[K comparable, R Keyed] struct {
 	family *Family[K, R]
 	known  map[K]R
-	// order holds them in the order of the first look.
+	// order holds the rows in load order.
 	order []keyedRow[K, R]
 }
 
@@ -165,8 +167,8 @@ func (r *Rows[K, R]) finish(tx *Tx) {
 	}
 }
 
-// Sift calls change with each row that it was not told to leave alone before. The row is
-// replaced by what change returns.
+// Sift replaces each row with the result of calling change on it. A row for which change returns
+// leave as true is excluded from later calls of Sift, and from writing and caching.
 func (r *Rows[K, R]) Sift(change func(K, R) (_ R, leave bool)) {
 	r.order = slices.DeleteFunc(r.order, func(x keyedRow[K, R]) (leave bool) {
 		r.known[x.key], leave = change(x.key, x.row)
@@ -181,55 +183,56 @@ func (r *Rows[K, R]) Clear() {
 }
 
 const (
-	// maxRecent bounds the rows of each family that are kept.
+	// maxRecent limits the cached rows of each family.
 	maxRecent = 4096
-	// defaultAgentBytes is the most memory for agents. A million take 80 MB.
+	// defaultAgentBytes is the default size of the agent cache. A million agents take 80 MB.
 	defaultAgentBytes = 128 << 20
-	// valueBytes is about what a difference reads of an agent: the records of its head and of its segment.
+	// valueBytes estimates the bytes that a delta save reads per agent: the records of its head and
+	// of its segment.
 	valueBytes = 256
-	// maxRecentVersion is the longest record of a version that is kept.
+	// maxRecentVersion is the size of the largest version record that is cached.
 	maxRecentVersion = 2 << 10
 )
 
-// Recent holds rows that earlier batches have looked at, as they left them. A row
-// is the same whether it is here or read again, since all that is stored is written
-// by way of it.
+// Recent caches rows across batches. A cached row always equals the stored row, because every write
+// also updates the cache.
 type Recent struct {
-	// agents has agents by their key with [PrefixAgent].
+	// agents caches agents under their key with [PrefixAgent].
 	agents packed
-	// past are the agents of the last batch, whose memory the next one uses.
+	// past holds the Agent values of the last batch, which the next batch reuses.
 	past []*Agent
-	// versions holds the record of each agent that was written last: mostly that of its head,
-	// to which the next save is compared.
+	// versions holds each agent's last written version record. That is usually the head, against
+	// which the next save is checked.
 	versions map[hawser.AgentID]*VersionRecord
 	rows     []familyRows
-	// values has rows that were read or written and versions that were read, by their key. It follows
-	// their changes, and has room for more of them than the maps.
+	// values caches, in encoded form, rows that were read or written and versions that were read.
+	// It is updated when they change, and holds more entries than the maps.
 	values packed
-	// events is the value that [Tx.LogEvents] is gathering.
+	// events is the value that [Tx.LogEvents] is building.
 	events []byte
-	// loadFrom is the name at which [Tx.Preload] goes on, loadedBytes what it has kept.
+	// loadFrom is the name at which [Tx.Preload] resumes, and loadedBytes is the amount that it has
+	// cached.
 	loadFrom    []byte
 	loadedBytes int
 	isLoaded    bool
 }
 
-// NewRecent returns a Recent that keeps so many bytes of agents, 0 for the usual 128 MiB, and
-// half as many of other values at first; see [Recent.grow].
+// NewRecent returns a cache with agentBytes for agent rows (128 MiB if zero). Other rows start with
+// half of that; see [Recent.grow].
 func NewRecent(agentBytes int) *Recent {
 	agentBytes = cmp.Or(agentBytes, defaultAgentBytes)
 	return &Recent{agents: packed{bytes: agentBytes}, values: packed{bytes: max(agentBytes/2, 1)}}
 }
 
-// grow doubles the room for values while it is too small for so many agents, up to twice the room
-// for agents. The values are then read again.
+// grow doubles the value cache until it fits the given number of agents, up to twice the size of
+// the agent cache. Growing empties the value cache.
 func (r *Recent) grow(agents uint64) {
 	for r.values.bytes < 2*r.agents.bytes && agents > uint64(r.values.bytes/valueBytes) {
 		r.values = packed{bytes: min(2*r.values.bytes, 2*r.agents.bytes)}
 	}
 }
 
-// stored returns what the engine has of a row that is kept.
+// stored returns the stored value of a cacheable row, from the cache or the engine.
 func (tx *Tx) stored(key []byte) (value []byte, ok bool, err error) {
 	if kept := tx.recent.values.get(key); kept != nil {
 		return bytes.Clone(kept), true, nil
@@ -241,7 +244,7 @@ func (tx *Tx) stored(key []byte) (value []byte, ok bool, err error) {
 	return value, ok, err
 }
 
-// spare returns an empty agent.
+// spare returns a zeroed Agent, reusing one from the last batch if possible.
 func (r *Recent) spare() *Agent {
 	last := len(r.past) - 1
 	if last < 0 {
@@ -253,7 +256,7 @@ func (r *Recent) spare() *Agent {
 	return a
 }
 
-// keepAgent keeps an agent, or forgets one that is not stored.
+// keepAgent caches a, or evicts it if it is not stored.
 func (tx *Tx) keepAgent(a *Agent) {
 	tx.Key = AgentKey(tx.Key[:0], PrefixAgent, a.ID)
 	if !a.wasLive && !a.wasTomb {
@@ -276,7 +279,7 @@ func (r *Rows[K, R]) keep(recent *Recent) {
 	}
 }
 
-// keepRecent keeps what is stored, and forgets what is not.
+// keepRecent caches row if stored is true, and otherwise evicts key. A full map is cleared first.
 func keepRecent[K comparable, T any](kept *map[K]T, key K, row T, stored bool) {
 	if !stored {
 		delete(*kept, key)

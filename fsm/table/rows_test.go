@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// count is a row that holds a number, and is there unless that is 0.
+// count is a row that holds a number, and exists unless the number is 0.
 type count struct {
 	Row
 	id, value uint64
@@ -30,8 +30,8 @@ type empty struct{}
 func (empty) Get([]byte) ([]byte, bool, error)              { return nil, false, nil }
 func (empty) Iter([]byte, []byte) (*engine.Iterator, error) { panic("nothing is scanned") }
 
-// Claim: the rows of earlier batches are kept as they were left, up to a bound, and one that
-// was removed is not.
+// Rows of earlier batches are cached with their changes, up to a limit, and removed rows are
+// evicted.
 func TestFamily_Recent(t *testing.T) {
 	recent := &Recent{}
 	change := func(id, value uint64) {
@@ -69,8 +69,8 @@ func TestFamily_Recent(t *testing.T) {
 	}
 }
 
-// Claim: the room for values grows with the number of agents, up to a bound. Written rows are found there
-// when the maps have forgotten them.
+// The value cache grows with the number of agents, up to a limit. It serves written rows that the
+// maps have evicted.
 func TestRecent_GrowsWithAgents(t *testing.T) {
 	const agentBytes, rows = 512 << 10, 3 * maxRecent
 	for agents, want := range map[uint64]int{1024: agentBytes / 2, 1025: agentBytes, 1 << 40: 2 * agentBytes} {

@@ -10,13 +10,14 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// Selection says which names are concerned: those of all namespaces, of one,
-// or in that the name Root, unless it is empty, and those that start with Below.
+// Selection is a set of names. An empty Namespace selects all namespaces. Otherwise the selection
+// contains the name Root, unless Root is empty, and all names that start with Below.
 type Selection struct{ Namespace, Root, Below string }
 
-// Select selects the names of a namespace, which may be empty for all, that are below a prefix
-// of whole segments: "crew" finds crew and crew/a, not crewman; "crew/" finds crew/a only;
-// empty finds all. The selection is complete also beside an error.
+// Select selects the names under prefix in a namespace, or all names if namespace is empty. The
+// prefix matches whole segments: "crew" matches crew and crew/a but not crewman, "crew/" matches
+// only crew/a, and an empty prefix matches all. The selection is filled in even if an error is
+// returned.
 func Select(namespace, prefix string) (Selection, error) {
 	s := Selection{Namespace: namespace, Root: strings.TrimSuffix(prefix, "/")}
 	var err error
@@ -32,8 +33,8 @@ func Select(namespace, prefix string) (Selection, error) {
 	return s, err
 }
 
-// Each calls scan with the keys from lower to upper of the names in a namespace that come after
-// a name, in their order. Key makes the key of a name.
+// Each calls scan, in order, with each key range [lower, upper) that holds the selected names
+// greater than after. key converts a name to its key.
 func (s Selection) Each(after string, key func(name string) []byte, scan func(lower, upper []byte) error) error {
 	if s.Root != "" && after < s.Root {
 		if err := scan(key(s.Root), append(key(s.Root), 0)); err != nil {
@@ -51,8 +52,9 @@ func (s Selection) Each(after string, key func(name string) []byte, scan func(lo
 	return scan(lower, upper)
 }
 
-// Within calls scan with the keys from lower to upper of a family: what is stored of the selected
-// names, and under them. Keys of a namespace alone come only if all namespaces are selected.
+// Within calls scan with each key range [lower, upper) under prefix that holds the selected names
+// and the keys below them. Keys that consist of only a namespace are included only if all
+// namespaces are selected.
 func (s Selection) Within(prefix byte, scan func(lower, upper []byte) error) error {
 	if s.Namespace == "" {
 		return scan([]byte{prefix}, []byte{prefix + 1})
@@ -68,7 +70,7 @@ func (s Selection) Within(prefix byte, scan func(lower, upper []byte) error) err
 	return scan(key(s.Below), KeyAfter(key(s.Below)))
 }
 
-// Page returns the number of items of a page for the limit that a caller asks.
+// Page returns the page size for a requested limit, applying the default and the maximum.
 func Page(limit int) int {
 	if limit <= 0 {
 		return hawser.DefaultPage

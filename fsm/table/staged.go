@@ -5,7 +5,7 @@ package table
 
 import "github.com/hawserdb/hawser"
 
-// StagedVote is a yes of an agent in a transaction that is not decided.
+// StagedVote is an agent's yes vote in an undecided transaction.
 type StagedVote struct {
 	// Txn is the id of the transaction, in the agent's namespace.
 	Txn string
@@ -23,7 +23,7 @@ func (s *StagedVote) Fields(f *Fields) {
 	}
 }
 
-// StagedKey is the key of the staged vote of an agent.
+// StagedKey returns the key of an agent's staged vote.
 func StagedKey(agent hawser.AgentID) []byte { return AgentKey(nil, PrefixStaged, agent) }
 
 // StagedBy returns the vote that a locked agent has staged.

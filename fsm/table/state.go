@@ -13,31 +13,30 @@ type State struct {
 	Agents     uint64
 	LeaderTerm uint64
 	LeaderNode string
-	// Segments counts the segments ever made; the next one gets the next
-	// number, so that none has number 0.
+	// Segments counts the segments ever created. Segment numbers start at 1.
 	Segments uint64
 	// Retention is the revision of the last change of a retention policy or
 	// [MarkBad].
 	Retention uint64
 	// Staged is the number of bytes in parts that belong to no content yet.
 	Staged uint64
-	// Trimmed is the newest revision whose events are gone, Events how
-	// many there are.
+	// Trimmed is the newest revision whose events were trimmed. Events is the number of stored
+	// events.
 	Trimmed, Events uint64
-	// Leases counts the open ones, grants the locks that were ever granted.
+	// Leases counts the open leases, and Grants counts all lock grants ever made.
 	Leases, Grants uint64
-	// Importing is set while the machine is being filled from an archive.
+	// Importing is set while an archive is being restored.
 	Importing bool
-	// Continues is the cluster whose place this one has taken, zero for none. It is
-	// stored from [Level2] on.
+	// Continues is the ID of the cluster that this one replaced, or zero. It is stored from
+	// [Level2] on.
 	Continues [16]byte
-	// Limits counts the changes of limits, and Counts the times that what is stored was counted
-	// anew, 0 while no namespace has limits for that. They are stored from [Level2] on.
+	// Limits counts the changes to limits. Counts is the number of times that usage was recounted,
+	// or 0 while no namespace has a storage quota. Both are stored from [Level2] on.
 	Limits, Counts uint64
 }
 
-// Fields implements [Record]. Format and level come first in every format, so that an
-// old binary can say why it refuses.
+// Fields implements [Record]. The format and level come first in every format, so that an old
+// binary can explain why it rejects the state.
 func (s *State) Fields(f *Fields) {
 	f.Format()
 	f.Uint32(&s.Level)
@@ -57,8 +56,8 @@ func (s *State) Fields(f *Fields) {
 	f.Check(s.Level > 0)
 }
 
-// Feature levels. A machine starts at level 1 and the leader raises the level
-// once every member's binary knows the next. It never falls.
+// Feature levels. A machine starts at level 1, and the leader raises the level once every member's
+// binary supports the next one. The level never decreases.
 const (
 	// Level1 is the level of release 0.0.1.
 	Level1 uint32 = 1

@@ -5,27 +5,30 @@ package table
 
 import "github.com/hawserdb/hawser"
 
-// Traits tell the machine and the node how to treat a command. The zero value fits a small command
-// that stores nothing new and needs nobody's permission. Pointers point into the command.
+// Traits describes how the machine and the node must handle a command. The zero value suits a small
+// command that stores nothing new and needs no extra authorization. Pointers point into the
+// command.
 type Traits struct {
-	// Bytes is about how much content the command carries. Grows has it refused while the disks are full.
+	// Bytes is the approximate size of the command's content. If Grows is set, the command is
+	// rejected while the disks are full.
 	Bytes int
 	Grows bool
-	// Bulk marks a part of something large, which gives way to other commands.
+	// Bulk marks part of a large transfer, which has lower priority than other commands.
 	Bulk bool
 	// DuringImport lets the command be applied while an archive is being restored.
 	DuringImport bool
-	// SetsAccess has every node read the tokens and rules again.
+	// SetsAccess makes every node reload the tokens and rules.
 	SetsAccess bool
 	// Write and Instance name the change and its author in the cluster's history if a fence refuses it.
 	Write, Instance string
 
-	// New is a name that the command may bring into the state.
+	// New is a name that the command may add to the state.
 	New NewName
 
 	// Forces is an agent whose claim the command ends by force.
 	Forces *hawser.AgentID
-	// Lease and Session, which is in Namespace, must be the caller's. AnySession frees administrators from that.
+	// Lease and Session must belong to the caller; Session is in Namespace. AnySession exempts
+	// administrators from that check.
 	Lease      *hawser.LeaseID
 	Session    *hawser.SessionID
 	Namespace  string
@@ -35,7 +38,7 @@ type Traits struct {
 	Joins, Decides *hawser.TxnID
 	Cut            *hawser.AgentID
 
-	// Parts are the traits of the commands that the command holds. Only New and Forces count there.
+	// Parts holds the traits of nested commands. Only their New and Forces fields are used.
 	Parts []Traits
 }
 

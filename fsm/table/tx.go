@@ -10,49 +10,47 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// Source is where stored values are read: the engine, or a snapshot of it.
+// Source provides stored values. It is the engine or a snapshot of it.
 type Source interface {
 	Get(key []byte) (value []byte, ok bool, err error)
 	Iter(lower, upper []byte) (*engine.Iterator, error)
 }
 
-// Tx reads what is stored as the commands of one delivered batch have left it so far,
-// and gathers what they write. A view has one too, which writes nothing. It is not safe
-// for concurrent use.
+// Tx collects the writes of one batch, which spans all entries of one Apply call. Its reads include
+// those pending writes. A view uses a read-only Tx. A Tx is not safe for concurrent use.
 type Tx struct {
-	// State is stored by the machine, after the batch.
+	// State is the cluster-wide state, which the machine stores after the batch.
 	State State
-	// MaxLevel is the highest feature level that the binary knows.
+	// MaxLevel is the highest feature level that the binary supports.
 	MaxLevel uint32
-	// ChecksDigest is set when the digest after the entry at hand is to be noted.
+	// ChecksDigest is set if the digest after the current entry must be recorded.
 	ChecksDigest bool
-	// Key and value are memory to encode a key and a value in. Every method may use it.
+	// Key and Value are scratch buffers for encoding. Any method may overwrite them.
 	Key, Value []byte
-	// fields encodes and decodes rows, whose types only their families know: one of their own
-	// would take memory for each.
+	// fields is reused to encode and decode rows. A local Fields would be allocated for each row,
+	// because it escapes through the generic row type.
 	fields Fields
 
-	// Source has what was stored before the batch.
+	// Source provides the values stored before the batch.
 	Source Source
 
 	recent *Recent
 	batch  *writes
-	// before is the revision before the command at hand.
+	// before is the revision before the current command.
 	before uint64
-	// agents holds every agent that was looked at; order holds them in the
-	// order of the first look, in which they are written after each entry.
-	// Maps are looked up, never walked.
+	// agents holds every loaded agent. order holds them in load order, in which they are written
+	// after each entry. For determinism, maps are never iterated.
 	agents map[hawser.AgentID]*Agent
 	order  []*Agent
-	// chain holds the records that were written; nil for one removed.
+	// chain holds the written version records, or nil for a removed one.
 	chain map[chainRef]*VersionRecord
-	// rows holds the rows that were looked at, by family.
+	// rows holds the loaded rows, by family.
 	rows []familyRows
-	// values holds small values that were written, nil for one removed; listed
-	// are the keys of those that are scanned, in order.
+	// values holds the written small values, or nil for a removed one. listed holds the sorted keys
+	// of the values that Scan must find.
 	values map[string][]byte
 	listed []string
-	// events are those of the command at hand.
+	// events holds the events of the current command.
 	events []hawser.Event
 	// Logged holds the revisions of the batch that have events.
 	Logged []Logged
@@ -63,23 +61,21 @@ type chainRef struct {
 	number uint64
 }
 
-// NewTx returns a Tx on a state. Recent has rows of earlier batches, and batch gets what
-// is written; without one nothing is.
+// NewTx returns a Tx on state s. recent caches rows of earlier batches. batch receives the writes;
+// if it is nil, writes are not stored.
 func NewTx(src Source, recent *Recent, batch *engine.Batch, s State) *Tx {
 	return &Tx{Source: src, recent: recent, batch: &writes{Batch: batch}, State: s, Key: make([]byte, 0, 64), Value: make([]byte, 0, 256)}
 }
 
-// Begin begins a command.
+// Begin starts a command.
 func (tx *Tx) Begin() { tx.before = tx.State.Revision }
 
-// Revise notes that the command at hand changes something: all that it does is
-// of one revision.
+// Revise advances the revision for the current command. It is idempotent, so all of a command's
+// changes share one revision.
 func (tx *Tx) Revise() { tx.State.Revision = tx.before + 1 }
 
-// Finish writes the rows that the entry at hand has changed. It does so
-// after every entry, and not once in a delivery, so that what an entry writes
-// does not depend on what else is delivered with it: the replica digest is made
-// of it.
+// Finish writes the rows that the current entry changed. It runs after every entry instead of once
+// per batch, so that an entry's writes, which feed the replica digest, do not depend on batching.
 func (tx *Tx) Finish() error {
 	for _, a := range tx.order {
 		if !a.Changed {
@@ -97,15 +93,15 @@ func (tx *Tx) Finish() error {
 	return nil
 }
 
-// Digest returns the replica digest after an entry that was finished: a hash of the one
-// before, the entry, what it wrote, and the state that it left.
+// Digest returns the replica digest after a finished entry: a hash of the previous digest, the
+// entry, its writes and the resulting state.
 func (tx *Tx) Digest(before, index, term uint64, entry []byte) uint64 {
 	tx.Value = Encode(tx.Value[:0], &tx.State)
 	return tx.batch.chain(before, index, term, entry, tx.Value)
 }
 
-// Keep has the rows of a batch that was committed kept for the next ones. The agents that the
-// batch has looked at must not be used any more.
+// Keep caches the rows of a committed batch for later batches. The agents that the batch loaded
+// must not be used afterwards.
 func (tx *Tx) Keep() *Recent {
 	for _, a := range tx.order {
 		tx.keepAgent(a)
@@ -118,17 +114,17 @@ func (tx *Tx) Keep() *Recent {
 	return tx.recent
 }
 
-// Set writes a value that nobody reads before the batch is committed.
+// Set writes a value that is not read before the batch is committed.
 func (tx *Tx) Set(key []byte, value ...[]byte) { tx.batch.Set(key, value...) }
 
-// Delete removes such a value.
+// Delete removes a value written with Set.
 func (tx *Tx) Delete(key []byte) { tx.batch.Delete(key) }
 
-// DeleteRange removes all such values from one key to another.
+// DeleteRange removes the values in [from, to) that were written with Set.
 func (tx *Tx) DeleteRange(from, to []byte) { tx.batch.DeleteRange(from, to) }
 
-// Wipe removes everything but what the machine knows of the cluster. What the batch reads
-// from now on is not there.
+// Wipe removes all data except the cluster's metadata. Later reads in the batch no longer see the
+// removed data.
 func (tx *Tx) Wipe() {
 	tx.DeleteRange([]byte{0}, []byte{prefixMeta})
 	tx.DeleteRange([]byte{prefixMeta + 1}, []byte{0xff})
@@ -141,14 +137,14 @@ func (tx *Tx) Wipe() {
 	}
 }
 
-// wiped is a source from which everything was removed but what the machine knows of the cluster.
+// wiped is a Source that hides all data except the cluster's metadata.
 type wiped struct{ src Source }
 
 func (w wiped) Get(key []byte) ([]byte, bool, error) {
 	if key[0] != prefixMeta {
 		return nil, false, nil
 	}
-	return w.src.Get(key) //nolint:wrapcheck // the engine's
+	return w.src.Get(key) //nolint:wrapcheck // pass the engine's error through
 }
 
 func (w wiped) Iter(_, _ []byte) (*engine.Iterator, error) {

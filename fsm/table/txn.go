@@ -8,13 +8,13 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// Txn is a transaction as a [Tx] has left it so far.
+// Txn is a transaction's row, including the pending changes of a [Tx].
 type Txn struct {
 	Row
 	TxnRecord
 }
 
-// Txns are the transactions.
+// Txns is the family of transaction rows.
 var Txns = Family[hawser.TxnID, *Txn]{
 	Prefix: PrefixTxn, What: "transaction", New: func(id hawser.TxnID) *Txn {
 		return &Txn{TxnRecord: TxnRecord{Txn: txn.Txn{ID: id}}}
@@ -37,12 +37,14 @@ func (t *Txn) Fields(f *Fields) {
 // TxnRecord is the stored form of a transaction.
 type TxnRecord struct {
 	txn.Txn
-	// Digest is of the beginning: it tells a repeat from another transaction with the same id.
+	// Digest identifies the begin request. It distinguishes a retry from another transaction with
+	// the same ID.
 	Digest hawser.Hash
-	// BegunRev is the revision of the beginning, which orders the queues, 0 for a transaction
-	// that is not there. DecidedRev is the revision of the decision, 0 before.
+	// BegunRev is the revision at which the transaction began, which orders the queues. It is 0 if
+	// the transaction does not exist. DecidedRev is the revision of the decision, or 0 while
+	// undecided.
 	BegunRev, DecidedRev uint64
-	// Versions are the versions that the participants have made, 0 for none.
+	// Versions holds the version created for each participant, or 0.
 	Versions []uint64
 }
 
@@ -73,10 +75,10 @@ func (t *TxnRecord) Fields(f *Fields) {
 	}
 }
 
-// minParticipant is the fewest bytes that a participant takes.
+// minParticipant is the minimum encoded size of a participant.
 const minParticipant = 1 + 1 + 1 + 1 + 32 + 1 + 3
 
-// ParseTxn returns the transaction in b.
+// ParseTxn decodes and validates a transaction record.
 func ParseTxn(b []byte) (t TxnRecord, err error) {
 	if err = Decode(b, &t); err == nil {
 		err = t.Check()
@@ -84,8 +86,7 @@ func ParseTxn(b []byte) (t TxnRecord, err error) {
 	return t, err
 }
 
-// Txn returns a transaction as the batch has left it so far, nil when there is
-// none.
+// Txn returns a transaction, including pending changes, or nil if it does not exist.
 func (tx *Tx) Txn(id hawser.TxnID) (*Txn, error) {
 	t, err := Txns.Get(tx, id)
 	if err != nil || !t.IsThere() {
@@ -110,12 +111,12 @@ func ReadTxn(src Source, key []byte, id hawser.TxnID) (TxnRecord, bool, error) {
 	return rec, true, nil
 }
 
-// TxnKey is the key of a transaction.
+// TxnKey appends the key of a transaction to dst.
 func TxnKey(dst []byte, id hawser.TxnID) []byte {
 	return AgentKey(dst, PrefixTxn, hawser.AgentID{Namespace: id.Namespace, Name: id.ID})
 }
 
-// SplitTxnKey is the reverse of [TxnKey].
+// SplitTxnKey is the inverse of [TxnKey].
 func SplitTxnKey(key []byte) (hawser.TxnID, bool) {
 	id, ok := SplitAgentKey(key)
 	return hawser.TxnID{Namespace: id.Namespace, ID: id.Name}, ok

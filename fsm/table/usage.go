@@ -5,7 +5,7 @@ package table
 
 import "github.com/hawserdb/hawser"
 
-// Usage is what the agents of a namespace have, where that is limited.
+// Usage is the storage used by the agents of a namespace that has a quota.
 type Usage struct {
 	Row
 	UsageRecord
@@ -15,18 +15,19 @@ type Usage struct {
 
 // UsageRecord is the stored form of a [Usage].
 type UsageRecord struct {
-	// Count is [State.Counts] when the count began. With another one the record means nothing.
+	// Count is the value of [State.Counts] when counting began. If the two differ, the record is
+	// stale.
 	Count uint64
-	// Agents, Versions and Bytes are those of the agents whose names are up to Upto, and of all
-	// once the count is complete.
+	// Agents, Versions and Bytes cover the agents with names up to Upto, or all agents once
+	// Complete is set.
 	Agents, Versions, Bytes uint64
 	Upto                    string
 	Complete                bool
-	// Most are the limits. Their rates are not looked at.
+	// Most holds the storage limits. Its rate limits are unused.
 	Most hawser.Limits
 }
 
-// Usages are the usages of namespaces.
+// Usages is the family of usage rows.
 var Usages = Family[string, *Usage]{
 	Prefix: PrefixUsage, What: "usage of namespace", New: func(namespace string) *Usage { return &Usage{Namespace: namespace} }, Recent: true,
 }
@@ -47,7 +48,7 @@ func (u *Usage) Fields(f *Fields) {
 	f.Check(u.Most.StoresLess())
 }
 
-// holding is what counts of an agent.
+// holding is one agent's contribution to a [Usage].
 type holding struct{ agents, versions, bytes uint64 }
 
 func (a *AgentRecord) holding() holding {
@@ -57,7 +58,7 @@ func (a *AgentRecord) holding() holding {
 	return holding{1, a.Versions, a.Stored}
 }
 
-// Add adds what an agent has, which was not counted yet.
+// Add adds an agent that has not been counted yet.
 func (u *Usage) Add(a *AgentRecord) { u.change(holding{}, a.holding()) }
 
 func (u *Usage) change(before, now holding) {
@@ -67,7 +68,7 @@ func (u *Usage) change(before, now holding) {
 	u.Changed = true
 }
 
-// Account brings the usage of an agent's namespace up to date with the agent.
+// Account applies the changes of a to its namespace's usage.
 func (tx *Tx) Account(a *Agent) error {
 	before, now := a.counted, a.holding()
 	if before == now {

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Get returns a small stored value as the batch has left it so far, nil when
-// there is none. It must not be modified.
+// Get returns a small value, including pending changes, or nil if it does not exist. The caller
+// must not modify it.
 func (tx *Tx) Get(key []byte) ([]byte, error) {
 	if value, ok := tx.values[string(key)]; ok {
 		return value, nil
@@ -18,20 +18,20 @@ func (tx *Tx) Get(key []byte) ([]byte, error) {
 	return value, err
 }
 
-// Put sets a small value that is read with get. It keeps value.
+// Put writes a small value that [Tx.Get] can read. It retains value.
 func (tx *Tx) Put(key, value []byte) {
 	tx.note(key, value)
 	tx.batch.Set(key, value)
 }
 
-// Drop removes a value that is read with get.
+// Drop removes a value written with [Tx.Put].
 func (tx *Tx) Drop(key []byte) {
 	tx.note(key, nil)
 	tx.batch.Delete(key)
 }
 
-// DropRange removes the values from lower to upper, which were written with putListed, and
-// the one at lower.
+// DropRange removes the values in [lower, upper). Except for the value at lower, they must have
+// been written with [Tx.PutListed].
 func (tx *Tx) DropRange(lower, upper []byte) {
 	tx.batch.DeleteRange(lower, upper)
 	for _, key := range tx.listed {
@@ -49,7 +49,7 @@ func (tx *Tx) note(key, value []byte) {
 	tx.values[string(key)] = value
 }
 
-// PutListed is put for a value that [Tx.Scan] finds.
+// PutListed is like [Tx.Put], and also makes the value visible to [Tx.Scan].
 func (tx *Tx) PutListed(key, value []byte) {
 	tx.Put(key, value)
 	if i, there := slices.BinarySearch(tx.listed, string(key)); !there {
@@ -57,9 +57,9 @@ func (tx *Tx) PutListed(key, value []byte) {
 	}
 }
 
-// Scan calls yield with the values from lower to upper, which were written with
-// putListed, in the order of their keys and as the batch has left them so far,
-// until it returns false. Yield must not write.
+// Scan calls yield with the values in [lower, upper), in key order and including pending changes,
+// until yield returns false. The values must have been written with [Tx.PutListed]. yield must not
+// write.
 func (tx *Tx) Scan(lower, upper []byte, yield func(key, value []byte) (bool, error)) error {
 	if tx.State.Importing {
 		return ErrImporting()
@@ -69,7 +69,7 @@ func (tx *Tx) Scan(lower, upper []byte, yield func(key, value []byte) (bool, err
 		return err
 	}
 	i, _ := slices.BinarySearch(tx.listed, string(lower))
-	// written yields what the batch has written before a key, "" for all.
+	// written yields the pending values whose keys sort below a key.
 	written := func(before string) (more bool, err error) {
 		for more = true; more && err == nil && i < len(tx.listed) && tx.listed[i] < before; i++ {
 			if value := tx.values[tx.listed[i]]; value != nil {
@@ -84,7 +84,7 @@ func (tx *Tx) Scan(lower, upper []byte, yield func(key, value []byte) (bool, err
 		if more, err = written(key); !more || err != nil {
 			break
 		}
-		if _, changed := tx.values[key]; !changed { // else it is in listed, if it is still there
+		if _, changed := tx.values[key]; !changed { // otherwise written yields it, unless it was removed
 			more, err = yield(it.Key(), it.Value())
 		}
 	}

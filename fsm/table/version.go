@@ -11,15 +11,15 @@ import (
 	"github.com/hawserdb/hawser"
 )
 
-// VersionRecord is the stored form of one number of a chain. It describes a version, and
-// lets a repeat of the command be recognised.
+// VersionRecord is the stored form of one number in an agent's chain. It describes a version, and
+// allows a retry of the command to be recognized.
 type VersionRecord struct {
 	Number uint64
 	Kind   hawser.RequestKind
-	// State is gone for a number that is no version.
+	// State is VersionGone for a number that is not a version.
 	State hawser.VersionState
 	Nonce hawser.Nonce
-	// Expect is the condition that the command came with.
+	// Expect is the command's condition on the head.
 	Expect       *uint64
 	SHA          hawser.Hash
 	Size, Stored uint64
@@ -27,32 +27,32 @@ type VersionRecord struct {
 	Epoch        uint64
 	Created      int64
 	Revision     hawser.Revision
-	// Segment and position are where the content is, unless state is gone.
+	// Segment and Position locate the content, unless State is VersionGone.
 	Segment  uint64
 	Position uint32
 	Pinned   bool
-	// Cuts counts the cuts that the version is in, unless it is below the floor.
+	// Cuts counts the cuts that contain the version. It is not maintained below the agent's floor.
 	Cuts        uint64
 	Instance    string
 	ContentType string
 	Schema      string
 	Labels      map[string]string
-	// Origin is repeated by a rollback or fork; the saver has computed the version
-	// from Derived. The latter and the origin of a fork are in
-	// the index of derived versions as long as the version is there.
+	// Origin is the version that a rollback or fork copied. Derived lists the versions from which
+	// the writer computed this one. While the version exists, Derived and the origin of a fork are
+	// in the index of derived versions.
 	Origin  hawser.VersionRef
 	Derived []hawser.VersionRef
 	// Txn is the id of the transaction that made it, in the agent's namespace.
 	Txn string
-	// Moved identifies what a save has consumed and sent, as Save.Moved of package history.
+	// Moved identifies the messages that a save consumed and sent; see Save.Moved in package
+	// history.
 	Moved []byte
 }
 
-// MaxCuts is the most cuts of a namespace, and so of a version. It is frozen at [Level1].
+// MaxCuts limits the cuts of a namespace, and therefore of a version. It is frozen at [Level1].
 const MaxCuts = 1_000
 
-// ChainNonceAt is where the nonce is in an encoded record, after format,
-// kind and state.
+// ChainNonceAt is the offset of the nonce in an encoded record, after the format, kind and state.
 const ChainNonceAt = 3
 
 // Fields implements [Record].
@@ -69,7 +69,8 @@ func (c *VersionRecord) Fields(f *Fields) {
 	f.Check(c.State >= hawser.VersionLive && c.State <= hawser.VersionBad && (c.State == hawser.VersionGone || c.Segment != 0))
 }
 
-// Head names the first fields, which take no memory: all that retention looks at.
+// Head encodes or decodes the leading fields, which need no memory for strings or lists. They are
+// all that retention reads.
 func (c *VersionRecord) Head(f *Fields) {
 	f.Format()
 	f.Byte((*byte)(&c.Kind))
@@ -97,8 +98,8 @@ func (c *VersionRecord) originFields(f *Fields) {
 	}
 }
 
-// Holds keeps retention from a version unless it is 0: it says whether the version is
-// pinned, and how many cuts it is in.
+// Holds packs Pinned and Cuts into one number. Retention must keep the version unless the number is
+// 0.
 func (c *VersionRecord) Holds() uint64 {
 	if c.Pinned {
 		return c.Cuts<<1 | 1
@@ -106,7 +107,7 @@ func (c *VersionRecord) Holds() uint64 {
 	return c.Cuts << 1
 }
 
-// Version describes c, which is a version.
+// Version returns the public description of c, which must be a version.
 func (c *VersionRecord) Version(id hawser.AgentID) hawser.Version {
 	return hawser.Version{
 		Agent: id, Number: c.Number, Size: int64(c.Size), SHA256: c.SHA, Parent: c.Parent, Epoch: c.Epoch,
@@ -116,10 +117,10 @@ func (c *VersionRecord) Version(id hawser.AgentID) hawser.Version {
 	}
 }
 
-// Place is where the content is, none when the state is gone.
+// Place returns the location of the content, which is zero if the version is gone.
 func (c *VersionRecord) Place() Place { return Place{c.Segment, c.Position} }
 
-// Stub returns the part of c that a repeat needs after the version is gone.
+// Stub returns the part of c that is needed to answer a retry after the version is removed.
 func (c *VersionRecord) Stub() *VersionRecord {
 	return &VersionRecord{
 		Number: c.Number, Kind: c.Kind, State: hawser.VersionGone, Nonce: c.Nonce, Expect: c.Expect, SHA: c.SHA,
@@ -128,11 +129,11 @@ func (c *VersionRecord) Stub() *VersionRecord {
 	}
 }
 
-// Unix returns a time of the machine.
+// Unix converts a machine timestamp in nanoseconds to a UTC time.
 func Unix(nanos int64) time.Time { return time.Unix(0, nanos).UTC() }
 
-// Records returns the records of the numbers from to to, nil for those that
-// have none, as the batch has left them so far.
+// Records returns the records of the numbers in [from, to], including pending changes. A number
+// without a record yields nil.
 func (tx *Tx) Records(id hawser.AgentID, from, to uint64) ([]*VersionRecord, error) {
 	recs := make([]*VersionRecord, to-from+1)
 	it, err := tx.Source.Iter(VersionKey(nil, id, to), append(VersionKey(nil, id, from), 0))
@@ -158,8 +159,8 @@ func (tx *Tx) Records(id hawser.AgentID, from, to uint64) ([]*VersionRecord, err
 	return recs, nil
 }
 
-// WrittenRecord returns what the batch has written to the record of a number: nil if it has
-// removed it.
+// WrittenRecord returns the record that the batch wrote for a number, or nil if the batch removed
+// it. ok is false if the batch did neither.
 func (tx *Tx) WrittenRecord(id hawser.AgentID, number uint64) (rec *VersionRecord, ok bool) {
 	rec, ok = tx.chain[chainRef{id, number}]
 	return rec, ok
@@ -173,7 +174,7 @@ func (tx *Tx) Record(id hawser.AgentID, number uint64) (*VersionRecord, error) {
 	if rec := tx.recent.versions[id]; rec != nil && rec.Number == number {
 		return rec, nil
 	}
-	tx.Key = AgentKey(tx.Key[:0], PrefixChain, id) // no record has this key
+	tx.Key = AgentKey(tx.Key[:0], PrefixChain, id) // cache key; no stored record has it
 	if kept := tx.recent.values.get(tx.Key); kept != nil {
 		if rec, err := Parse[VersionRecord](kept); err == nil && rec.Number == number {
 			return rec, nil
@@ -191,7 +192,7 @@ func (tx *Tx) Record(id hawser.AgentID, number uint64) (*VersionRecord, error) {
 // HeadOf describes the newest version of an agent, nil when it has none.
 func (tx *Tx) HeadOf(a *Agent) (*hawser.Version, error) {
 	if a.Live == 0 {
-		return nil, nil //nolint:nilnil // nil says that there is none, as documented
+		return nil, nil //nolint:nilnil // nil means no head, as documented
 	}
 	rec, err := tx.Record(a.ID, a.Live)
 	if err != nil || rec == nil {
@@ -201,7 +202,8 @@ func (tx *Tx) HeadOf(a *Agent) (*hawser.Version, error) {
 	return &head, nil
 }
 
-// ReadVersion returns a stored record, nil when there is none. Scratch is memory for the key.
+// ReadVersion returns a stored record, or nil if it does not exist. scratch is a buffer for the
+// key.
 func ReadVersion(src Source, scratch *[]byte, id hawser.AgentID, number uint64) (*VersionRecord, error) {
 	*scratch = VersionKey((*scratch)[:0], id, number)
 	value, ok, err := src.Get(*scratch)
@@ -238,7 +240,7 @@ func (tx *Tx) DropRecord(id hawser.AgentID, number uint64) {
 	tx.recent.values.change(tx.Key, nil)
 }
 
-// noteRecord keeps what was written to the record of a number, nil for a record removed.
+// noteRecord remembers the pending record of a number, or nil for a removed record.
 func (tx *Tx) noteRecord(id hawser.AgentID, number uint64, rec *VersionRecord) {
 	if tx.chain == nil {
 		tx.chain = make(map[chainRef]*VersionRecord)
@@ -246,14 +248,15 @@ func (tx *Tx) noteRecord(id hawser.AgentID, number uint64, rec *VersionRecord) {
 	tx.chain[chainRef{id, number}] = rec
 }
 
-// Place is where a content is: a position of a segment. No segment has number
-// 0, so the zero place is none.
+// Place is the location of a content: a position in a segment. No segment has number 0, so the zero
+// Place means none.
 type Place struct {
 	Segment  uint64
 	Position uint32
 }
 
-// DamagedKey is a stored value that cannot be what was written.
+// DamagedKey returns an error that stops the node because a record of an agent is corrupt or
+// missing.
 func DamagedKey(what string, id hawser.AgentID, number uint64) error {
 	where := fmt.Sprintf("%s of agent %q", what, id)
 	if number != 0 {

@@ -11,25 +11,25 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// writes is the engine batch of one delivery, and a sum of what each entry in
-// it writes, from which the replica digest is made.
+// writes wraps the engine batch of one Apply call, and sums the hashes of each entry's writes for
+// the replica digest.
 type writes struct {
-	// Batch is nil for a view or a rehearsal, which writes nothing.
+	// Batch is nil for a view or a dry run, which write nothing.
 	*engine.Batch
-	// sum is of the writes since the last call of chain. It does not depend on
-	// their order, which depends on what else was in the delivery.
+	// sum covers the writes since the last call of chain. It is independent of their order, which
+	// varies with batching.
 	sum  uint64
 	hash xxhash.Digest
 }
 
-// Kinds of writes, and of what else goes into a digest.
+// Kinds of writes, as hashed into the digest.
 const (
 	writeSet = iota + 1
 	writeDelete
 	writeDeleteRange
 )
 
-// Set is [engine.Batch.Set].
+// Set calls [engine.Batch.Set] and adds the write to the sum.
 func (w *writes) Set(key []byte, value ...[]byte) {
 	if w.Batch == nil {
 		return
@@ -38,7 +38,7 @@ func (w *writes) Set(key []byte, value ...[]byte) {
 	w.Batch.Set(key, value...)
 }
 
-// Delete is [engine.Batch.Delete].
+// Delete calls [engine.Batch.Delete] and adds the write to the sum.
 func (w *writes) Delete(key []byte) {
 	if w.Batch == nil {
 		return
@@ -47,7 +47,7 @@ func (w *writes) Delete(key []byte) {
 	w.Batch.Delete(key)
 }
 
-// DeleteRange is [engine.Batch.DeleteRange].
+// DeleteRange calls [engine.Batch.DeleteRange] and adds the write to the sum.
 func (w *writes) DeleteRange(from, to []byte) {
 	if w.Batch == nil {
 		return
@@ -56,14 +56,14 @@ func (w *writes) DeleteRange(from, to []byte) {
 	w.Batch.DeleteRange(from, to)
 }
 
-// note adds a write to the sum. Implied rows and the events of each revision are noted as if they had
-// keys of their own, so that the digest does not depend on the layout.
+// note adds a write to the sum. Implied rows and each revision's events are added as if they had
+// their own keys, so that the digest does not depend on the storage layout.
 func (w *writes) note(kind byte, key []byte, value ...[]byte) {
 	w.hash.Reset()
 	var head [9]byte
 	head[0] = kind
 	binary.BigEndian.PutUint64(head[1:], uint64(len(key)))
-	_, _ = w.hash.Write(head[:]) // documented never to fail, as all below
+	_, _ = w.hash.Write(head[:]) // these writes are documented never to fail
 	_, _ = w.hash.Write(key)
 	for _, part := range value {
 		_, _ = w.hash.Write(part)
@@ -71,8 +71,8 @@ func (w *writes) note(kind byte, key []byte, value ...[]byte) {
 	w.sum += w.hash.Sum64()
 }
 
-// chain returns the replica digest after an entry: a hash of the one before,
-// the entry, what it wrote, and the state that it left.
+// chain returns the replica digest after an entry, and resets the sum. It hashes the previous
+// digest, the entry, its writes and the resulting state.
 func (w *writes) chain(before, index, term uint64, entry, state []byte) uint64 {
 	w.hash.Reset()
 	var head [40]byte

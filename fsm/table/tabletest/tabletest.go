@@ -1,7 +1,7 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package tabletest checks records of the state machine in the tests of their packages.
+// Package tabletest provides helpers for testing the records of the state machine.
 package tabletest
 
 import (
@@ -11,7 +11,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Recode fails the test if data is a record that encodes to other bytes.
+// Recode fails the test if data decodes to a record that encodes to different bytes.
 func Recode[T any, P interface {
 	*T
 	table.Record
