@@ -5,14 +5,13 @@ package history
 
 import "slices"
 
-// firstChunk is how many numbers are looked at first.
+// firstChunk is the initial width of the number range that ascend loads.
 const firstChunk = 512
 
-// ascend yields what load finds among the numbers from to to, in ascending
-// order, until yield returns false or an error. The store is in descending
-// order: load appends what it finds in a range, newest first, and may stop
-// after more than limit. So much is held in memory. Gaps between the numbers are
-// stepped over, however long they are.
+// ascend yields the items that load finds for the numbers in [from, to], in ascending order, until
+// yield returns false or an error. The store sorts newest first, so ascend loads one range at a
+// time and reverses it. load appends a range's items, newest first, and may stop once it has more
+// than limit, which bounds memory. The range widens across gaps, so long gaps are cheap.
 func ascend[T any](from, to uint64, limit int, load func(dst []T, from, to uint64) ([]T, error), yield func(T) (more bool, err error)) error {
 	var chunk []T
 	for width := uint64(firstChunk); from <= to; {
@@ -21,7 +20,7 @@ func ascend[T any](from, to uint64, limit int, load func(dst []T, from, to uint6
 		if chunk, err = load(chunk[:0], from, last); err != nil {
 			return err
 		}
-		if len(chunk) > limit { // they are dense: not so many at once
+		if len(chunk) > limit { // too dense: retry with a narrower range
 			width /= 2
 			continue
 		}

@@ -59,8 +59,7 @@ func saved(t *testing.T, n uint64) (*fsm.Machine, func(fsm.Command) table.Result
 	return m, apply
 }
 
-// Claim: however few records are read at a time, the pages of Rewrites together
-// tell what one look at everything tells.
+// With any read limit, the pages of Rewrites add up to the result of a single full scan.
 func TestView_RewritesInPages(t *testing.T) {
 	m, apply := saved(t, 200)
 	var ranges []history.NumberRange
@@ -97,8 +96,8 @@ func TestView_RewritesInPages(t *testing.T) {
 	}
 }
 
-// Claim: Impact reads no more than its bound, says so, and what it lists then is
-// right as far as it goes; it ends with its context.
+// Impact stays within its read limit, reports truncation, returns a correct partial result, and
+// stops when its context ends.
 func TestView_ImpactBounds(t *testing.T) {
 	m, _ := saved(t, 100)
 	v, err := m.View()

@@ -28,8 +28,7 @@ var (
 	}
 )
 
-// Claim: decoding a record, whatever the bytes, neither panics nor loses anything: what decodes
-// has one encoding.
+// Decoding a record never panics, and the result encodes to the same bytes.
 func FuzzStored(f *testing.F) {
 	f.Add(table.Encode(nil, &uploadRecord{parts: 3, end: 9, short: 9, bytes: 1 << 18, touched: 1e18}))
 	f.Add(table.Encode(nil, sampleImport))

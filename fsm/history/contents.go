@@ -13,14 +13,16 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// Contents verifies versions without reading their records. The contents of a segment lie side by
-// side in the store, and so do new segments, while the records of many agents are spread over all
-// files. A Contents is for one goroutine, and must be closed before its view.
+// Contents verifies versions without reading their records. That is faster because a segment's
+// contents are adjacent in the store, as are new segments, while the records of many agents are
+// spread over all files. A Contents is not safe for concurrent use, and must be closed before its
+// view.
 type Contents struct {
 	it    *engine.Iterator
 	limit int64
 	key   []byte
-	// state was rebuilt at the place at, which may be none. The next state may take the memory of spare.
+	// state is the state rebuilt at the place at, which may be zero. spare is a buffer for the next
+	// state.
 	at           table.Place
 	state, spare []byte
 }
@@ -31,9 +33,10 @@ func (v *View) Contents(limit int64) (*Contents, error) {
 	return &Contents{it: it, limit: limit}, err
 }
 
-// Match reports whether a segment, from its start up to a place, rebuilds to a state with that hash. It
-// also returns how many bytes it has read and hashed. It reports false for a segment that does not begin with
-// a keyframe, or has contents in parts. [View.Verify] then tells whether the version is intact.
+// Match reports whether applying a segment's contents from its start up to at yields a state with
+// hash sha. It also returns the number of bytes read and hashed. It reports false for a segment
+// that does not begin with a keyframe or that has multi-part contents; use [View.Verify] to check
+// such a version.
 func (c *Contents) Match(at table.Place, sha hawser.Hash) (work int64, ok bool) {
 	next := table.Place{Segment: at.Segment}
 	if c.at.Segment == at.Segment && c.at.Position <= at.Position {

@@ -11,18 +11,19 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Delete removes an agent with all its versions. Request.Seen is its
-// condition: the number of the newest live version. A claim stays when the
-// delete carries its fence, and ends without one.
+// Delete removes an agent with all its versions. Request.Seen is its condition: it must be the
+// number of the newest live version. A claim survives if the delete carries its fence, and
+// otherwise ends.
 type Delete struct {
 	Agent   hawser.AgentID
 	Request Request
 	// Fence is as in [Save].
 	Fence uint64
-	// Keep lets [Undelete] bring the agent back, until [Bury].
+	// Keep moves the agent to the trash, from which [Undelete] can restore it until [Bury] removes
+	// it.
 	Keep bool
-	// Purge has the agent vanish from archives, too, also one that was deleted before; see
-	// [View.Purged]. It excludes Keep.
+	// Purge also removes the agent from archives, even if it was already deleted; see
+	// [View.Purged]. Purge and Keep are mutually exclusive.
 	Purge bool
 }
 
@@ -57,7 +58,7 @@ func (d *Delete) Note() *audit.Note {
 	return n
 }
 
-// Reclaim frees what a deleted agent's versions occupy, Limit numbers at most.
+// Reclaim frees the storage of a deleted agent's versions, for at most Limit numbers.
 type Reclaim struct {
 	Agent hawser.AgentID
 	Limit uint32
@@ -69,10 +70,9 @@ func (r *Reclaim) Fields(f *table.Fields) {
 	f.Uint32(&r.Limit)
 }
 
-// Apply removes an agent: its versions are below its floor from now on, and the
-// messages of its inbox below that of the inbox, which costs the same however
-// many there are. [Reclaim] frees them later. The
-// number that the delete takes is no version.
+// Apply deletes an agent by raising its floor above all its versions, and the floor of its inbox
+// above all its messages. That takes constant time; [Reclaim] frees the data later. The delete
+// takes a number in the chain, which is not a version.
 func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(d.Agent) {
@@ -86,7 +86,7 @@ func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	if a.Live == 0 && (d.Request.Attempt == 0 || !isExpired(&a.AgentRecord, d.Request)) {
-		// Not the first attempt's fault: only a repeat that is found is better than this.
+		// The agent does not exist. Report that, unless this is a retry of a delete that succeeded.
 		if rec, err := c.find(a, d.Request); err != nil || rec == nil {
 			if err == nil && d.Purge && d.Fence == 0 {
 				return c.purgeDeleted(a)
@@ -98,7 +98,7 @@ func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 	if res, done, err := c.repeat(a, hawser.RequestDelete, d.Request, &d.Request.Seen, nil); done {
 		return res, err
 	}
-	if d.Fence != 0 { // without one it ends the claim
+	if d.Fence != 0 { // a delete without a fence ends the claim
 		_, refusal, err := c.Authorise("delete", a, claim.Authority{Fence: d.Fence})
 		if err != nil {
 			return table.Result{}, err
@@ -124,7 +124,7 @@ func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 	return res, err
 }
 
-// deleteAgent removes an agent for a reason, which is empty if somebody has asked for that.
+// deleteAgent deletes an agent. reason is empty if a user requested the delete.
 func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.Result, error) {
 	if d.Fence == 0 {
 		if err := c.Depose(a, claim.ReasonDeleted); err != nil {
@@ -142,10 +142,10 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 		if err := c.dig(a); err != nil {
 			return table.Result{}, err
 		}
-		if err := c.take(a, rec); err != nil { // while its versions count as there
+		if err := c.take(a, rec); err != nil { // before the floor rises, so that take keeps the versions
 			return table.Result{}, err
 		}
-	} else if err := c.buryAll(a.ID); err != nil { // earlier agents of that name
+	} else if err := c.buryAll(a.ID); err != nil { // earlier agents with this name
 		return table.Result{}, err
 	}
 	a.Live, a.Versions, a.Stored, a.Pins, a.Floor = 0, 0, 0, 0, rec.Number
@@ -176,10 +176,9 @@ const (
 	maxReclaim     = 4096
 )
 
-// Apply frees the contents of up to Limit numbers below the floor, oldest
-// first, and drops their records where they have left the window; then as many
-// messages of the inbox. It changes
-// nothing that a user can see, and so makes no revision.
+// Apply frees the contents of up to Limit numbers below the floor, oldest first, and drops their
+// records if they are outside the deduplication window. It then frees up to Limit messages of the
+// inbox. None of this is visible to users, so the revision does not change.
 func (r *Reclaim) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(r.Agent) {

@@ -11,9 +11,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// sources calls f for every version that c rests on, by the index of derived
-// versions. What a version rests on within its own agent's chain is in the
-// chain.
+// sources calls f for each dependency of version c that belongs in the index of derived versions.
+// Dependencies implied by the agent's own chain are not indexed.
 func sources(c *table.VersionRecord, id hawser.AgentID, f func(source hawser.VersionRef)) {
 	for _, source := range c.Derived {
 		f(source)
@@ -23,8 +22,8 @@ func sources(c *table.VersionRecord, id hawser.AgentID, f func(source hawser.Ver
 	}
 }
 
-// deriveFromSenders has a version rest on those of other agents that sent the messages which it
-// consumes. It rests on its own agent's anyway.
+// deriveFromSenders marks rec as derived from the versions of other agents that sent the messages
+// it consumes. It already depends on its own agent's earlier versions.
 func (c Histories) deriveFromSenders(s *Save, rec *table.VersionRecord) error {
 	if c.State.Level < table.Level2 {
 		return nil
@@ -55,7 +54,7 @@ func (c Histories) dropDerived(id hawser.AgentID, rec *table.VersionRecord) {
 	})
 }
 
-// derivedFromKey is the prefix of the keys of all versions that were computed from the source.
+// derivedFromKey appends the key prefix of all versions derived from source.
 func derivedFromKey(dst []byte, source hawser.VersionRef) []byte {
 	return binary.BigEndian.AppendUint64(append(table.AgentKey(dst, table.PrefixDerived, source.Agent), 0), source.Number)
 }
@@ -66,7 +65,7 @@ func derivedKey(dst []byte, source, version hawser.VersionRef) []byte {
 	return binary.BigEndian.AppendUint64(dst, version.Number)
 }
 
-// splitDerivedKey is the reverse of derivedKey.
+// splitDerivedKey is the inverse of derivedKey.
 func splitDerivedKey(key []byte) (source, version hawser.VersionRef, ok bool) {
 	if len(key) == 0 || key[0] != table.PrefixDerived {
 		return source, version, false

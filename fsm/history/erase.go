@@ -12,15 +12,15 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Erase frees the bytes of versions that a [Remove] has removed and that later
-// contents of their segment are differences to. Nothing may refer to the contents at
-// From to To-1: they become Same, which changes nothing of the state before, and the
-// one at To becomes Content, the difference to that state. So no version changes.
-// The segment must have the Stamp that it had when both were made.
+// Erase frees the bytes of versions that a [Remove] removed but that later deltas in their segment
+// are based on. The contents at positions [From, To) must be unreferenced. Each is replaced by
+// Same, a delta that changes nothing, and the content at To is replaced by Content, a delta to the
+// state before From. No version changes as a result. The segment must still have the Stamp that it
+// had when both deltas were computed.
 type Erase struct {
 	Segment, Stamp uint64
 	From, To       uint32
-	// Same is a delta as package delta writes it.
+	// Same is a delta in the format of package delta.
 	Same    []byte
 	Content record.Content
 }
@@ -33,7 +33,7 @@ func (e *Erase) Fields(f *table.Fields) {
 	f.Content(&e.Content)
 }
 
-// Apply replaces contents. It changes no version, so there is no revision.
+// Apply replaces the contents. No version changes, so neither does the revision.
 func (e *Erase) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if e.Content.Kind != record.Delta || e.Content.Encoding != record.Raw || len(e.Same) == 0 {
@@ -69,7 +69,7 @@ func (e *Erase) Apply(tx *table.Tx) (table.Result, error) {
 	return c.Result(), nil
 }
 
-// exchange puts another content where one is.
+// exchange replaces the content at a position of s.
 func (c Histories) exchange(s *segment, position uint32, content Stored) table.Place {
 	at, e := table.Place{Segment: s.number, Position: position}, s.entry(position)
 	c.dropContent(at, e)
@@ -81,7 +81,7 @@ func (c Histories) exchange(s *segment, position uint32, content Stored) table.P
 	return at
 }
 
-// allowed reports why s, which may be nil, cannot be changed so.
+// allowed returns an error if the command cannot be applied to s, which may be nil.
 func (e *Erase) allowed(s *segment) error {
 	refused := func(msg string) error {
 		return &hawser.Error{Code: hawser.CodeRefused, Op: "erase", Key: fmt.Sprintf("segment %d, positions %d to %d", e.Segment, e.From, e.To), Msg: msg}
@@ -102,8 +102,8 @@ func (e *Erase) allowed(s *segment) error {
 	return nil
 }
 
-// markErased notes a place whose version was removed by its number, unless its content
-// went with that. The janitor has it go.
+// markErased marks the place of an explicitly removed version for erasure by the garbage collector,
+// unless its content was already freed.
 func (c Histories) markErased(ref hawser.VersionRef, at table.Place) error {
 	s, err := c.segment(at.Segment)
 	if err != nil || s == nil || s.entry(at.Position) == nil {
@@ -114,7 +114,7 @@ func (c Histories) markErased(ref hawser.VersionRef, at table.Place) error {
 	return nil
 }
 
-// unmarkErased forgets a place whose content has gone.
+// unmarkErased removes the erasure mark of a place whose content was freed.
 func (c Histories) unmarkErased(at table.Place) error {
 	if c.State.Level < table.Level2 {
 		return nil

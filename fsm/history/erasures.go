@@ -13,28 +13,29 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Erasure is a run of contents, From to To-1 in a segment, whose versions are gone,
-// some of them by a [Remove]. The version Next of Agent is at To.
+// Erasure is a run of contents at positions [From, To) of a segment whose versions no longer exist,
+// at least one because of a [Remove]. Version Next of Agent is at position To.
 type Erasure struct {
 	Agent          hawser.AgentID
 	Segment, Stamp uint64
 	From, To       uint32
-	// Base is the agent's version before the run. It is 0 if the segment begins with
-	// the run: then a [Replace] at To frees it.
+	// Base is the agent's version before the run. It is 0 if the segment begins with the run, in
+	// which case a [Replace] at To frees the run.
 	Base, Next uint64
 }
 
 const (
-	// maxErasures is how many marks one [View.Erasures] reads.
+	// maxErasures limits the marks that one [View.Erasures] call reads.
 	maxErasures = 100
-	// erasureReach is how far from a removed version's number those are looked for that
-	// are before and after it in its segment, which has at most 65 contents.
+	// erasureReach is the distance from a removed version's number within which its neighbors in
+	// the segment are searched. A segment has at most 65 contents.
 	erasureReach = 256
 )
 
-// Erasures lists what the janitor is to free after a Remove, one run a segment. It reads
-// 100 marks after a place, and returns the last one, none at the end. What only another
-// agent's versions surround is left out.
+// Erasures lists the runs that the garbage collector must free after a Remove, at most one per
+// segment. It reads up to 100 marks after the given place, and returns the place of the last one,
+// or zero when the scan is complete. It omits runs whose neighbors are only versions of another
+// agent.
 func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, err error) {
 	it, err := v.Snap.Iter(append(erasureKey(nil, after), 0), []byte{table.PrefixErasure + 1})
 	if err != nil {
@@ -49,7 +50,7 @@ func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, er
 		}
 		last = table.Place{Segment: binary.BigEndian.Uint64(it.Key()[1:]), Position: binary.BigEndian.Uint32(it.Key()[9:])}
 		if len(list) > 0 && list[len(list)-1].Segment == last.Segment {
-			continue // it changes with the run before
+			continue // erasing the previous run changes the segment's stamp
 		}
 		var e Erasure
 		var ok bool
@@ -63,7 +64,7 @@ func (v *View) Erasures(after table.Place) (list []Erasure, last table.Place, er
 	return list, last, errors.Join(err, it.Close())
 }
 
-// erasure finds the run around a place, if it can go.
+// erasure returns the run around a place, and reports whether it can be erased.
 func (v *View) erasure(at table.Place, removed hawser.VersionRef) (e Erasure, ok bool, err error) {
 	s, err := v.segment(at, 0)
 	if err != nil || s.entry(at.Position).refs > 0 {
@@ -77,11 +78,11 @@ func (v *View) erasure(at table.Place, removed hawser.VersionRef) (e Erasure, ok
 	for e.From > s.first && s.entry(e.From-1).refs == 0 {
 		e.From--
 	}
-	for s.entry(e.To).refs == 0 { // the last one has a reference
+	for s.entry(e.To).refs == 0 { // terminates because the tip is always referenced
 		e.To++
 	}
 	scan := scan{v: v}
-	from := max(a.Floor+1, removed.Number-min(removed.Number, erasureReach)) // what a delete left is being reclaimed
+	from := max(a.Floor+1, removed.Number-min(removed.Number, erasureReach)) // versions below the floor are being reclaimed
 	err = scan.newestFirst(removed.Agent, from, max(from, removed.Number+erasureReach), func(c candidate) bool {
 		switch {
 		case c.bad || c.at.Segment != at.Segment:
@@ -95,9 +96,10 @@ func (v *View) erasure(at table.Place, removed hawser.VersionRef) (e Erasure, ok
 	return e, err == nil && e.Next != 0 && (e.Base != 0 || e.From == s.first), err
 }
 
-// Erase makes the command for an [Erasure] that has a Base. A long Content is in parts, to
-// be staged under an upload that the caller chooses. Three states are held. The error matches
-// hawser.ErrTooLarge if the versions around the run differ in more than a delta may have.
+// Erase builds the command for an [Erasure] that has a Base. If the new content is long, it is
+// returned in parts, which the caller must stage under an upload ID of its choice. Erase holds
+// three states in memory. The error matches hawser.ErrTooLarge if the delta between the neighboring
+// versions exceeds the maximum size.
 func (v *View) Erase(e Erasure) (c *Erase, parts [][]byte, err error) {
 	_, base, err := v.Materialise(e.Agent, e.Base)
 	if err != nil {
@@ -113,7 +115,7 @@ func (v *View) Erase(e Erasure) (c *Erase, parts [][]byte, err error) {
 	}
 	c = &Erase{Segment: e.Segment, Stamp: e.Stamp, From: e.From, To: e.To, Same: same.Data}
 	c.Content, err = record.Difference(base, next)
-	if err == nil && len(c.Content.Data) > maxDelta { // no client would take it, nor an import
+	if err == nil && len(c.Content.Data) > maxDelta { // clients and imports would reject it
 		return nil, nil, &hawser.Error{
 			Code: hawser.CodeTooLarge, Op: "erase", Key: e.Agent.String(),
 			Msg: fmt.Sprintf("versions %d and %d differ in %d bytes, a delta has %d at most", e.Base, e.Next, len(c.Content.Data), maxDelta),

@@ -11,17 +11,16 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Expire deletes an agent that nobody has changed for as long as its policy says. The
-// machine checks that nobody has since, and that nobody needs the agent: it is not
-// claimed, in no open transaction, and has no messages, pins or versions in cuts, and no
-// effects that only their journal tells of.
+// Expire deletes an agent that has been idle for as long as its retention policy allows. The
+// machine checks that the agent is still unchanged and unused: it has no claim, open transaction,
+// messages, pins or versions in cuts, and no effects that are recorded only in its journal.
 type Expire struct {
 	Agent hawser.AgentID
-	// Head is the newest version, of which [View.Expired] has found that it is old enough.
+	// Head is the head version that [View.Expired] found to be old enough.
 	Head uint64
-	// Stamp is the [View.RetentionStamp] by which it was found.
+	// Stamp is the [View.RetentionStamp] at the time of that scan.
 	Stamp uint64
-	// Nonce is random: the delete takes a number of the chain with it.
+	// Nonce is a random nonce for the number that the delete takes in the chain.
 	Nonce hawser.Nonce
 }
 
@@ -64,14 +63,14 @@ func (e *Expire) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	// An older version cannot have come into a cut since: cuts are made of newest ones.
+	// Only the head can have joined a cut since the scan, because cuts consist of heads.
 	if needed || head.Cuts > 0 {
 		return refused("somebody needs it")
 	}
 	return c.deleteAgent(a, &Delete{Agent: e.Agent, Request: Request{Nonce: e.Nonce, Seen: a.Live}}, "expired")
 }
 
-// isNeeded reports whether anything but a cut keeps an agent from expiring.
+// isNeeded reports whether anything other than a cut prevents an agent from expiring.
 func (c Histories) isNeeded(id hawser.AgentID, a *table.AgentRecord) (bool, error) {
 	if a.Busy || a.Queued > 0 || a.Open > 0 || a.Pins > 0 {
 		return true, nil
@@ -82,9 +81,9 @@ func (c Histories) isNeeded(id hawser.AgentID, a *table.AgentRecord) (bool, erro
 	return c.Journals.Unsaved(a)
 }
 
-// Expired lists agents that nobody has changed for as long as their policies say, at a moment
-// of the cluster's clock, and that nobody needs. It begins after an agent, and looks at
-// limit agents at most, and at fewer if they have very many versions. If more there may be others after last.
+// Expired lists unused agents that have been idle for as long as their policies allow, at cluster
+// time now. It scans up to limit agents after the given one, and fewer if they have very many
+// versions. If more is true, the scan should continue after last.
 func (v *View) Expired(after hawser.AgentID, limit int, now time.Time) (list []Expire, last hawser.AgentID, more bool, err error) {
 	policies, err := v.policies("")
 	if err != nil {
@@ -122,7 +121,7 @@ func (v *View) Expired(after hawser.AgentID, limit int, now time.Time) (list []E
 	return list, last, true, nil
 }
 
-// isExpired reports whether the rules have an agent deleted now.
+// isExpired reports whether the rules require deleting the agent now.
 func (s *scan) isExpired(id hawser.AgentID, a table.AgentRecord, rules hawser.Retention) (bool, error) {
 	if rules.ExpireAfter == 0 {
 		return false, nil
@@ -136,7 +135,7 @@ func (s *scan) isExpired(id hawser.AgentID, a table.AgentRecord, rules hawser.Re
 	}
 	held := false
 	err = s.newestFirst(id, max(a.Floor+1, a.Oldest), a.Head, func(c candidate) bool {
-		held = held || c.pinned // by a cut, as there are no pins
+		held = held || c.pinned // held by a cut, since the agent has no pins
 		return !held
 	})
 	return !held, err

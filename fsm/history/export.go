@@ -16,15 +16,14 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Export yields what the view shows as the items of an archive, in their
-// order: all of it, or only a namespace, or in that the agents whose names
-// start with a prefix, as in [View.Agents]. Deleted agents are among them, with
-// their counters, but none that was only ever claimed. It stops at the first
-// error of yield and returns it. Yield must not keep the items or change them.
+// Export yields the view's contents as archive items, in archive order. It exports all namespaces,
+// one namespace, or the agents under a prefix in one namespace, as in [View.Agents]. It includes
+// deleted agents with their counters, but not agents that were claimed and never saved. It stops at
+// the first error from yield and returns it. yield must not retain or modify the items.
 //
-// It holds in memory where the contents of one agent are, and which segments
-// that several agents share it has yielded. A content that does not match its
-// checksum is hawser.ErrCorrupt; another node may have it whole.
+// Export holds in memory the content locations of one agent, and the set of shared segments already
+// yielded. A content that fails its checksum causes hawser.ErrCorrupt; another node may have an
+// intact copy.
 func (v *View) Export(ctx context.Context, namespace, prefix string, yield func(snapshot.Item) error) (err error) {
 	if v.State.Importing {
 		return table.ErrImporting()
@@ -86,8 +85,8 @@ func (v *View) selected(s table.Selection, f func(hawser.AgentID, table.AgentRec
 	return v.between(lower, table.KeyAfter(lower), f)
 }
 
-// between calls f for the agents, live and deleted, that were ever given a number
-// and whose keys without the family lie in [lower, upper); an upper of nil is the end.
+// between calls f for each live or deleted agent that has ever had a number and whose key, without
+// the prefix byte, lies in [lower, upper). A nil upper means no bound.
 func (v *View) between(lower, upper []byte, f func(hawser.AgentID, table.AgentRecord) error) (err error) {
 	var streams [2]agentStream
 	for i, prefix := range [...]byte{table.PrefixAgent, table.PrefixTomb} {
@@ -116,7 +115,7 @@ func (v *View) between(lower, upper []byte, f func(hawser.AgentID, table.AgentRe
 		if err != nil || !ok || (rec.Live != 0) != (next == &streams[0]) {
 			return table.DamagedKey("agent", id, 0)
 		}
-		if rec.Head > 0 { // else it is claimed, or in a transaction, and has no number yet
+		if rec.Head > 0 { // otherwise it was only claimed or named in a transaction
 			if err := f(id, *rec); err != nil {
 				return err
 			}
@@ -125,7 +124,8 @@ func (v *View) between(lower, upper []byte, f func(hawser.AgentID, table.AgentRe
 	}
 }
 
-// agentStream is one family of agents. The key has no family, and is nil at the end.
+// agentStream iterates over the agents under one key prefix. key omits the prefix byte, and is nil
+// at the end.
 type agentStream struct {
 	it  *engine.Iterator
 	key []byte
@@ -138,14 +138,14 @@ func (s *agentStream) next() {
 	}
 }
 
-// exporter yields items.
+// exporter holds the state of one Export call.
 type exporter struct {
 	v    *View
 	emit func(snapshot.Item) error
-	// records and contents go over all segments: the contents of one follow its record.
+	// records and contents both iterate over all segments, where a segment's contents follow its
+	// record.
 	records, contents *engine.Iterator
-	// shared holds, by segment that several agents may need, the position
-	// after the last one that was yielded.
+	// shared holds, for each shared segment, the position after the last content yielded.
 	shared map[uint64]uint32
 }
 
@@ -190,7 +190,7 @@ func (x *exporter) floors(s table.Selection) error {
 	return errors.Join(err, it.Close())
 }
 
-// agent yields an agent, what its versions need, and them.
+// agent yields an agent, the contents that its versions need, and the versions.
 func (x *exporter) agent(ctx context.Context, id hawser.AgentID, a table.AgentRecord) error {
 	if err := x.emit(&snapshot.Agent{
 		ID: id, Head: a.Head, Live: a.Live, Floor: a.Floor, Epoch: a.Epoch, Versions: a.Versions, Created: a.Created, Deleted: a.Deleted,
@@ -203,7 +203,7 @@ func (x *exporter) agent(ctx context.Context, id hawser.AgentID, a table.AgentRe
 	return x.versions(id, a)
 }
 
-// maxExported is the most versions that are held in memory.
+// maxExported limits the version records held in memory.
 const maxExported = 1 << 10
 
 func (x *exporter) versions(id hawser.AgentID, a table.AgentRecord) error {
@@ -231,9 +231,8 @@ func (x *exporter) versions(id hawser.AgentID, a table.AgentRecord) error {
 	})
 }
 
-// archivedKind is the kind of request that an archive tells of. It knows nothing
-// of transactions, whose ids name nothing where it is restored: what one has made
-// is a save there.
+// archivedKind returns the request kind to store in an archive. A version created by a transaction
+// is exported as a save, because the transaction's ID has no meaning after a restore.
 func archivedKind(kind hawser.RequestKind) hawser.RequestKind {
 	if kind == hawser.RequestTxn {
 		return hawser.RequestSave

@@ -16,16 +16,17 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// needed is what an agent's versions need of a segment: the contents up to a position.
+// needed describes the part of a segment that an agent's versions need: the contents up to position
+// last.
 type needed struct {
 	last   uint32
-	first  uint32 // that the segment has
+	first  uint32 // first position of the segment
 	parent table.Place
 	shared bool
 }
 
-// segments yields the contents that an agent needs and that were not yielded
-// yet, in ascending order of the segments: a parent is older than its children.
+// segments yields the contents that an agent needs and that have not been yielded yet. Segments are
+// yielded in ascending order, so parents precede their children.
 func (x *exporter) segments(ctx context.Context, id hawser.AgentID, a table.AgentRecord) error {
 	needs, err := x.needs(ctx, id, a)
 	if err != nil {
@@ -70,7 +71,7 @@ func (x *exporter) needs(ctx context.Context, id hawser.AgentID, a table.AgentRe
 	if versions != a.Versions {
 		return nil, table.DamagedKey("agent", id, 0)
 	}
-	for len(fresh) > 0 && ctx.Err() == nil { // the oldest first, so that the iterator goes ahead
+	for len(fresh) > 0 && ctx.Err() == nil { // oldest first, so that the iterator moves forward
 		number := fresh[len(fresh)-1]
 		fresh = fresh[:len(fresh)-1]
 		n := needs[number]
@@ -84,7 +85,7 @@ func (x *exporter) needs(ctx context.Context, id hawser.AgentID, a table.AgentRe
 	return needs, nil
 }
 
-// read fills in what the record of a segment says.
+// read fills in n from the segment's record.
 func (x *exporter) read(number uint64, n *needed) error {
 	key, at := segmentKey(nil, number), table.Place{Segment: number, Position: n.last}
 	var rec segmentRecord
@@ -100,8 +101,7 @@ func (x *exporter) read(number uint64, n *needed) error {
 	return nil
 }
 
-// segment yields the contents of a segment that are needed, but for those that were yielded with
-// another agent.
+// segment yields the needed contents of a segment, except those already yielded with another agent.
 func (x *exporter) segment(number uint64, n *needed) error {
 	from := n.first
 	if n.shared {

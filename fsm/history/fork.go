@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Fork makes Agent, which must have no version, with one version equal to one
-// of Source. It costs the same however large that is.
+// Fork creates Agent, which must have no version, with a copy of one version of Source. Its cost
+// does not depend on the size of the state.
 type Fork struct {
 	Agent   hawser.AgentID
 	Request Request
@@ -40,8 +40,9 @@ func (q *Fork) Traits() table.Traits {
 	return table.Traits{New: table.NewName{Op: "fork", ID: q.Agent}}
 }
 
-// Apply makes an agent that refers to the content of another one's version. It checks, in this
-// order: form, generation, repeat, expiry, fence, that the agent has no version, the source.
+// Apply creates an agent whose first version refers to the content of the source's version. It
+// checks, in this order: fields, generation, retry, request expiry, fence, that the agent has no
+// version, and the source.
 func (q *Fork) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(q.Agent) || !table.ValidAgent(q.Source) {
@@ -82,8 +83,7 @@ func (q *Fork) Apply(tx *table.Tx) (table.Result, error) {
 	return c.AddVersion(a, rec, false)
 }
 
-// share notes that several agents may need the contents that lead to a place. The segments before a
-// shared one are shared too.
+// share marks the segment of a place and all its ancestors as shared between agents.
 func (c Histories) share(at table.Place) error {
 	for at.Segment != 0 {
 		s, err := c.place(at)
@@ -96,8 +96,8 @@ func (c Histories) share(at table.Place) error {
 	return nil
 }
 
-// Again refers to the content of a version, number 0 for the head, and describes
-// one equal to it. That has stored nothing of its own.
+// Again adds a reference to the content of a version, and returns the record for a new version with
+// the same content and no storage of its own. Number 0 means the head.
 func (c Histories) Again(id hawser.AgentID, number uint64) (rec *table.VersionRecord, refusal, err error) {
 	origin, refusal, err := c.restorable(id, number)
 	if err != nil || refusal != nil {
@@ -115,7 +115,7 @@ func (c Histories) Again(id hawser.AgentID, number uint64) (rec *table.VersionRe
 	}, nil, nil
 }
 
-// restorable returns a version that can be restored, number 0 for the head.
+// restorable returns a version that exists and is not marked bad. Number 0 means the head.
 func (c Histories) restorable(id hawser.AgentID, number uint64) (rec *table.VersionRecord, refusal, err error) {
 	rec, refusal, err = c.version(id, number)
 	if rec != nil && rec.State == hawser.VersionBad {
@@ -124,7 +124,7 @@ func (c Histories) restorable(id hawser.AgentID, number uint64) (rec *table.Vers
 	return rec, refusal, err
 }
 
-// version returns a version that is there, number 0 for the head.
+// version returns an existing version. Number 0 means the head.
 func (c Histories) version(id hawser.AgentID, number uint64) (rec *table.VersionRecord, refusal, err error) {
 	a, err := c.Agent(id)
 	if err != nil {
@@ -136,7 +136,7 @@ func (c Histories) version(id hawser.AgentID, number uint64) (rec *table.Version
 	return locate(id, a.AgentRecord, number, func(number uint64) (*table.VersionRecord, error) { return c.Record(id, number) })
 }
 
-// locate finds a version of an agent that was, number 0 for the head.
+// locate finds a version of an agent that exists or was deleted. Number 0 means the head.
 func locate(id hawser.AgentID, a table.AgentRecord, number uint64, read func(uint64) (*table.VersionRecord, error)) (rec *table.VersionRecord, refusal, err error) {
 	if number == 0 {
 		number = a.Live
@@ -154,7 +154,7 @@ func locate(id hawser.AgentID, a table.AgentRecord, number uint64, read func(uin
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case rec == nil && number+window > a.Head && number > a.Blind: // only what has left the window may have no record
+	case rec == nil && number+window > a.Head && number > a.Blind: // only numbers outside the window may lack a record
 		return nil, nil, table.DamagedKey("record", id, number)
 	case rec == nil || rec.State == hawser.VersionGone:
 		return nil, &hawser.Error{Code: hawser.CodeVersionGone, Op: "version", Key: key()}, nil

@@ -14,25 +14,26 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// A deleted agent that can come back has a grave. As long as that is there, [Reclaim] leaves its
-// versions alone. Graves are of [table.Level2].
+// A deleted agent that can be undeleted has a trash record. While that record exists, [Reclaim]
+// keeps the agent's versions. The trash was added in [table.Level2].
 
 const (
-	// maxBury is the most agents of one [Bury]. It is frozen at [table.Level2].
+	// maxBury limits the agents in one [Bury]. It is frozen at [table.Level2].
 	maxBury = 512
-	// maxLives is the most deletes of one name that can be undone. It is frozen at [table.Level3].
+	// maxLives limits the deletes of one name that can be undone. It is frozen at [table.Level3].
 	maxLives = 8
 )
 
-// reasonUndeleted is that of the event which tells that an agent has come back.
+// reasonUndeleted is the reason in the event for an undeleted agent.
 const reasonUndeleted = "undeleted"
 
-// grave holds the deleted agents of one name.
+// grave holds the deleted agents with one name that can be undeleted.
 type grave struct {
-	// lives are their records as they were before each delete, with its time, the oldest first.
+	// lives holds the agent's record as it was before each delete, with the time of the delete,
+	// oldest first.
 	lives []table.AgentRecord
-	// isSafe is set in graves from [table.Level3] on. An earlier grave has one life, and the saves
-	// of a new agent may have dropped versions of it.
+	// isSafe is set in records written from [table.Level3] on. An earlier record holds only one
+	// agent, and the saves of a new agent may have dropped some of its versions.
 	isSafe bool
 }
 
@@ -54,9 +55,9 @@ func (g *grave) Fields(f *table.Fields) {
 	}
 }
 
-// Undelete brings back all deleted agents of a name, as one history. From [table.Level3] on their
-// versions go before those of a new agent of that name. An agent without a grave is no reason to
-// refuse, so that a repeat is harmless.
+// Undelete restores all deleted agents with a name, as one history. From [table.Level3] on, their
+// versions are placed before those of a new agent with that name. Undelete succeeds for a live
+// agent with nothing in the trash, so that a retry is harmless.
 type Undelete struct{ Agent hawser.AgentID }
 
 // Fields implements [table.Record].
@@ -67,7 +68,8 @@ func (u *Undelete) Note() *audit.Note {
 	return &audit.Note{Action: "undelete agent", Subject: u.Agent}
 }
 
-// Apply lowers the agent's floor to what it was. The numbers that deletes took stay taken.
+// Apply lowers the agent's floor to its earlier value. The numbers that the deletes took are not
+// reused.
 func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(u.Agent) {
@@ -120,7 +122,7 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	return c.undeleted(a)
 }
 
-// prepend gives a the versions and effects of the agent that had its name before.
+// prepend gives a the versions and effects of the previous agent with the same name.
 func (c Histories) prepend(earlier, a *table.AgentRecord) error {
 	a.Live = max(a.Live, earlier.Live)
 	a.Versions, a.Stored, a.Pins = a.Versions+earlier.Versions, a.Stored+earlier.Stored, a.Pins+earlier.Pins
@@ -137,7 +139,7 @@ func (c Histories) prepend(earlier, a *table.AgentRecord) error {
 	return c.leave(earlier)
 }
 
-// undeleted is the answer for an agent that is there.
+// undeleted returns the result for a live agent.
 func (c Histories) undeleted(a *table.Agent) (table.Result, error) {
 	rec, err := c.Record(a.ID, a.Live)
 	if err != nil || rec == nil {
@@ -148,8 +150,8 @@ func (c Histories) undeleted(a *table.Agent) (table.Result, error) {
 	return res, nil
 }
 
-// Bury ends what can come back of agents that were deleted before Before, in unix nanoseconds of
-// machine time. [Reclaim] then frees it.
+// Bury removes from the trash the agents that were deleted before Before, in Unix nanoseconds of
+// machine time. [Reclaim] then frees their data.
 type Bury struct {
 	Agents []hawser.AgentID
 	Before int64
@@ -163,7 +165,7 @@ func (b *Bury) Fields(f *table.Fields) {
 	f.Int63(&b.Before)
 }
 
-// Apply removes graves. Nobody can see that, so it makes no revision.
+// Apply removes the agents from the trash. It does not change the revision.
 func (b *Bury) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if len(b.Agents) > maxBury {
@@ -193,7 +195,8 @@ func (b *Bury) Apply(tx *table.Tx) (table.Result, error) {
 	return c.Result(), nil
 }
 
-// dig adds an agent that is about to be deleted to the grave of its name. Its journal stays.
+// dig adds an agent that is about to be deleted to the trash. The trash record takes over its
+// journal.
 func (c Histories) dig(a *table.Agent) error {
 	g, err := c.grave(a.ID)
 	switch {
@@ -214,7 +217,7 @@ func (c Histories) dig(a *table.Agent) error {
 	return nil
 }
 
-// bury removes the n oldest lives from a grave, and the grave with the last one.
+// bury removes the n oldest agents from trash record g, and deletes the record if it becomes empty.
 func (c Histories) bury(id hawser.AgentID, g *grave, n int) error {
 	if n == 0 {
 		return nil
@@ -234,7 +237,7 @@ func (c Histories) bury(id hawser.AgentID, g *grave, n int) error {
 	return nil
 }
 
-// buryAll removes the grave of a name, if there is one.
+// buryAll removes all agents with the given name from the trash.
 func (c Histories) buryAll(id hawser.AgentID) error {
 	g, err := c.grave(id)
 	if err != nil || g == nil {
@@ -243,12 +246,13 @@ func (c Histories) buryAll(id hawser.AgentID) error {
 	return c.bury(id, g, len(g.lives))
 }
 
-// leave gives up the journal of an agent that does not come back.
+// leave releases the journal of an agent that can no longer be undeleted.
 func (c Histories) leave(was *table.AgentRecord) error {
 	return c.Journals.Leave(&table.Agent{AgentRecord: *was})
 }
 
-// Reclaimable is the number up to which versions of an agent can go: nobody can bring them back.
+// Reclaimable returns the number up to which an agent's versions can be freed, because they cannot
+// be undeleted.
 func (c Histories) Reclaimable(a *table.Agent) (uint64, error) {
 	g, err := c.grave(a.ID)
 	if err != nil || g == nil {
@@ -259,10 +263,10 @@ func (c Histories) Reclaimable(a *table.Agent) (uint64, error) {
 
 func graveKey(id hawser.AgentID) []byte { return table.AgentKey(nil, table.PrefixGrave, id) }
 
-// grave returns the grave of a name, nil if nothing can come back.
+// grave returns the trash record of a name, or nil if nothing can be undeleted.
 func (c Histories) grave(id hawser.AgentID) (*grave, error) {
 	if c.State.Level < table.Level2 {
-		return nil, nil //nolint:nilnil // nil says that there is none, as documented
+		return nil, nil //nolint:nilnil // nil means no record, as documented
 	}
 	value, err := c.Get(graveKey(id))
 	if err != nil || value == nil {
@@ -275,8 +279,8 @@ func (c Histories) grave(id hawser.AgentID) (*grave, error) {
 	return g, nil
 }
 
-// Graves lists agents that were deleted before a moment of the cluster's clock and can come back,
-// at most limit (0 for hawser.DefaultPage, never more than hawser.MaxPage). The leader proposes
+// Graves lists up to limit agents in the trash that were deleted before the given cluster time. A
+// limit of 0 means hawser.DefaultPage, and the maximum is hawser.MaxPage. The leader proposes
 // [Bury] for them, 512 at a time.
 func (v *View) Graves(before time.Time, limit int) ([]hawser.AgentID, error) {
 	it, err := v.Snap.Iter([]byte{table.PrefixGrave}, []byte{table.PrefixGrave + 1})
@@ -300,7 +304,8 @@ func (v *View) Graves(before time.Time, limit int) ([]hawser.AgentID, error) {
 	return ids, nil
 }
 
-// DeletedAgents lists the agents that [Undelete] can bring back. The arguments are those of [View.Agents].
+// DeletedAgents lists the agents that [Undelete] can restore. The arguments are as for
+// [View.Agents].
 func (v *View) DeletedAgents(namespace, prefix, after string, limit int) (agents []hawser.DeletedAgent, err error) {
 	s, err := table.Select(namespace, prefix)
 	if err != nil || namespace == "" || after != "" && !table.ValidPart(after) {
@@ -327,7 +332,7 @@ func (v *View) DeletedAgents(namespace, prefix, after string, limit int) (agents
 	return agents, err
 }
 
-// parseDeleted sums up a stored grave.
+// parseDeleted summarizes a stored trash record.
 func parseDeleted(key, value []byte) (hawser.DeletedAgent, error) {
 	var g grave
 	id, ok := table.SplitAgentKey(key)

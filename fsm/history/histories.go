@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Histories are the versions of agents, as a batch has left them so far.
+// Histories provides access to the versions of agents, including the pending changes of a batch.
 type Histories struct {
 	claim.Claims
 	Inboxes  inbox.Inboxes

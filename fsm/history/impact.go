@@ -13,29 +13,29 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Affected is one agent with versions that rest on a given one.
+// Affected is an agent with versions that depend on a given version.
 type Affected struct {
 	Agent hawser.AgentID
-	// Versions are those of them that are there, ascending.
+	// Versions lists the dependent versions that still exist, in ascending order.
 	Versions []uint64
-	// Via is the version that the first of them rests on.
+	// Via is the version on which the first of them directly depends.
 	Via hawser.VersionRef
 }
 
-// maxImpactReads is how many records and references one [View.Impact] reads.
+// maxImpactReads limits the records and references that one [View.Impact] call reads.
 const maxImpactReads = 200_000
 
-// Impact lists what was computed from a version, directly or not: by what
-// saves named, by messages that were consumed, by rollbacks and forks, and by a chain going on, because a save
-// rests on the version before it. It lists at most limit agents (0 for
-// hawser.MaxPage), in the order in which they are reached, and it reads at most
-// 200,000 records and references; truncated says that there may be more agents,
-// and more versions of those listed.
+// Impact lists the versions that depend on ref, directly or indirectly. A version depends on the
+// versions that its save named, on the senders of the messages it consumed, on the origin of a
+// rollback or fork, and, for a save, on the previous version. Impact lists at most limit agents (0
+// means hawser.MaxPage), in the order in which it reaches them, and reads at most 200,000 records
+// and references. If truncated is true, there may be more agents, and more versions of the listed
+// agents.
 //
-// The version itself may be gone. A version that is gone is taken to have rested
-// on the one before it; what else it rested on is forgotten with it, and so is
-// what rests on ref only through it. Errors are those of Agent and of ctx, and
-// hawser.ErrNotFound for a version that the agent never had and that no save has named.
+// ref itself may have been removed. A removed version is assumed to have depended on the previous
+// one. Its other dependencies are lost, so versions that depend on ref only through them are not
+// found. Errors are those of Agent and of ctx, and hawser.ErrNotFound for a version that the agent
+// never had and that no save has named.
 func (v *View) Impact(ctx context.Context, ref hawser.VersionRef, limit int) (affected []Affected, truncated bool, err error) {
 	return v.impact(ctx, ref, limit, maxImpactReads)
 }
@@ -48,7 +48,7 @@ func (v *View) impact(ctx context.Context, ref hawser.VersionRef, limit, reads i
 	if limit <= 0 {
 		limit = hawser.MaxPage
 	}
-	im := &impact{v: v, left: reads, limit: limit + 1, agents: make(map[hawser.AgentID]*reached)} // the version's own agent need not count
+	im := &impact{v: v, left: reads, limit: limit + 1, agents: make(map[hawser.AgentID]*reached)} // one extra for ref's own agent, which may not be listed
 	im.reach(ref, hawser.VersionRef{})
 	for len(im.todo) > 0 && im.left > 0 {
 		r := im.todo[0]
@@ -67,41 +67,41 @@ func (v *View) impact(ctx context.Context, ref hawser.VersionRef, limit, reads i
 		}
 		affected = append(affected, Affected{Agent: r.id, Versions: r.there, Via: r.via})
 	}
-	if ref.Number > rec.Head && len(affected) == 0 && !im.truncated { // an empty list would read as an all-clear
+	if ref.Number > rec.Head && len(affected) == 0 && !im.truncated { // an empty list would wrongly suggest that nothing is affected
 		return nil, false, table.NotFound("impact", ref.Agent, fmt.Sprintf("it has no version %d; its newest number is %d", ref.Number, rec.Head))
 	}
 	return affected, im.truncated, nil
 }
 
-// impact gathers what rests on a version.
+// impact holds the state of one search for dependent versions.
 type impact struct {
 	v *View
-	// left is how many records and references may yet be read.
+	// left is the remaining budget of records and references to read.
 	left int
-	// limit is the most agents that are followed; truncated says that there
-	// are more.
+	// limit is the maximum number of agents to follow. truncated is set if the search was cut
+	// short.
 	limit     int
 	truncated bool
 	agents    map[hawser.AgentID]*reached
-	// order holds the agents as they were reached; todo those to follow, in
-	// which something was reached since.
+	// order holds the agents in the order in which they were reached. todo holds those with new
+	// seeds to follow.
 	order, todo []*reached
 }
 
 // reached lists the versions of one agent that were reached.
 type reached struct {
 	id hawser.AgentID
-	// seeds are the numbers that were reached from elsewhere, and from where;
-	// the version that the question is about is reached from nowhere.
+	// seeds maps each number that was reached through the index to the version it depends on. The
+	// starting version maps to zero.
 	seeds  map[uint64]hawser.VersionRef
 	queued bool
-	// there are the versions that are there and rest on the one asked for, via
-	// what the first of them does.
+	// there lists the existing dependent versions, and via is the version on which the first of
+	// them depends.
 	there []uint64
 	via   hawser.VersionRef
 }
 
-// reach notes that a version rests on via.
+// reach records that version ref depends on via.
 func (im *impact) reach(ref, via hawser.VersionRef) {
 	r, ok := im.agents[ref.Agent]
 	if !ok {
@@ -123,8 +123,8 @@ func (im *impact) reach(ref, via hawser.VersionRef) {
 	}
 }
 
-// follow finds what rests on the seeds of r in its chain, and what other
-// agents computed from that.
+// follow finds the versions in r's chain that depend on its seeds, and then the versions derived
+// from those.
 func (im *impact) follow(ctx context.Context, r *reached) error {
 	r.queued, r.there = false, nil
 	a, _, err := table.ReadAgent(im.v.Snap, new([]byte), r.id)
@@ -132,7 +132,7 @@ func (im *impact) follow(ctx context.Context, r *reached) error {
 		return err
 	}
 	oldest := ^uint64(0)
-	for number := range r.seeds { // the least of them, in whatever order
+	for number := range r.seeds { // the minimum does not depend on map order
 		oldest = min(oldest, number)
 	}
 	line := lineage{numbers: []uint64{oldest}, on: []bool{true}, head: a.Head}
@@ -163,7 +163,7 @@ func (im *impact) follow(ctx context.Context, r *reached) error {
 	return im.derived(ctx, r.id, line)
 }
 
-// read counts one read, and reports whether there may be one.
+// read consumes one read from the budget, and reports whether any was left.
 func (im *impact) read() bool {
 	if im.left == 0 {
 		im.truncated = true
@@ -173,17 +173,17 @@ func (im *impact) read() bool {
 	return true
 }
 
-// maxLinks is the most links that are held to look at the oldest first.
+// maxLinks limits the links held in memory while iterating oldest first.
 const maxLinks = 1 << 10
 
-// link says what a number of a chain rests on in the same chain, 0 for nothing.
+// link records that a number depends on the number on in the same chain. on is 0 for no dependency.
 type link struct {
 	number, on uint64
 	gone       bool
 }
 
-// links appends those of an agent's numbers from oldest to head, newest first,
-// and stops after more than maxLinks.
+// links appends the links of an agent's numbers in [oldest, head], newest first. It stops once it
+// has more than maxLinks.
 func (im *impact) links(ctx context.Context, dst []link, id hawser.AgentID, oldest, head uint64) ([]link, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -206,11 +206,11 @@ func (im *impact) links(ctx context.Context, dst []link, id hawser.AgentID, olde
 	return dst, nil
 }
 
-// restsOn returns the number of the same chain that c rests on, 0 for none.
+// restsOn returns the number in the same chain that c depends on, or 0.
 func restsOn(c *table.VersionRecord) uint64 {
 	switch c.Kind {
 	case hawser.RequestRollback:
-		if c.State == hawser.VersionGone { // what it repeated is forgotten
+		if c.State == hawser.VersionGone { // the rollback's target is no longer known
 			return c.Number - 1
 		}
 		return c.Origin.Number
@@ -221,7 +221,7 @@ func restsOn(c *table.VersionRecord) uint64 {
 	return c.Parent
 }
 
-// derived reaches what was computed from versions of an agent.
+// derived follows the index of derived versions from an agent's dependent versions.
 func (im *impact) derived(ctx context.Context, id hawser.AgentID, line lineage) error {
 	lower := derivedFromKey(nil, hawser.VersionRef{Agent: id, Number: line.numbers[0]})
 	upper := table.KeyAfter(append(table.AgentKey(nil, table.PrefixDerived, id), 0))
@@ -244,8 +244,8 @@ func (im *impact) derived(ctx context.Context, id hawser.AgentID, line lineage) 
 	return it.Close()
 }
 
-// lineage says which numbers of a chain rest on the version asked for. It
-// knows some numbers, ascending; another one up to head is like the one before it.
+// lineage records which numbers of a chain depend on the starting version. It lists some numbers in
+// ascending order. An unlisted number up to head has the value of the preceding listed one.
 type lineage struct {
 	numbers []uint64
 	on      []bool

@@ -15,23 +15,23 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Rules of imports. They are frozen at the feature level that set them.
+// Limits of imports. Each is frozen at the feature level that introduced it.
 const (
-	// maxImport is the most bytes of the items of one [ImportItems].
+	// maxImport limits the total size of the items in one [ImportItems].
 	maxImport = 256 << 10
-	// maxCounter bounds numbers, revisions and ids of segments in an archive,
-	// so that none of them can overflow afterwards.
+	// maxCounter bounds the numbers, revisions and segment IDs in an archive, so that they cannot
+	// overflow later.
 	maxCounter = 1 << 62
 	// maxToken bounds generations and epochs, which make up fencing tokens.
 	maxToken = math.MaxUint32 - 1<<20
-	// maxAhead is how far an archive's times may lie ahead of the machine's.
+	// maxAhead limits how far an archive's timestamps may be ahead of the machine's clock.
 	maxAhead = int64(24 * time.Hour)
 )
 
-// ImportStart begins to fill a machine that never held an agent from an
-// archive, or asks how far that has come: the result's Number counts the items
-// that were applied. Until [ImportEnd] all but the commands of the import and
-// of leaders are refused; once it has ended the result is that of the end.
+// ImportStart starts restoring an archive into a machine that has never held an agent. If that
+// import has already started, it only reports progress: the result's Number counts the applied
+// items. Until [ImportEnd], commands are rejected unless their traits have DuringImport set. After
+// the import has ended, ImportStart returns the result of the ImportEnd.
 type ImportStart struct {
 	// Archive is the archive's SHA-256, which names the import.
 	Archive hawser.Hash
@@ -39,29 +39,28 @@ type ImportStart struct {
 	Generation, Revision uint64
 }
 
-// ImportItems applies items of an archive, which [snapshot.AppendItem]
-// encoded, in their order. Items that were applied before are left out, so the
-// command may be repeated, also with other bounds. The result's Number is that
-// of [ImportStart]. When an item is refused the import has failed, and can only
-// be aborted.
+// ImportItems applies archive items, encoded by [snapshot.AppendItem], in order. It skips items
+// that were already applied, so the command may be retried, even with different boundaries. The
+// result's Number is as for [ImportStart]. If an item is rejected, the import has failed and can
+// only be aborted.
 type ImportItems struct {
 	Archive hawser.Hash
-	// Sequence counts the items before the first one here.
+	// Sequence is the number of archive items before Items[0].
 	Sequence uint64
 	Items    [][]byte
 }
 
-// ImportEnd ends an import when all that the archive holds is there. The
-// cluster is of a new generation then, and goes on above the archive's revision.
+// ImportEnd completes an import once all items have been applied. The cluster then has a new
+// generation, and its revision continues above the archive's.
 type ImportEnd struct {
 	Archive hawser.Hash
-	// Agents that have a live version, and versions of all.
+	// Agents is the expected number of live agents, and Versions the expected total of versions.
 	Agents, Versions uint64
 }
 
-// ImportAbort empties a machine that is being filled.
+// ImportAbort cancels an import and empties the machine.
 type ImportAbort struct {
-	// Archive is zero for whatever import there is.
+	// Archive identifies the import. Zero matches any import.
 	Archive hawser.Hash
 }
 
@@ -142,8 +141,8 @@ func (i *ImportStart) Apply(tx *table.Tx) (table.Result, error) {
 	return c.imported(rec)
 }
 
-// imported is the result of a command that did what it should. Once the import
-// has ended, its revision is that of the end, whatever came since.
+// imported returns the result of an accepted import command, or the stored failure. After the
+// import has ended, the result always has the revision of the ImportEnd.
 func (c Histories) imported(rec *importRecord) (table.Result, error) {
 	if rec.failure != "" {
 		return c.Refuse(importError(hawser.CodeCorrupt, "item %d was refused: %s; abort the import", rec.items, rec.failure))
@@ -156,7 +155,8 @@ func (c Histories) imported(rec *importRecord) (table.Result, error) {
 	return res, nil
 }
 
-// under returns the import of an archive that is under way, or has ended last.
+// under returns the record of the current or last import, or a refusal if that import is not of the
+// given archive.
 func (c Histories) under(archive hawser.Hash) (rec *importRecord, refusal, err error) {
 	rec, err = c.importing()
 	if err != nil {
@@ -177,16 +177,16 @@ func (i *ImportItems) Apply(tx *table.Tx) (table.Result, error) {
 	})
 }
 
-// Work is how far the import of the work of agents has come.
+// Work holds the state of an import of work items.
 type Work struct {
-	// Revision is that of the archive.
+	// Revision is the archive's revision.
 	Revision uint64
-	// Journal is the number of a journal that a fork has to read, 0 for none.
+	// Journal is the number of an ownerless journal from which a fork must still inherit, or 0.
 	Journal uint64
 }
 
-// ImportWork goes on with an import when all agents are there. Take applies an item, or says why it
-// cannot be. It is for a command as [ImportItems].
+// ImportWork continues an import after all agents have been imported. take imports one item, or
+// returns a refusal. ImportWork implements commands that behave like [ImportItems].
 func (c Histories) ImportWork(
 	archive hawser.Hash, sequence uint64, items [][]byte, take func(snapshot.Item, *Work) (refusal, err error),
 ) (table.Result, error) {
@@ -203,7 +203,7 @@ func (c Histories) ImportWork(
 	})
 }
 
-// importItems applies those items that were not applied before.
+// importItems applies the items that have not been applied yet.
 func (c Histories) importItems(
 	archive hawser.Hash, sequence uint64, items [][]byte, take func(*importRecord, snapshot.Item) (refusal, err error),
 ) (table.Result, error) {
@@ -224,7 +224,7 @@ func (c Histories) importItems(
 	case sequence > rec.items:
 		return c.Refuse(importError(hawser.CodeRefused, "items from %d on, but %d were applied", sequence, rec.items))
 	case rec.failure != "" || uint64(len(items)) <= rec.items-sequence:
-		return c.imported(rec) // done before, or never
+		return c.imported(rec) // already applied, or the import has failed
 	case !c.State.Importing:
 		return c.Refuse(importError(hawser.CodeRefused, "the archive has %d items more than were restored", sequence+uint64(len(items))-rec.items))
 	}
@@ -264,7 +264,7 @@ func (i *ImportEnd) Apply(tx *table.Tx) (table.Result, error) {
 	case rec.agents != i.Agents || rec.versions != i.Versions:
 		return c.Refuse(importError(hawser.CodeCorrupt, "%d agents and %d versions are there, the archive has %d and %d",
 			rec.agents, rec.versions, i.Agents, i.Versions))
-	case !c.State.Importing: // ended before
+	case !c.State.Importing: // a retry
 		return c.imported(rec)
 	}
 	c.State.Importing = false
@@ -299,19 +299,18 @@ func (i *ImportAbort) Apply(tx *table.Tx) (table.Result, error) {
 	return c.Result(), nil
 }
 
-// ImportProgress says how far an import has come.
+// ImportProgress describes the progress of an import.
 type ImportProgress struct {
 	Archive hawser.Hash
-	// Items counts the items that were applied, Agents those with a live
-	// version among them, Versions the versions.
+	// Items counts the applied items, Agents the live agents among them, and Versions the versions.
 	Items, Agents, Versions uint64
-	// Failure says why an item was refused, and is empty otherwise.
+	// Failure is the reason why an item was rejected, or empty.
 	Failure string
 	// Done is set when the import has ended.
 	Done bool
 }
 
-// Import returns how far the last import has come, false when there was none.
+// Import returns the progress of the last import, or false if there was none.
 func (v *View) Import() (ImportProgress, bool, error) {
 	value, ok, err := v.Snap.Get(importKey())
 	if err != nil || !ok {

@@ -13,15 +13,14 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// importer takes the items of an archive, one after the other. It believes
-// nothing of what they say about each other. A refusal leaves a state that can
-// only be wiped.
+// importer applies archive items one at a time, and validates every reference between them. After a
+// refusal, the state can only be wiped.
 type importer struct {
 	c   Histories
 	rec *importRecord
 }
 
-// take applies an item, or says why it cannot be.
+// take imports one item, or returns a refusal.
 func (m *importer) take(item snapshot.Item) (refusal, err error) {
 	if wants, ok := m.wants(item); !ok {
 		return fmt.Errorf("a %s is missing", wants), nil
@@ -45,7 +44,7 @@ func (m *importer) take(item snapshot.Item) (refusal, err error) {
 	return fmt.Errorf("a %T cannot be restored", item), nil
 }
 
-// wants reports whether an item of this type may be next, or else which must.
+// wants reports whether an item of this type may come next. If not, it names the required type.
 func (m *importer) wants(item snapshot.Item) (wants string, ok bool) {
 	_, isPart := item.(*snapshot.Part)
 	_, isContent := item.(*snapshot.Content)
@@ -61,7 +60,8 @@ func (m *importer) wants(item snapshot.Item) (wants string, ok bool) {
 	return "", true
 }
 
-// missing says what must come before the import can end, empty for nothing.
+// missing describes the items that must come before the import can end, or returns "" if there are
+// none.
 func (m *importer) missing() string {
 	switch {
 	case m.rec.content.Parts > 0:
@@ -78,7 +78,7 @@ func (m *importer) missing() string {
 	return ""
 }
 
-// advance keeps policies, floors and agents in their order.
+// advance checks that policies, floors and agents arrive in order.
 func (m *importer) advance(stage importStage, key string) (refusal error) {
 	switch {
 	case stage < m.rec.stage || stage == m.rec.stage && key <= m.rec.last:
@@ -113,9 +113,9 @@ func (m *importer) floor(f *snapshot.Floor) (refusal, err error) {
 	return nil, nil
 }
 
-// Canonical reports whether an agent can have this name: the rule of
-// hawser.NewAgentID, frozen, but for what depends on Unicode tables, which are
-// not the same at every node. Whoever proposes items checks that.
+// Canonical reports whether id is a valid agent name. It is a frozen copy of the rules of
+// hawser.NewAgentID, without those that depend on Unicode tables, which may differ between nodes.
+// The proposer of the items checks those rules.
 func Canonical(id hawser.AgentID) bool {
 	if id.Namespace == "" || len(id.Namespace) > 64 || len(id.Name) > 512 || !utf8.ValidString(id.Name) {
 		return false
@@ -139,7 +139,7 @@ func Canonical(id hawser.AgentID) bool {
 	return true
 }
 
-// agent makes the agent. What its versions add up to is counted as they come.
+// agent creates an agent. Its totals are computed as its versions arrive.
 func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 	if refusal := m.advance(importAgents, string(table.AgentKey(nil, table.PrefixAgent, item.ID))); refusal != nil {
 		return refusal, nil
@@ -160,7 +160,7 @@ func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 	a.AgentRecord = table.AgentRecord{
 		Head: item.Head, Live: item.Live, Floor: item.Floor, Cleared: item.Floor, Oldest: item.Floor + 1, Blind: item.Head,
 		Created: item.Created, Deleted: item.Deleted, Epoch: item.Epoch,
-		Fenced: item.Epoch > 0, // claims are not in an archive, and their holders must not go on
+		Fenced: item.Epoch > 0, // archives hold no claims, and earlier holders must be fenced
 	}
 	a.Changed = true
 	m.rec.all++
@@ -172,8 +172,8 @@ func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 	return nil, nil
 }
 
-// stamps refuses times that lie too far ahead: the machine's never goes back,
-// and would stand still until they have passed.
+// stamps rejects timestamps that are too far in the future. The machine's clock never goes back, so
+// it would stall until they had passed.
 func (m *importer) stamps(stamps ...int64) (refusal error) {
 	for _, stamp := range stamps {
 		if stamp-maxAhead > m.c.State.Time {
@@ -184,7 +184,7 @@ func (m *importer) stamps(stamps ...int64) (refusal error) {
 	return nil
 }
 
-// version makes a version of the agent.
+// version adds a version to the current agent.
 func (m *importer) version(item *snapshot.Version) (refusal, err error) {
 	a, err := m.c.Agent(m.rec.agent)
 	switch {
@@ -241,8 +241,8 @@ func (m *importer) addRecord(a *table.Agent, rec *table.VersionRecord) {
 	m.rec.seen, m.rec.late = rec.Number, true
 }
 
-// reach returns the segment of a place that the agent may refer to: of its
-// own, or a shared one. Its stamp says whose it is while archives are restored.
+// reach returns the segment of a place, if the current agent may refer to it: the segment must be
+// its own or shared. During an import, a segment's stamp identifies its agent.
 func (m *importer) reach(at table.Place) (s *segment, refusal, err error) {
 	s, err = m.c.segment(at.Segment)
 	switch {
@@ -271,7 +271,8 @@ func (m *importer) attach(at table.Place) (refusal, err error) {
 	return nil, nil
 }
 
-// validRefs reports whether what a version names can be in the index.
+// validRefs reports whether the versions that item refers to can be stored in the index of derived
+// versions.
 func validRefs(item *snapshot.Version) bool {
 	for _, ref := range append([]hawser.VersionRef{item.Origin}, item.DerivedFrom...) {
 		if !ref.IsZero() && (!table.ValidAgent(ref.Agent) || ref.Number == 0) {

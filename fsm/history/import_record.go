@@ -11,46 +11,46 @@ import (
 
 func importKey() []byte { return []byte("mimport") }
 
-// importRecord is how far an import has come. It stays when the import has
-// ended, so that a repeat is recognised.
+// importRecord is the stored progress of an import. It is kept after the import ends, so that
+// retries are recognized.
 type importRecord struct {
 	archive              hawser.Hash
 	generation, revision uint64
-	// items counts the items that were applied; failure is why the next one
-	// was refused.
+	// items counts the applied items. failure is the reason why the next item was rejected.
 	items   uint64
 	failure string
-	// end is the revision that the end made, 0 before.
+	// end is the revision of the ImportEnd, or 0 until then.
 	end uint64
-	// all counts the agents, agents those with a live version.
+	// all counts all agents, and agents counts those with a live version.
 	all, agents, versions uint64
-	// loose counts the segments whose last content nothing refers to so far.
+	// loose counts the segments whose last content is not referenced yet.
 	loose uint64
-	// newest is the newest stamp of an item.
+	// newest is the newest timestamp in any item.
 	newest int64
 
-	// stage is that of the last policy, floor or agent, and last its key.
+	// stage and last are the type and key of the last policy, floor or agent.
 	stage importStage
 	last  string
-	// agent is the last agent; it has want versions more to come, above number
-	// seen. Late says that a version came, so that no segment may.
+	// agent is the current agent. want counts its remaining versions, which must be above number
+	// seen. late is set once a version has arrived, after which segments are not allowed.
 	agent hawser.AgentID
 	want  uint64
 	seen  uint64
 	late  bool
-	// segment is the last segment of that agent, and parent and first of it.
+	// segment is the agent's current segment, which parent, first and shared describe.
 	segment uint64
 	parent  table.Place
 	first   uint32
 	shared  bool
-	// empty says that no content of it came yet.
+	// empty is set until the segment's first content arrives.
 	empty bool
-	// content waits for parts: got came, with that checksum so far.
+	// content is the multi-part content being imported. got counts the parts received, and sum is
+	// their running checksum.
 	content record.Content
 	got     uint32
 	sum     uint32
 
-	// journal is that of [Work].
+	// journal stores the Journal field of [Work].
 	journal uint64
 }
 
@@ -89,7 +89,7 @@ func (i *importRecord) Fields(f *table.Fields) {
 	f.Check(i.stage <= importWork)
 }
 
-// importing returns the import that is under way or has ended last, nil for none.
+// importing returns the record of the current or last import, or nil.
 func (c Histories) importing() (*importRecord, error) {
 	value, err := c.Get(importKey())
 	if err != nil || value == nil {

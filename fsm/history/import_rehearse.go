@@ -14,27 +14,28 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Rehearsal takes the items of an archive by the very commands of an import, and stores
-// nothing: what it refuses, a machine refuses. It holds the items of one agent, those
-// segments that several agents share, and some 50 bytes for each other segment. It is not
-// safe for concurrent use.
+// Rehearsal runs archive items through the real import commands without storing anything, so a
+// machine would reject whatever it rejects. It holds in memory the items of one agent, the shared
+// segments, and about 50 bytes for each other segment. It is not safe for concurrent use.
 type Rehearsal struct {
 	c       Histories
 	archive hawser.Hash
-	// items came, those after sent wait to be applied; size is the bytes of these.
+	// items counts the items received, and sent those applied. pending holds the rest, and size is
+	// their total length.
 	items, sent uint64
 	pending     [][]byte
 	size        int
 }
 
-// Rehearse begins to import into an empty machine of a feature level, whose time is now, in unix nanoseconds.
+// Rehearse starts a dry run of an import into an empty machine with the given feature level and
+// time, in Unix nanoseconds.
 func Rehearse(start *ImportStart, level uint32, now int64) (*Rehearsal, error) {
 	r := &Rehearsal{archive: start.Archive, c: Of(table.NewTx(nothing{}, &table.Recent{}, nil, table.State{Level: level, Time: now}))}
 	return r, r.apply(start.Apply)
 }
 
-// Take takes the next item. An error matches hawser.ErrCorrupt and may be about one that
-// was taken shortly before. The item must not change until the end.
+// Take adds the next item, which the caller must not modify until the dry run ends. An error
+// matches hawser.ErrCorrupt, and may concern a slightly earlier item.
 func (r *Rehearsal) Take(item []byte) error {
 	if snapshot.IsWork(item) {
 		return nil
@@ -50,7 +51,7 @@ func (r *Rehearsal) Take(item []byte) error {
 	return nil
 }
 
-// End ends the import of an archive that says that it has so many agents and versions.
+// End finishes the dry run. agents and versions are the totals that the archive declares.
 func (r *Rehearsal) End(agents, versions uint64) error {
 	if err := r.flush(); err != nil {
 		return err
@@ -64,7 +65,7 @@ func (r *Rehearsal) flush() error {
 	return err
 }
 
-// apply applies a command, and forgets what no later one asks for.
+// apply applies a command, and then drops the rows that no later command needs.
 func (r *Rehearsal) apply(command func(*table.Tx) (table.Result, error)) error {
 	result, err := command(r.c.Tx)
 	if err != nil {
@@ -90,8 +91,8 @@ func ofAgent(id hawser.AgentID) string {
 	return fmt.Sprintf(", at agent %q", id.String())
 }
 
-// forget drops the agents before the last one and what is theirs alone. That there was
-// a segment of that number is kept.
+// forget drops all agents except the current one, with their unshared segments. It remembers only
+// that each segment's number is taken.
 func (r *Rehearsal) forget(rec *importRecord) {
 	r.c.ForgetAgents(rec.agent)
 	if rec.content.Parts == 0 {
@@ -105,10 +106,10 @@ func (r *Rehearsal) forget(rec *importRecord) {
 	})
 }
 
-// theirs stands for a segment of an agent that is complete: no place is in it.
+// theirs is the placeholder for a segment of a completed agent. It contains no valid position.
 var theirs = segment{segmentRecord: segmentRecord{first: math.MaxUint32, entries: make([]segmentEntry, 1)}}
 
-// nothing is a source without a value.
+// nothing is an empty table.Source.
 type nothing struct{}
 
 func (nothing) Get([]byte) ([]byte, bool, error) { return nil, false, nil }

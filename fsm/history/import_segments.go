@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// segment says which segment the next contents are of. The segment is made
-// with the first of them.
+// segment selects the segment of the following contents. The segment is created with its first
+// content.
 func (m *importer) segment(item *snapshot.Segment) (refusal, err error) {
 	parent := table.Place{Segment: item.Parent, Position: item.ParentPosition}
 	s, err := m.c.segment(item.ID)
@@ -39,7 +39,7 @@ func (m *importer) segment(item *snapshot.Segment) (refusal, err error) {
 	return nil, nil
 }
 
-// content takes the next content of the segment, or its header.
+// content imports the segment's next content, or the header of a multi-part content.
 func (m *importer) content(item *snapshot.Content) (refusal, err error) {
 	s, err := m.c.segment(item.Segment)
 	if err != nil {
@@ -69,7 +69,7 @@ func (m *importer) content(item *snapshot.Content) (refusal, err error) {
 	return m.addContent(s, Stored{Content: item.Content, Bytes: uint64(len(item.Data))})
 }
 
-// part takes the next part of a content, and with the last one the content.
+// part imports the next part of a content. The last part completes the content.
 func (m *importer) part(item *snapshot.Part) (refusal, err error) {
 	last := m.rec.got+1 == m.rec.content.Parts
 	switch {
@@ -109,14 +109,14 @@ func (m *importer) part(item *snapshot.Part) (refusal, err error) {
 	return m.addContent(s, whole)
 }
 
-// uploadOf names the parts of a content. Nobody else can know the name.
+// uploadOf returns the upload ID for a content's parts. It is derived from the archive's hash, so
+// no other upload can have it.
 func (m *importer) uploadOf(at table.Place) [16]byte {
 	sum := sha256.Sum256(contentKey(append([]byte("import"), m.rec.archive[:]...), at.Segment, at.Position))
 	return [16]byte(sum[:])
 }
 
-// addContent stores a content at the end of the segment, which it makes if s
-// is nil. Nothing refers to it so far.
+// addContent appends an unreferenced content to segment s, creating the segment if s is nil.
 func (m *importer) addContent(s *segment, content Stored) (refusal, err error) {
 	entry := content.entry()
 	entry.refs = 0
@@ -134,7 +134,7 @@ func (m *importer) addContent(s *segment, content Stored) (refusal, err error) {
 	return nil, nil
 }
 
-// makeSegment makes the segment that the last segment item was about.
+// makeSegment creates the segment described by the last Segment item.
 func (m *importer) makeSegment() (s *segment, refusal, err error) {
 	if s, err = segments.Get(m.c.Tx, m.rec.segment); err != nil {
 		return nil, nil, err

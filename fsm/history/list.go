@@ -10,21 +10,21 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Versions lists the versions of an agent that are there, newest first:
-// numbers below before, which 0 leaves open, and at most limit of them (0 for
-// hawser.DefaultPage, never more than hawser.MaxPage). The last number is the
-// next before. A deleted agent is hawser.ErrNotFound.
+// Versions lists up to limit existing versions of an agent, newest first. If before is not 0, it
+// lists only lower numbers; pass the last number returned to get the next page. A limit of 0 means
+// hawser.DefaultPage, and the maximum is hawser.MaxPage. Versions returns hawser.ErrNotFound for a
+// deleted agent.
 func (v *View) Versions(id hawser.AgentID, before uint64, limit int) ([]hawser.Version, error) {
 	versions, _, err := v.Labelled(id, nil, before, limit)
 	return versions, err
 }
 
-// maxLabelled is how many records one [View.Labelled] with labels reads.
+// maxLabelled limits the records that one [View.Labelled] call with labels reads.
 const maxLabelled = 10_000
 
-// Labelled is [View.Versions] of those versions that have all the labels. It looks at
-// 10,000 versions at most: then next is the next before, even if it has found none, and
-// else 0.
+// Labelled is like [View.Versions], but lists only versions that have all the given labels. It
+// reads at most 10,000 records. If it stops at that limit, even without a match, pass next as
+// before to continue; otherwise next is 0.
 func (v *View) Labelled(id hawser.AgentID, labels map[string]string, before uint64, limit int) (versions []hawser.Version, next uint64, err error) {
 	a, err := v.agent(id)
 	if err != nil {
@@ -74,7 +74,7 @@ func hasLabels(have, want map[string]string) bool {
 	return true
 }
 
-// Heads returns the numbers of the newest versions of agents, 0 for one that has none.
+// Heads returns the head number of each agent, or 0 for an agent without a version.
 func (v *View) Heads(ids []hawser.AgentID) ([]uint64, error) {
 	heads := make([]uint64, len(ids))
 	for i, id := range ids {
@@ -87,10 +87,9 @@ func (v *View) Heads(ids []hawser.AgentID) ([]uint64, error) {
 	return heads, nil
 }
 
-// Agents lists the agents of a namespace that have a live version, in
-// ascending order of their names: those after the name after, and at most
-// limit of them (0 for hawser.DefaultPage, never more than hawser.MaxPage).
-// Prefix is as in [table.Select]. The last name is the next after.
+// Agents lists up to limit live agents of a namespace in name order, starting after the name after;
+// pass the last name returned to get the next page. A limit of 0 means hawser.DefaultPage, and the
+// maximum is hawser.MaxPage. prefix is as in [table.Select].
 func (v *View) Agents(namespace, prefix, after string, limit int) ([]hawser.Agent, error) {
 	if !table.ValidPart(namespace) || prefix != "" && !table.ValidPart(prefix) || after != "" && !table.ValidPart(after) {
 		return nil, table.Invalid("agents", "a name is not valid")
@@ -126,10 +125,9 @@ func (v *View) listed(key, value []byte) (hawser.Agent, error) {
 	return v.describe(id, *rec)
 }
 
-// AgentsAfter lists agents that have a version, in the order of their keys,
-// over all namespaces: those after the given one, which may be zero, and at
-// most limit of them (0 for hawser.DefaultPage, never more than
-// hawser.MaxPage).
+// AgentsAfter lists up to limit live agents of all namespaces in key order, starting after the
+// given agent, which may be zero. A limit of 0 means hawser.DefaultPage, and the maximum is
+// hawser.MaxPage.
 func (v *View) AgentsAfter(after hawser.AgentID, limit int) ([]hawser.AgentID, error) {
 	lower := []byte{table.PrefixAgent}
 	if after != (hawser.AgentID{}) {

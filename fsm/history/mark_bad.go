@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// MarkBad marks a version whose content does not match its hash, which the
-// replicas have agreed on. It is never served again.
+// MarkBad marks a version as bad once the replicas agree that its content does not match its hash.
+// The version is never served again.
 type MarkBad struct {
 	Agent  hawser.AgentID
 	Number uint64
@@ -50,7 +50,7 @@ func (m *MarkBad) Apply(tx *table.Tx) (table.Result, error) {
 	changed.State = hawser.VersionBad
 	c.PutRecord(m.Agent, &changed)
 	c.Revise()
-	// The versions to prune may now be the only ones that can be restored.
+	// Invalidate pending prunes, which may now target the only restorable versions.
 	c.State.Retention = c.State.Revision
 	c.Emit(hawser.Event{Kind: hawser.EventVersionBad, Name: m.Agent, Number: m.Number})
 	return c.described(m.Agent, &changed), nil

@@ -7,13 +7,13 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// FieldLevel implements extended.
+// FieldLevel returns the feature level that the agent's name needs.
 func (s *Save) FieldLevel() uint32 { return table.JoinerLevel(s.Agent) }
 
-// FieldLevel implements extended.
+// FieldLevel returns the feature level that the new agent's name needs.
 func (q *Fork) FieldLevel() uint32 { return table.JoinerLevel(q.Agent) }
 
-// FieldLevel implements extended.
+// FieldLevel returns the highest feature level that any of the saves needs.
 func (s *SaveAll) FieldLevel() (level uint32) {
 	for _, save := range s.Saves {
 		level = max(level, save.FieldLevel())

@@ -11,9 +11,10 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Namespaces lists the namespaces that have agents, by name: those after the given one, ""
-// for the first, and at most limit of them (0 for hawser.DefaultPage, never more than
-// hawser.MaxPage). An agent without a version counts if it has a claim, messages, effects or transactions.
+// Namespaces lists up to limit namespaces that have agents, in name order, starting after the given
+// one ("" for the first page). A limit of 0 means hawser.DefaultPage, and the maximum is
+// hawser.MaxPage. An agent without a version counts if it has a claim, messages, effects or
+// transactions.
 func (v *View) Namespaces(after string, limit int) ([]string, error) {
 	all, err := v.namespaces(table.PrefixAgent, after, limit)
 	if err != nil {
@@ -55,8 +56,8 @@ func (v *View) hasVersionless(namespace string) (found bool, err error) {
 	return found, err
 }
 
-// StoringNamespaces is [View.Namespaces], but also lists a namespace that has only deleted agents that can
-// come back.
+// StoringNamespaces is like [View.Namespaces], but also lists namespaces whose only agents are in
+// the trash.
 func (v *View) StoringNamespaces(after string, limit int) ([]string, error) {
 	live, err := v.Namespaces(after, limit)
 	if err != nil {
@@ -107,15 +108,15 @@ func (v *View) namespaceAfter(family byte, after string) (string, error) {
 	return id.Namespace, errors.Join(err, it.Close())
 }
 
-// Size is what a namespace stores.
+// Size summarizes the storage of a namespace.
 type Size struct {
-	// Agents, Versions and Stored sum up the live agents.
+	// Agents, Versions and Stored are the totals of the live agents.
 	Agents, Versions, Stored uint64
-	// Graves counts the deleted agents that can come back, and Deleted their stored bytes.
+	// Graves counts the agents in the trash, and Deleted is their stored bytes.
 	Graves, Deleted uint64
 }
 
-// Size sums up a namespace. It reads one record for each agent.
+// Size returns the storage totals of a namespace. It reads one record per agent.
 func (v *View) Size(namespace string) (size Size, err error) {
 	first := table.AgentKey(nil, table.PrefixAgent, hawser.AgentID{Namespace: namespace})
 	var rec table.AgentRecord

@@ -10,20 +10,21 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// OutcomeState says what became of a request.
+// OutcomeState indicates whether a request was executed.
 type OutcomeState uint8
 
 const (
-	// OutcomeDone says that it was executed.
+	// OutcomeDone means that the request was executed.
 	OutcomeDone OutcomeState = iota + 1
-	// OutcomeNotDone says that it was not executed so far. An attempt that is still on
-	// its way may execute it later.
+	// OutcomeNotDone means that the request has not been executed so far. An attempt that is still
+	// in flight may execute it later.
 	OutcomeNotDone
-	// OutcomeExpired says that too many numbers lie after the one it saw to tell.
+	// OutcomeExpired means that the outcome is unknown, because too many numbers follow the one
+	// that the request saw.
 	OutcomeExpired
 )
 
-// String returns the state in words.
+// String returns the name of the state.
 func (o OutcomeState) String() string {
 	switch o {
 	case OutcomeDone:
@@ -36,22 +37,21 @@ func (o OutcomeState) String() string {
 	return fmt.Sprintf("outcome %d", uint8(o))
 }
 
-// Outcome tells what became of a request.
+// Outcome describes the outcome of a request.
 type Outcome struct {
 	State OutcomeState
-	// Number is its number in the chain, 0 unless it is done.
+	// Number is the request's number in the chain, or 0 unless it was executed.
 	Number   uint64
 	Revision hawser.Revision
-	// Version was made by a save, rollback or fork, and is described as it is now.
+	// Version is the current description of the version that a save, rollback or fork created.
 	Version hawser.Version
 	// Moved identifies the messages that a save has consumed and sent: see [Save.Moved].
 	Moved []byte
 }
 
-// Outcome tells what became of a request, without executing anything. Expect
-// is the condition of a save or rollback; a delete has none but Request.Seen,
-// a fork that there is no version. Errors match
-// hawser.ErrWrongGeneration and hawser.ErrRequestMismatch.
+// Outcome looks up the outcome of a request without executing it. expect is the condition of a save
+// or rollback. A delete's condition is Request.Seen, and a fork requires that there is no version.
+// Errors match hawser.ErrWrongGeneration or hawser.ErrRequestMismatch.
 func (v *View) Outcome(id hawser.AgentID, kind hawser.RequestKind, q Request, expect *uint64) (Outcome, error) {
 	if !table.ValidAgent(id) {
 		return Outcome{}, table.Invalid("outcome", "the agent's name is not valid")

@@ -13,19 +13,19 @@ import (
 
 // Path names the contents from which a version is rebuilt.
 type Path struct {
-	// Places are those of a keyframe and the deltas to apply to it, oldest first.
-	// [View.ContentAt] returns what is there.
+	// Places locates a keyframe and the deltas to apply to it, oldest first. [View.ContentAt] reads
+	// them.
 	Places []table.Place
-	// Chain sums them up as the chain rule does, which may not have noticed
-	// that a keyframe was put in between.
+	// Chain summarizes the contents as the chain rule sees them, which may not reflect a keyframe
+	// that was inserted later.
 	Chain record.Chain
-	// HasEffects says that the agent has a journal, which may tell of effects.
+	// HasEffects indicates that the agent has a journal, which may contain effects.
 	HasEffects bool
 }
 
-// Path returns a version with what it is rebuilt from; number 0 is the head.
-// It reads no contents. Errors are those of Version, and hawser.ErrCorrupt for a
-// version that was marked bad.
+// Path returns a version and the locations of the contents that rebuild it. Number 0 means the
+// head. Path reads no contents. Errors are those of Version, and hawser.ErrCorrupt for a version
+// that was marked bad.
 func (v *View) Path(id hawser.AgentID, number uint64) (hawser.Version, Path, error) {
 	a, err := v.agent(id)
 	if err != nil {
@@ -46,8 +46,8 @@ func (v *View) Path(id hawser.AgentID, number uint64) (hawser.Version, Path, err
 	return rec.Version(id), path, nil
 }
 
-// segment returns the segment of a place that must be there. Stored is the length of a lone keyframe,
-// 0 if the caller does not need it.
+// segment returns the segment of a place that must exist. stored is the length of a lone keyframe,
+// or 0 if the caller does not need it.
 func (v *View) segment(at table.Place, stored uint64) (segmentRecord, error) {
 	rec, err := readSegment(v.Snap, at.Segment)
 	if rec.entries == nil {
@@ -66,9 +66,8 @@ func checkInline(content record.Content) error {
 	return nil
 }
 
-// Load returns c with its Data, checked against the checksum. It holds all of
-// them in memory. Errors match hawser.ErrCorrupt, also for a part that is
-// missing.
+// Load returns c with its parts joined in Data and verified against the checksum. Errors match
+// hawser.ErrCorrupt, also for a missing part.
 func (v *View) Load(c record.Content) (record.Content, error) {
 	if c.Parts == 0 {
 		return c, nil
@@ -87,9 +86,9 @@ func (v *View) Load(c record.Content) (record.Content, error) {
 	return c, nil
 }
 
-// Materialise rebuilds a version and compares its SHA-256; number 0 is the
-// head. Two states are in memory at a time. Errors are those of Path, and
-// hawser.ErrCorrupt for what cannot be rebuilt.
+// Materialise rebuilds a version and verifies its SHA-256. Number 0 means the head. It holds two
+// states in memory at a time. Errors are those of Path, and hawser.ErrCorrupt for a version that
+// cannot be rebuilt.
 func (v *View) Materialise(id hawser.AgentID, number uint64) (hawser.Version, []byte, error) {
 	rec, err := v.version(id, number)
 	if err != nil {
@@ -111,12 +110,12 @@ func (v *View) Materialise(id hawser.AgentID, number uint64) (hawser.Version, []
 // SegmentInfo describes a segment.
 type SegmentInfo struct {
 	Segment uint64
-	// Stamp changes whenever a content of the segment goes or is replaced.
+	// Stamp changes whenever a content of the segment is removed or replaced.
 	Stamp uint64
 	// Shared is set when an agent was forked from a version in it.
 	Shared bool
-	// Parent and ParentPosition are what the content at First is the
-	// difference to; 0 when that is a keyframe.
+	// Parent and ParentPosition locate the base of the delta at First. They are 0 if that content
+	// is a keyframe.
 	Parent         uint64
 	ParentPosition uint32
 	// First and Tip are the positions of the first and the last entry.
@@ -126,9 +125,9 @@ type SegmentInfo struct {
 
 // SegmentEntry describes one content of a segment.
 type SegmentEntry struct {
-	// Refs counts the versions there and the segments that start from it.
+	// Refs counts the versions that refer to the content and the segments that start from it.
 	Refs uint64
-	// Bytes are those stored.
+	// Bytes is the stored size of the content.
 	Bytes uint64
 }
 

@@ -11,8 +11,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Pin protects a version from [Prune], or ends that. Pinning a pinned version
-// changes nothing.
+// Pin protects a version from [Prune], or removes that protection. It is idempotent.
 type Pin struct {
 	Agent  hawser.AgentID
 	Number uint64
@@ -35,7 +34,7 @@ func (p *Pin) Note() *audit.Note {
 	return n
 }
 
-// Apply pins a version, or ends that.
+// Apply pins or unpins a version.
 func (p *Pin) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(p.Agent) || p.Number == 0 {

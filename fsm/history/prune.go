@@ -13,22 +13,22 @@ import (
 
 // Rules frozen at [table.Level1].
 const (
-	// maxPrune is the most numbers of one [Prune].
+	// maxPrune limits the numbers in one [Prune].
 	maxPrune = 512
-	// maxPins is the most pinned versions of an agent.
+	// maxPins limits the pinned versions of an agent.
 	maxPins = 1_000
 )
 
-// NumberRange is the numbers From to To, both included.
+// NumberRange is the inclusive range of numbers [From, To].
 type NumberRange struct{ From, To uint64 }
 
-// Prune removes versions: those in Ranges, which are ascending, that are
-// neither the head nor pinned nor in a cut. The ranges hold 512 numbers at most.
+// Prune removes the versions in Ranges, except the head, pinned versions and versions in a cut. The
+// ranges must be ascending and cover at most 512 numbers.
 type Prune struct {
 	Agent  hawser.AgentID
 	Ranges []NumberRange
-	// Stamp is the [View.RetentionStamp] by which the ranges were chosen; with
-	// another one nothing is removed.
+	// Stamp is the [View.RetentionStamp] under which the ranges were chosen. If the stamp has
+	// changed, the command is rejected.
 	Stamp uint64
 }
 
@@ -97,7 +97,7 @@ func (p *Prune) check() error {
 	return nil
 }
 
-// prune removes versions, and appends the numbers of those that went to gone.
+// prune removes the unprotected versions in [from, to] and appends their numbers to gone.
 func (c Histories) prune(a *table.Agent, from, to uint64, gone []uint64) ([]uint64, error) {
 	recs, err := c.Records(a.ID, from, to)
 	if err != nil {
@@ -126,15 +126,14 @@ func (c Histories) prune(a *table.Agent, from, to uint64, gone []uint64) ([]uint
 	return gone, nil
 }
 
-// described is the result of a command that changed what is known of a version.
+// described returns the result of a command that changed a version's metadata.
 func (c Histories) described(id hawser.AgentID, rec *table.VersionRecord) table.Result {
 	res := c.Result()
 	res.Version = rec.Version(id)
 	return res
 }
 
-// prunedEvents turns the numbers of versions that went into events, one for
-// each run of numbers without a gap.
+// prunedEvents emits one event for each run of consecutive pruned numbers.
 func (c Histories) prunedEvents(id hawser.AgentID, numbers []uint64) {
 	for len(numbers) > 0 {
 		n := 1

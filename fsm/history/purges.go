@@ -10,14 +10,14 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// An agent that was purged must vanish from older archives, too. The machine remembers which, by
-// hashes of their names. Purges are of [table.Level2].
+// A purged agent must also be removed from older archives. The machine remembers purged agents by
+// the hashes of their names. Purges were added in [table.Level2].
 
-// maxPurges is how many purges are remembered for good. If there are more, each is forgotten with
-// the tomb of its agent, see [PruneTombs]. It is frozen at [table.Level2].
+// maxPurges is the number of purges that are remembered permanently. Above it, a purge is forgotten
+// along with its agent's tombstone; see [PruneTombs]. It is frozen at [table.Level2].
 const maxPurges = 1 << 16
 
-// purgeRecord is the newest purge of agents with a name.
+// purgeRecord holds the revision of the latest purge of a name.
 type purgeRecord struct{ revision uint64 }
 
 // Fields implements [table.Record].
@@ -26,7 +26,7 @@ func (p *purgeRecord) Fields(f *table.Fields) {
 	f.Uint(&p.revision)
 }
 
-// purgeCounts counts all purges that there ever were, and the names that are remembered.
+// purgeCounts counts all purges ever made, and the names that are still remembered.
 type purgeCounts struct{ ever, names uint64 }
 
 // Fields implements [table.Record].
@@ -36,7 +36,7 @@ func (p *purgeCounts) Fields(f *table.Fields) {
 	f.Check(p.names <= p.ever)
 }
 
-// purgesKey is that of the counts.
+// purgesKey returns the key of the purgeCounts record.
 func purgesKey() []byte { return []byte{table.PrefixPurge} }
 
 func purgeKey(id hawser.AgentID) []byte {
@@ -59,7 +59,8 @@ func (c Histories) notePurge(id hawser.AgentID) error {
 	return nil
 }
 
-// forgetPurge forgets the purge of an agent whose tomb goes, if there are too many.
+// forgetPurge forgets the purge of an agent whose tombstone is being removed, if more than
+// maxPurges names are remembered.
 func (c Histories) forgetPurge(id hawser.AgentID) error {
 	counts, was, err := c.purge(id)
 	if err != nil || was == nil || counts.names <= maxPurges {
@@ -71,7 +72,7 @@ func (c Histories) forgetPurge(id hawser.AgentID) error {
 	return nil
 }
 
-// purge returns the counts, and what is stored of the purge of an agent, nil for none.
+// purge returns the counts and the agent's stored purge record, which is nil if there is none.
 func (c Histories) purge(id hawser.AgentID) (*purgeCounts, []byte, error) {
 	value, err := c.Get(purgesKey())
 	if err != nil {
@@ -85,19 +86,19 @@ func (c Histories) purge(id hawser.AgentID) (*purgeCounts, []byte, error) {
 	return counts, was, err
 }
 
-// purgeDeleted purges an agent that was deleted before. Any name is good: maybe only archives know it.
-// All that they have of it is of earlier revisions, so that this makes none.
+// purgeDeleted purges an agent that was already deleted. It accepts any name, because the agent may
+// exist only in archives. Those hold it only at earlier revisions, so no new revision is needed.
 func (c Histories) purgeDeleted(a *table.Agent) (table.Result, error) {
 	if err := c.buryAll(a.ID); err != nil {
 		return table.Result{}, err
 	}
-	a.Deleted, a.Changed = c.State.Time, true // the purge is remembered for as long as the tomb is there
+	a.Deleted, a.Changed = c.State.Time, true // the purge is remembered as long as the tombstone exists
 	res := c.Result()
 	res.Number = a.Head
 	return res, c.notePurge(a.ID)
 }
 
-// parsePurges reads the counts, nil for none.
+// parsePurges decodes the counts. A nil value yields zero counts.
 func parsePurges(value []byte) (*purgeCounts, error) {
 	if value == nil {
 		return &purgeCounts{}, nil
@@ -109,7 +110,7 @@ func parsePurges(value []byte) (*purgeCounts, error) {
 	return counts, err
 }
 
-// Purges returns how many purges there ever were.
+// Purges returns the number of purges ever made.
 func (v *View) Purges() (uint64, error) {
 	value, _, err := v.Snap.Get(purgesKey())
 	if err != nil {
@@ -122,7 +123,7 @@ func (v *View) Purges() (uint64, error) {
 	return counts.ever, nil
 }
 
-// Purged reports whether what the cluster had of an agent at a revision was purged since.
+// Purged reports whether an agent was purged after revision at.
 func (v *View) Purged(id hawser.AgentID, at hawser.Revision) (bool, error) {
 	value, ok, err := v.Snap.Get(purgeKey(id))
 	if err != nil || !ok {

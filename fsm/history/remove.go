@@ -12,14 +12,14 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxRemove is the most numbers of one [Remove]. It is frozen at [table.Level2].
+// maxRemove limits the numbers in one [Remove]. It is frozen at [table.Level2].
 const maxRemove = 512
 
-// Remove removes the versions of an agent that somebody names, all or none. One
-// that is gone already is no reason to refuse, so that a repeat is harmless.
+// Remove atomically removes the listed versions of an agent. It ignores versions that were already
+// removed, so that a retry is harmless.
 type Remove struct {
 	Agent hawser.AgentID
-	// Numbers are ascending, 512 at most.
+	// Numbers lists at most 512 numbers in ascending order.
 	Numbers []uint64
 }
 
@@ -82,7 +82,7 @@ func (r *Remove) check() error {
 	return nil
 }
 
-// checkRemovable returns an error if something needs a version that is there.
+// checkRemovable returns an error if a version is the head, is pinned or is in a cut.
 func checkRemovable(a *table.Agent, rec *table.VersionRecord) error {
 	var msg string
 	switch {
@@ -98,7 +98,7 @@ func checkRemovable(a *table.Agent, rec *table.VersionRecord) error {
 	return &hawser.Error{Code: hawser.CodeRefused, Op: "remove", Key: fmt.Sprintf("%s@%d", a.ID, rec.Number), Msg: msg}
 }
 
-// remove removes versions that are there and that nothing needs.
+// remove removes versions that have passed checkRemovable.
 func (c Histories) remove(id hawser.AgentID, versions []*table.VersionRecord) (table.Result, error) {
 	if len(versions) == 0 {
 		return c.Result(), nil
@@ -124,7 +124,8 @@ func (c Histories) remove(id hawser.AgentID, versions []*table.VersionRecord) (t
 		return table.Result{}, table.DamagedOr(err, "record", id, a.Live)
 	}
 	if head.State == hawser.VersionBad {
-		// As with MarkBad: the versions to prune may now be the only ones that can be restored.
+		// As in MarkBad, invalidate pending prunes, which may now target the only restorable
+		// versions.
 		c.State.Retention = c.State.Revision
 	}
 	c.prunedEvents(id, gone)

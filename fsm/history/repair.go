@@ -13,22 +13,21 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Sum says what bytes a replica has in one place. Replicas that are as far as
-// each other have equal sums, if nothing altered their bytes.
+// Sum is the checksum of the bytes that a replica stores at one place. Replicas at the same applied
+// index have equal sums unless their bytes are corrupt.
 type Sum struct {
 	Segment uint64
 	// Stamp is the segment's.
 	Stamp    uint64
 	Position uint32
-	// Bytes is the length of the stored form, its parts included, and CRC32C
-	// the checksum of it as it is now. Both are 0 for what is missing.
+	// Bytes is the length of the stored form, including parts, and CRC32C is its freshly computed
+	// checksum. Both are 0 for a missing content.
 	Bytes  uint64
 	CRC32C uint32
 }
 
-// Sums returns a version with the sums of all that it is rebuilt from, keyframe
-// first; number 0 is the head. It says nothing about whether the bytes are
-// right. Errors are those of Version.
+// Sums returns a version and the sums of the contents that rebuild it, keyframe first. Number 0
+// means the head. Sums does not check that the bytes are correct. Errors are those of Version.
 func (v *View) Sums(id hawser.AgentID, number uint64) (hawser.Version, []Sum, error) {
 	rec, err := v.version(id, number)
 	if err != nil {
@@ -60,7 +59,7 @@ func (v *View) sum(at table.Place) (Sum, error) {
 	sum.add(raw)
 	content, err := record.ParseContent(raw)
 	if err != nil {
-		return sum, nil //nolint:nilerr // the sum says that it is another content
+		return sum, nil //nolint:nilerr // the differing sum already reveals the corruption
 	}
 	for index := range min(content.Parts, maxParts) {
 		raw, _, err := v.Snap.Get(partKey(nil, content.Upload, index))
@@ -79,9 +78,9 @@ func (s *Sum) add(raw []byte) {
 	s.CRC32C = crc32.Update(s.CRC32C, sumTable, raw)
 }
 
-// ContentAt returns what is stored in a place, and the stamp of its segment.
-// Data that are inline are checked, those in parts left out. Errors match
-// hawser.ErrNotFound and hawser.ErrCorrupt, which is also the answer where a lone keyframe has gone.
+// ContentAt returns the content at a place and the stamp of its segment. It verifies inline data,
+// and does not load parts. Errors match hawser.ErrNotFound or hawser.ErrCorrupt; a lone keyframe
+// that was removed also yields the latter.
 func (v *View) ContentAt(segment uint64, position uint32) (c record.Content, stamp uint64, err error) {
 	at := table.Place{Segment: segment, Position: position}
 	s, err := readSegment(v.Snap, segment)
@@ -98,19 +97,19 @@ func (v *View) ContentAt(segment uint64, position uint32) (c record.Content, sta
 	return c, s.stamp, err
 }
 
-// Repair is a content as another replica has it.
+// Repair is another replica's copy of a content.
 type Repair struct {
-	// Version needs the content.
+	// Version is a version that needs the content.
 	Version hawser.VersionRef
 	Segment uint64
-	// Stamp is the segment's where Content was read.
+	// Stamp is the segment's stamp on the replica from which Content was read.
 	Stamp    uint64
 	Position uint32
 	Content  record.Content
 }
 
-// Put returns the key and the value to write for a content that a replica repairs. It refuses, with
-// hawser.ErrConflict, if the segment has changed since the content was read.
+// Put returns the key and value to write in order to repair the content. It returns
+// hawser.ErrConflict if the segment has changed since the content was read.
 func (r *Repair) Put(src table.Source) (key, value []byte, err error) {
 	if err := checkInline(r.Content); err != nil {
 		return nil, nil, corruptBytes("the content to repair with: " + err.Error())
@@ -118,7 +117,7 @@ func (r *Repair) Put(src table.Source) (key, value []byte, err error) {
 	return contentKey(nil, r.Segment, r.Position), record.AppendContent(nil, r.Content), r.check(src)
 }
 
-// PutPart is [Repair.Put] for one part of r.Content.
+// PutPart is like [Repair.Put] for one part of r.Content.
 func (r *Repair) PutPart(src table.Source, index uint32, data []byte) (key, value []byte, err error) {
 	if index >= r.Content.Parts || len(data) > partSize {
 		return nil, nil, table.Invalid("repair", fmt.Sprintf("part %d of %d bytes", index, len(data)))
@@ -129,7 +128,7 @@ func (r *Repair) PutPart(src table.Source, index uint32, data []byte) (key, valu
 
 func (r *Repair) check(src table.Source) error {
 	s, err := readSegment(src, r.Segment)
-	if err == nil && s.entries == nil { // only its version tells that a lone keyframe is still there
+	if err == nil && s.entries == nil { // only the version record shows that a lone keyframe still exists
 		var rec *table.VersionRecord
 		if rec, err = table.ReadVersion(src, new([]byte), r.Version.Agent, r.Version.Number); rec != nil && rec.Segment == r.Segment {
 			s = lone(table.Level3, rec.Place(), rec.Stored)

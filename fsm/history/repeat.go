@@ -11,15 +11,15 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// window is how many of a chain's newest numbers keep their record, whatever
-// becomes of their content. It is frozen at [table.Level1].
+// window is the size of the deduplication window: the number of a chain's newest numbers that keep
+// their record even if their content is removed. It is frozen at [table.Level1].
 const window = 64
 
-// Request makes a mutating command safe to repeat. Everything but Attempt is
-// fixed at the first attempt.
+// Request makes a mutating command safe to retry. All fields except Attempt are fixed at the first
+// attempt.
 type Request struct {
 	Nonce hawser.Nonce
-	// Generation that the client knew; 0 for none.
+	// Generation is the generation that the client knew, or 0.
 	Generation uint64
 	// Seen is the newest number of the agent's chain that the client had seen.
 	Seen uint64
@@ -34,9 +34,9 @@ func (q *Request) Fields(f *table.Fields) {
 	f.Uint32(&q.Attempt)
 }
 
-// begin returns the agent of a command that makes a version, unless that must not be executed: then
-// done is set and the rest is its result. It checks, in this order: generation, repeat, expiry,
-// fence, lock, condition.
+// begin runs the checks for a command that creates a version, and returns the agent. If the command
+// must not be executed, done is true and res and err are its outcome. The order of checks is:
+// generation, retry, request expiry, fence, lock, condition.
 func (c Histories) begin(
 	id hawser.AgentID, kind hawser.RequestKind, q Request, by claim.Authority, expect *uint64, same func(*table.VersionRecord) bool,
 ) (a *table.Agent, res table.Result, done bool, err error) {
@@ -92,12 +92,11 @@ func (c Histories) checkLock(a *table.Agent) (refusal, err error) {
 	return &hawser.TxnLockedError{Agent: a.ID, Txn: id, Deadline: table.Unix(t.Deadline)}, nil
 }
 
-// repeat looks for an earlier attempt of the same request. It returns done
-// when the command must not be executed: the first attempt was found, or it
-// is too late to tell. A command that claims to have seen a number that nobody was
-// given is refused, because its repetition would be looked for after that
-// number, and so be executed again. A delete is conditional on what it saw.
-// Same, unless nil, reports whether a record's content is the request's.
+// repeat searches for an earlier attempt of the same request. It returns done if the command must
+// not be executed, because an earlier attempt was found or the request is too old to search for. It
+// also rejects a command that claims to have seen a number above the head: a retry would be
+// searched for only above that number, and so be executed twice. A delete is conditional on the
+// number that it saw. same, if not nil, reports whether a record has the request's content.
 func (c Histories) repeat(
 	a *table.Agent, kind hawser.RequestKind, q Request, expect *uint64, same func(*table.VersionRecord) bool,
 ) (res table.Result, done bool, err error) {
@@ -132,8 +131,8 @@ func (c Histories) repeat(
 	}
 }
 
-// isExpired reports whether the request saw a number so old that the record of
-// its own may be gone.
+// isExpired reports whether the request saw a number so old that the request's own record may have
+// been dropped.
 func isExpired(a *table.AgentRecord, q Request) bool {
 	return a.Head > q.Seen && (a.Head-q.Seen > window || q.Seen < a.Blind)
 }
@@ -144,7 +143,7 @@ func isOf(c *table.VersionRecord, kind hawser.RequestKind, expect *uint64) bool 
 	return c.Kind == kind && sameExpect
 }
 
-// visible is the version of rec as a reader sees it: one below the floor is gone.
+// visible returns the version of rec as readers see it: a version at or below the floor is gone.
 func visible(id hawser.AgentID, floor uint64, rec *table.VersionRecord) hawser.Version {
 	v := rec.Version(id)
 	if rec.Number <= floor {
@@ -153,12 +152,11 @@ func visible(id hawser.AgentID, floor uint64, rec *table.VersionRecord) hawser.V
 	return v
 }
 
-// find returns the record with the request's nonce among the numbers that
-// came after the one it saw, nil when there is none.
+// find returns the record with the request's nonce among the numbers after q.Seen, or nil.
 func (c Histories) find(a *table.Agent, q Request) (*table.VersionRecord, error) {
 	low := searchFloor(a.Head, q)
 	if low >= a.Head || !a.Nonces.MayHave(low, a.Head, q.Nonce) {
-		return nil, nil //nolint:nilnil // nil says that there is none, as documented
+		return nil, nil //nolint:nilnil // nil means no record, as documented
 	}
 	for n := a.Head; n > low; n-- {
 		rec, _ := c.WrittenRecord(a.ID, n)
@@ -168,7 +166,7 @@ func (c Histories) find(a *table.Agent, q Request) (*table.VersionRecord, error)
 		if rec.Nonce == q.Nonce {
 			return rec, nil
 		}
-		a.Nonces.Found(n, rec.Nonce) // which an archive may have brought
+		a.Nonces.Found(n, rec.Nonce) // an import may have written the record
 	}
 	rec, err := findRequest(c.Source, a.ID, a.Head, low, q.Nonce, a.Nonces.Found)
 	if err != nil {
@@ -179,17 +177,18 @@ func (c Histories) find(a *table.Agent, q Request) (*table.VersionRecord, error)
 		return nil, nil //nolint:nilnil // as above
 	}
 	if changed, ok := c.WrittenRecord(a.ID, rec.Number); ok && changed == nil {
-		return nil, nil //nolint:nilnil // the tomb was removed, and the record with it
+		return nil, nil //nolint:nilnil // the record was removed with the tombstone
 	}
 	return rec, nil
 }
 
-// searchFloor is the number after which a repeat of q may be found.
+// searchFloor returns the number above which an earlier attempt of q may be found.
 func searchFloor(head uint64, q Request) uint64 {
 	return max(q.Seen, head-min(head, window))
 }
 
-// findRequest looks for a nonce among the stored numbers in (low, head]. Other is told of those that it meets before.
+// findRequest searches the stored numbers in (low, head] for a nonce. It calls other for each
+// non-matching record on the way.
 func findRequest(
 	src table.Source, id hawser.AgentID, head, low uint64, nonce hawser.Nonce, other func(number uint64, nonce hawser.Nonce),
 ) (*table.VersionRecord, error) {

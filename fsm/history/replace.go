@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Replace makes the content at Position of a segment a keyframe, so that what
-// is before it in the segment can go. Nothing before it may be in use, and the
-// segment must have the Stamp that it had when Content was made.
+// Replace replaces the content at Position of a segment with a keyframe, and frees the contents
+// before it. Those contents must be unreferenced, and the segment must still have the Stamp that it
+// had when Content was built.
 type Replace struct {
 	Segment  uint64
 	Position uint32
@@ -29,8 +29,7 @@ func (r *Replace) Fields(f *table.Fields) {
 	f.Content(&r.Content)
 }
 
-// Apply puts a keyframe in the place of a delta. It changes no version, so
-// there is no revision.
+// Apply replaces a delta with a keyframe. No version changes, so neither does the revision.
 func (r *Replace) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if r.Content.Kind != record.Keyframe || r.Content.Encoding != record.Raw && r.Content.Encoding != record.Zstd {
@@ -53,7 +52,7 @@ func (r *Replace) Apply(tx *table.Tx) (table.Result, error) {
 	return c.Result(), c.replace(s, r.Position, content)
 }
 
-// allowed reports why s, which may be nil, cannot be changed so.
+// allowed returns an error if the command cannot be applied to s, which may be nil.
 func (r *Replace) allowed(s *segment) error {
 	refused := func(msg string) error {
 		return &hawser.Error{Code: hawser.CodeRefused, Op: "replace", Key: fmt.Sprintf("segment %d, position %d", r.Segment, r.Position), Msg: msg}

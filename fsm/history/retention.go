@@ -57,7 +57,7 @@ func rulesFields(f *table.Fields, rules *hawser.Retention) {
 	}
 }
 
-// FieldLevel implements extended.
+// FieldLevel returns the feature level of the newest field that is set.
 func (s *SetRetention) FieldLevel() uint32 {
 	if s.Rules != nil && s.Rules.ExpireAfter != 0 {
 		return table.Level2
@@ -74,9 +74,9 @@ func (p *policyRecord) Fields(f *table.Fields) {
 	rulesFields(f, &p.Retention)
 }
 
-// Apply sets or removes a policy. Nothing is removed by that yet: whoever
-// looks what the policies do not keep does so by their stamp, which is the
-// revision of the last change. To set a policy to what it is changes nothing.
+// Apply sets or removes a policy, and is idempotent. It removes no versions. It updates the
+// retention stamp, the revision of the last change, which invalidates prunes that were planned
+// under the old policies.
 func (s *SetRetention) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if err := s.check(); err != nil {
@@ -148,7 +148,8 @@ func (c Histories) putPolicy(key, have, want []byte) (refusal, err error) {
 	return nil, nil
 }
 
-// policyKey is below the key of the number of policies, which is the prefix alone.
+// policyKey appends the key of a policy. The prefix byte alone is the key of the number of
+// policies.
 func policyKey(dst []byte, namespace, prefix string) []byte {
 	return table.AgentKey(dst, table.PrefixPolicy, hawser.AgentID{Namespace: namespace, Name: prefix})
 }
@@ -156,8 +157,8 @@ func policyKey(dst []byte, namespace, prefix string) []byte {
 // policies holds the policies of one or all namespaces, by namespace and prefix.
 type policies map[hawser.AgentID]hawser.Retention
 
-// of returns the rules that count for an agent, and whose they are: nil for
-// the default. A name that is empty stands for the namespace.
+// of returns the rules that apply to an agent and their policy, which is nil for the default rules.
+// An empty name means the namespace.
 func (p policies) of(id hawser.AgentID) (hawser.Retention, *hawser.Policy) {
 	for more := len(p) > 0; more; {
 		if rules, ok := p[id]; ok {
@@ -205,9 +206,8 @@ func (v *View) policies(namespace string) (policies, error) {
 	return all, err
 }
 
-// RetentionOf returns the rules that count for an agent, which need not exist,
-// and the policy that they are of, nil for the default. A name may be a prefix
-// too, and empty for the namespace.
+// RetentionOf returns the rules that apply to an agent, which need not exist, and their policy,
+// which is nil for the default rules. The name may also be a prefix, or empty for the namespace.
 func (v *View) RetentionOf(id hawser.AgentID) (hawser.Retention, *hawser.Policy, error) {
 	all, err := v.policies(id.Namespace)
 	if err != nil {
@@ -218,11 +218,11 @@ func (v *View) RetentionOf(id hawser.AgentID) (hawser.Retention, *hawser.Policy,
 	return rules, source, nil
 }
 
-// RetentionStamp changes with every policy, and with every version that is
-// marked bad. [Prune] is refused with another one.
+// RetentionStamp returns a value that changes whenever a policy changes or a version is marked bad.
+// A [Prune] with an outdated stamp is rejected.
 func (v *View) RetentionStamp() uint64 { return v.State.Retention }
 
-// rulesText is a retention policy in words.
+// rulesText describes a retention policy for the audit log.
 func rulesText(r *hawser.Retention) string {
 	if r == nil {
 		return "none"

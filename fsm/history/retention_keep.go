@@ -14,34 +14,34 @@ import (
 type candidate struct {
 	number  uint64
 	created int64
-	// size is that of the state, bytes what is stored for the version.
+	// size is the size of the state, and bytes is the stored size of the version.
 	size, bytes uint64
 	at          table.Place
 	pinned      bool
-	// bad is a version that cannot be restored.
+	// bad is set if the version cannot be restored.
 	bad bool
 }
 
-// keeper decides which versions of one agent stay. It is shown all of them,
-// newest first, and keeps no more than a few numbers about them.
+// keeper decides which versions of one agent to keep. It must be given all of them, newest first,
+// and uses constant memory.
 //
-// The rules are those of restic, and their union counts: each of keep-hourly,
-// keep-daily and keep-weekly keeps the newest version of a period, as long as
-// it has not kept so many. Unlike there, keep-within counts back from now, not
-// from the newest version, and no period is filled up with the oldest version.
+// The rules are restic's, and a version is kept if any rule keeps it. Each of keep-hourly,
+// keep-daily and keep-weekly keeps the newest version of a period until its count is used up.
+// Unlike in restic, keep-within counts back from now instead of from the newest version, and a
+// leftover count does not keep the oldest version.
 type keeper struct {
 	all bool
-	// since is the stamp from which on keep-within keeps, if the rule is set.
+	// within is set if keep-within is in use, and since is the oldest timestamp that it keeps.
 	within  bool
 	since   int64
 	periods [4]period
-	// shown counts the versions, restorable says that one of them is not bad.
+	// shown counts the versions seen so far. restorable is set if any of them is not bad.
 	shown      int64
 	restorable bool
 }
 
-// period is one of the rules that count. It keeps a version that falls into
-// another slot than the one kept last.
+// period is the state of one counting rule. It keeps a version whose slot differs from that of the
+// last version it kept.
 type period struct {
 	left uint64
 	slot int64
@@ -56,11 +56,11 @@ func newKeeper(rules hawser.Retention, now time.Time) *keeper {
 	return k
 }
 
-// since is the oldest stamp that lies within d before now.
+// since returns the timestamp of d before now.
 func since(d time.Duration, now time.Time) int64 { return now.UnixNano() - int64(d) }
 
-// keep reports whether the next older version stays. The newest one always
-// does, and the newest that can be restored.
+// keep reports whether to keep the next older version. The newest version and the newest restorable
+// version are always kept.
 func (k *keeper) keep(v candidate) bool {
 	kept := k.all || v.pinned || k.shown == 0 || !v.bad && !k.restorable || k.within && v.created >= k.since
 	for i, slot := range [...]int64{k.shown, hour(v.created), day(v.created), week(v.created)} {

@@ -27,7 +27,7 @@ func keptOf(versions []candidate, rules hawser.Retention, now time.Time) []uint6
 	return kept
 }
 
-// The rules keep what restic's would, by hand-made examples.
+// The rules keep the same versions as restic's, in handwritten examples.
 func TestKeeper(t *testing.T) {
 	// 1 to 10: Sunday to Monday over a change of the ISO year, as RFC 3339.
 	stamps := []string{
@@ -104,9 +104,8 @@ func TestKeeper_PeriodsAreOfTheCalendar(t *testing.T) {
 	}
 }
 
-// Whatever the rules: the head, the pinned and the newest restorable version
-// stay; the union of rules keeps the union of what each keeps; and a second
-// look at what was kept removes nothing more, so that a pass comes to an end.
+// Under any rules, the head, pinned versions and the newest restorable version are kept. Combined
+// rules keep the union of what each keeps. Pruning is idempotent, so a pass terminates.
 func TestKeeper_Properties(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))

@@ -14,11 +14,10 @@ import (
 )
 
 const (
-	// maxDueRanges bounds what is said of one agent; what is left out is due
-	// the next time too.
+	// maxDueRanges limits the ranges reported per agent. The next scan finds the rest.
 	maxDueRanges = 4096
-	// defaultScan is how many agents a scan looks at that names no limit,
-	// maxScanReads how many records it reads before it stops after an agent.
+	// defaultScan is the default number of agents per scan. Once a scan has read maxScanReads
+	// records, it stops after the current agent.
 	defaultScan  = 10_000
 	maxScanReads = 100_000
 )
@@ -26,11 +25,10 @@ const (
 // Prunable lists the versions of an agent that retention does not keep.
 type Prunable struct {
 	Agent hawser.AgentID
-	// Ranges are ascending and hold versions that are there, and no other
-	// numbers. There may be more than one [Prune] takes, and not all that is
-	// due when there are very many.
+	// Ranges is ascending and covers only existing versions. It may exceed the limit of one
+	// [Prune], and is incomplete if very many versions are due.
 	Ranges []NumberRange
-	// Versions counts the versions in Ranges, Bytes what is stored for them.
+	// Versions counts the versions in Ranges, and Bytes is their stored size.
 	Versions, Bytes uint64
 }
 
@@ -54,11 +52,11 @@ func (s *scan) add(p *Prunable, v candidate) {
 	p.Ranges = append(p.Ranges, NumberRange{From: v.number, To: v.number})
 }
 
-// full reports whether no more is said of the agent.
+// full reports whether p has reached maxDueRanges.
 func (p *Prunable) full() bool { return len(p.Ranges) >= maxDueRanges }
 
-// Prunable returns what the retention of an agent does not keep at a moment of
-// the cluster's clock. An agent without a live version is hawser.ErrNotFound.
+// Prunable returns the versions of an agent that retention does not keep at cluster time now. It
+// returns hawser.ErrNotFound for an agent without a live version.
 func (v *View) Prunable(id hawser.AgentID, now time.Time) (Prunable, error) {
 	a, err := v.agent(id)
 	if err != nil {
@@ -75,18 +73,17 @@ func (v *View) Prunable(id hawser.AgentID, now time.Time) (Prunable, error) {
 	return s.due(id, a, rules)
 }
 
-// PruneScan returns what retention does not keep at a moment of the cluster's
-// clock, agent by agent in ascending order, beginning after an agent (the zero
-// value begins with the first). It looks at limit agents at most, 0 for a
-// sensible number, and at fewer when they have very many versions. If more
-// there may be others after last.
+// PruneScan returns the versions that retention does not keep at cluster time now, by agent in
+// ascending order. It starts after the given agent, or with the first agent if that is zero. It
+// scans up to limit agents (0 selects a default), and fewer if they have very many versions. If
+// more is true, the scan should continue after last.
 func (v *View) PruneScan(after hawser.AgentID, limit int, now time.Time) (items []Prunable, last hawser.AgentID, more bool, err error) {
 	return v.pruneScan(scan{v: v, now: now}, after, limit)
 }
 
-// PruneDryRun is PruneScan as if a policy were set to its rules, or removed if
-// rules is nil, for the agents that it would be or was for. The items say how
-// much it is, and have no ranges.
+// PruneDryRun is like PruneScan, as if the policy for prefix were set to rules, or removed if rules
+// is nil. It covers only the agents that the policy would apply to or applied to. The items have
+// totals but no ranges.
 func (v *View) PruneDryRun(namespace, prefix string, rules *hawser.Retention, after hawser.AgentID, limit int, now time.Time) (
 	items []Prunable, last hawser.AgentID, more bool, err error,
 ) {
@@ -94,11 +91,12 @@ func (v *View) PruneDryRun(namespace, prefix string, rules *hawser.Retention, af
 	return v.pruneScan(scan{v: v, now: now, try: &hawser.AgentID{Namespace: namespace, Name: prefix}, rules: rules}, after, limit)
 }
 
-// scan is one look for what is due.
+// scan holds the state of one search for prunable versions.
 type scan struct {
 	v   *View
 	now time.Time
-	// policies are all; try is the policy whose rules are tried.
+	// policies holds all policies. In a dry run, try identifies the policy under test, and rules
+	// holds its proposed rules.
 	policies policies
 	try      *hawser.AgentID
 	rules    *hawser.Retention
@@ -148,7 +146,7 @@ func (v *View) pruneScan(s scan, after hawser.AgentID, limit int) (items []Pruna
 	return items, last, more, nil
 }
 
-// bounds are the keys of the agents to look at, and some more.
+// bounds returns a key range that includes all agents to scan, and possibly others.
 func (s *scan) bounds() (lower, upper []byte) {
 	if s.try == nil {
 		return []byte{table.PrefixAgent}, []byte{table.PrefixAgent + 1}
@@ -157,7 +155,7 @@ func (s *scan) bounds() (lower, upper []byte) {
 	return lower, table.KeyAfter(lower)
 }
 
-// agent looks at a stored agent.
+// agent returns the prunable versions of a stored agent.
 func (s *scan) agent(key, value []byte) (Prunable, error) {
 	id, ok := table.SplitAgentKey(key)
 	a, err := table.Parse[table.AgentRecord](value)
@@ -171,8 +169,7 @@ func (s *scan) agent(key, value []byte) (Prunable, error) {
 	return s.due(id, *a, rules)
 }
 
-// rulesOf returns the rules that count for an agent, and whether the scan is
-// about it.
+// rulesOf returns the rules that apply to an agent, and whether the scan covers the agent.
 func (s *scan) rulesOf(id hawser.AgentID) (rules hawser.Retention, concerned bool) {
 	rules, source := s.policies.of(id)
 	if s.try == nil {
@@ -182,12 +179,12 @@ func (s *scan) rulesOf(id hawser.AgentID) (rules hawser.Retention, concerned boo
 		return rules, false
 	}
 	if source != nil && len(source.Prefix) > len(s.try.Name) {
-		return rules, false // a longer prefix counts
+		return rules, false // a policy with a longer prefix takes precedence
 	}
 	if s.rules != nil {
 		return *s.rules, true
 	}
-	// Without the policy, that of a shorter prefix counts.
+	// Without the policy, the policy of a shorter prefix applies.
 	up := *s.try
 	if up.Name == "" {
 		return hawser.DefaultRetention(), true
@@ -197,7 +194,7 @@ func (s *scan) rulesOf(id hawser.AgentID) (rules hawser.Retention, concerned boo
 	return rules, true
 }
 
-// due returns what the rules do not keep of an agent with a live version.
+// due returns the versions of a live agent that the rules do not keep.
 func (s *scan) due(id hawser.AgentID, a table.AgentRecord, rules hawser.Retention) (p Prunable, err error) {
 	p.Agent = id
 	if s.try != nil {
@@ -223,14 +220,14 @@ func (s *scan) due(id hawser.AgentID, a table.AgentRecord, rules hawser.Retentio
 	return p, err
 }
 
-// keepsAll reports whether the record alone says that the rules keep all.
+// keepsAll reports whether the agent's record alone shows that the rules keep all versions.
 func keepsAll(a *table.AgentRecord, rules hawser.Retention, now time.Time) bool {
 	return rules.KeepsAll() || a.Versions <= max(1, rules.KeepLast) ||
 		rules.KeepWithin > 0 && a.Created >= since(rules.KeepWithin, now)
 }
 
-// dueOldest is for rules that keep whatever is newer than something they keep:
-// it looks at the oldest versions only.
+// dueOldest handles rules that keep every version newer than a kept one. It only needs to read the
+// oldest versions.
 func (s *scan) dueOldest(p *Prunable, a table.AgentRecord, rules hawser.Retention) error {
 	restorable, err := s.newestRestorable(p.Agent, a)
 	if err != nil {
@@ -250,7 +247,7 @@ func (s *scan) dueOldest(p *Prunable, a table.AgentRecord, rules hawser.Retentio
 	})
 }
 
-// newestRestorable is the number of the newest version that is not bad, 0 for none.
+// newestRestorable returns the number of the newest version that is not bad, or 0.
 func (s *scan) newestRestorable(id hawser.AgentID, a table.AgentRecord) (number uint64, err error) {
 	err = s.newestFirst(id, a.Floor+1, a.Live, func(v candidate) bool {
 		if !v.bad {
@@ -261,8 +258,7 @@ func (s *scan) newestRestorable(id hawser.AgentID, a table.AgentRecord) (number 
 	return number, err
 }
 
-// newestFirst yields the versions that are there from number from to number
-// to, newest first, until yield returns false.
+// newestFirst yields the existing versions in [from, to], newest first, until yield returns false.
 func (s *scan) newestFirst(id hawser.AgentID, from, to uint64, yield func(candidate) bool) error {
 	it, err := s.v.Snap.Iter(table.VersionKey(nil, id, to), append(table.VersionKey(nil, id, from), 0))
 	if err != nil {
@@ -281,11 +277,10 @@ func (s *scan) newestFirst(id hawser.AgentID, from, to uint64, yield func(candid
 	return errors.Join(err, it.Close())
 }
 
-// maxCandidates is the most versions that are held in memory to look at the
-// oldest first.
+// maxCandidates limits the versions held in memory while iterating oldest first.
 const maxCandidates = 1 << 14
 
-// oldestFirst is newestFirst in the other order.
+// oldestFirst is like newestFirst in ascending order.
 func (s *scan) oldestFirst(id hawser.AgentID, from, to uint64, yield func(candidate) bool) error {
 	load := func(dst []candidate, from, to uint64) ([]candidate, error) {
 		err := s.newestFirst(id, from, to, func(v candidate) bool {
@@ -297,8 +292,8 @@ func (s *scan) oldestFirst(id hawser.AgentID, from, to uint64, yield func(candid
 	return ascend(from, to, maxCandidates, load, func(v candidate) (bool, error) { return yield(v), nil })
 }
 
-// parseCandidate reads what retention looks at of a stored record, and
-// whether it is a version that is there.
+// parseCandidate decodes the fields of a stored record that retention needs, and reports whether
+// the record is an existing version.
 func parseCandidate(b []byte) (v candidate, there, ok bool) {
 	f := table.Decoder(b)
 	var rec table.VersionRecord

@@ -13,8 +13,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Rollback appends a version equal to an older one of the same agent. It costs
-// the same however large that is.
+// Rollback appends a copy of an older version of the same agent. Its cost does not depend on the
+// size of the state.
 type Rollback struct {
 	Agent   hawser.AgentID
 	Request Request
@@ -58,7 +58,7 @@ func (r *Rollback) Note() *audit.Note {
 }
 
 // Apply appends a version that refers to the content of an older one. It checks, in this order:
-// form, generation, repeat, expiry, fence, condition, the older version.
+// fields, generation, retry, request expiry, fence, condition, and the older version.
 func (r *Rollback) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(r.Agent) || r.Number == 0 {

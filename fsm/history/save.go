@@ -19,11 +19,11 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Rules of what a save may carry. They are frozen at [table.Level1].
+// Limits of a save. They are frozen at [table.Level1].
 const (
-	// maxDelta is the longest delta in bytes; beyond it a keyframe is not worse.
+	// maxDelta is the maximum size of a delta in bytes. Above it, a keyframe is no worse.
 	maxDelta = 8 << 20
-	// maxDerived is the most versions that one can be derived from.
+	// maxDerived limits the versions that one version can be derived from.
 	maxDerived = 256
 )
 
@@ -31,35 +31,34 @@ const (
 type Save struct {
 	Agent   hawser.AgentID
 	Request Request
-	// Expect is the number that the newest live version must have, 0 for
-	// none; nil for no condition.
+	// Expect is the required number of the head version, or 0 to require that there is none. If
+	// nil, the save is unconditional.
 	Expect *uint64
-	// Fence is the token of the claim under which it is saved, 0 for none. Force,
-	// instead, ends whatever claim there is.
+	// Fence is the token of the writer's claim, or 0. Alternatively, Force ends any existing claim.
 	Fence uint64
 	Force bool
 	// Instance is the process that saves.
 	Instance            string
 	Labels              map[string]string
 	ContentType, Schema string
-	// SHA256 and Size are of the whole state; 0 with a keyframe is the size
-	// that the keyframe declares.
+	// SHA256 and Size describe the whole state. With a keyframe, a Size of 0 means the size that
+	// the keyframe declares.
 	SHA256 hawser.Hash
 	Size   uint64
 	// Base is the version that a delta starts from; nil with a keyframe.
 	Base *Base
-	// Content is a keyframe or a delta, as Base says. The node that proposes
-	// it has verified a keyframe and dry-run a delta. One with Parts needs
-	// them all to be staged, and takes them over.
+	// Content is a keyframe if Base is nil, and otherwise a delta. The proposing node has verified
+	// a keyframe and dry-run a delta. If Content has Parts, they must all be staged, and the save
+	// adopts them.
 	Content record.Content
 	// DerivedFrom are the versions that the state was computed from. They need
 	// not exist.
 	DerivedFrom []hawser.VersionRef
-	// Consume are the numbers of messages of the agent's inbox that go with it, in
-	// ascending order: all must be there. Emit are messages that are sent with it.
+	// Consume lists, in ascending order, the messages that the save removes from the agent's inbox.
+	// All must exist. Emit lists the messages that the save sends.
 	Consume []uint64
 	Emit    []inbox.Emission
-	// Effects are ends of effects, which are recorded if the version is made.
+	// Effects lists outcomes of effects, which are recorded only if the version is created.
 	Effects []effect.EffectEnd
 }
 
@@ -71,7 +70,7 @@ type Base struct {
 
 // Fields implements [table.Record].
 func (s *Save) Fields(f *table.Fields) {
-	f.Grow(len(s.Content.Data) + 512) // mostly enough for the rest
+	f.Grow(len(s.Content.Data) + 512) // usually enough for the other fields
 	f.Agent(&s.Agent)
 	s.Request.Fields(f)
 	f.Optional(&s.Expect)
@@ -114,8 +113,8 @@ func (s *Save) Note() *audit.Note {
 	return &audit.Note{Action: "save by force", Subject: s.Agent}
 }
 
-// Apply appends a version. It checks, in this order: form, generation, repeat, expiry, fence, lock,
-// condition, messages, effects, parts, base and chain.
+// Apply appends a version. It checks, in this order: fields, generation, retry, request expiry,
+// fence, lock, condition, messages, effects, parts, base and chain.
 func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if err := s.Check(); err != nil {
@@ -144,7 +143,7 @@ func (s *Save) Apply(tx *table.Tx) (table.Result, error) {
 	return res, err
 }
 
-// begin is changes.begin of a save.
+// begin calls Histories.begin for a save.
 func (s *Save) begin(c Histories) (a *table.Agent, res table.Result, done bool, err error) {
 	ended, err := c.Journals.Ended(s.Agent, s.Effects)
 	if err != nil {
@@ -156,8 +155,8 @@ func (s *Save) begin(c Histories) (a *table.Agent, res table.Result, done bool, 
 	return c.begin(s.Agent, hawser.RequestSave, s.Request, claim.Authority{Fence: s.Fence, Force: s.Force}, s.Expect, same)
 }
 
-// store makes the version of a save that may be made, unless its delta does not
-// fit.
+// store creates the version of a save that passed its checks, unless the delta or the quota does
+// not allow it.
 func (s *Save) store(c Histories, a *table.Agent, content Stored) (table.Result, error) {
 	rec, refusal, err := s.Keep(c, a, content)
 	if err != nil || refusal != nil {
@@ -173,8 +172,8 @@ func (s *Save) store(c Histories, a *table.Agent, content Stored) (table.Result,
 	return res, err
 }
 
-// Check refuses what no node proposes. It may not depend on limits that a
-// later version could change.
+// Check rejects malformed saves, which no correct node proposes. It must not depend on limits that
+// a later version could change.
 func (s *Save) Check() error {
 	if !table.ValidAgent(s.Agent) {
 		return table.Invalid("save", "the agent's name is not valid")
@@ -209,8 +208,8 @@ func (s *Save) Check() error {
 	return nil
 }
 
-// storeDelta stores the difference to the head: after the head's content, or
-// in a segment of its own when something is there already.
+// storeDelta stores a delta to the head. It appends to the head's segment if the head is the tip,
+// and otherwise starts a new segment.
 func (c Histories) storeDelta(a *table.Agent, base *Base, content Stored) (at table.Place, refusal, err error) {
 	head, s, refusal, err := c.fits(a, base, content)
 	if err != nil || refusal != nil {
@@ -223,8 +222,8 @@ func (c Histories) storeDelta(a *table.Agent, base *Base, content Stored) (at ta
 	return c.newSegment(head.Place(), s.chain(head.Position), content), nil, nil
 }
 
-// fits returns the head that a difference follows and its segment, or why it
-// cannot. It changes nothing.
+// fits checks that a delta can follow the head, and returns the head and its segment. It changes
+// nothing.
 func (c Histories) fits(a *table.Agent, base *Base, content Stored) (head *table.VersionRecord, s *segment, refusal, err error) {
 	if a.Live == 0 {
 		return nil, nil, keyframeNeeded(a.ID, "the agent has no version"), nil
@@ -258,8 +257,9 @@ func keyframeNeeded(id hawser.AgentID, msg string) error {
 	return &hawser.Error{Code: hawser.CodeKeyframeNeeded, Op: "save", Key: id.String(), Msg: msg + "; save the whole state"}
 }
 
-// Keep stores the content of s, which was checked, and describes the version that it becomes. It
-// refuses a delta that does not fit. Nothing refers to the content but that version.
+// Keep stores the content of s, which must have been checked, and returns the record of the new
+// version. It rejects a delta that cannot follow the head. That version holds the only reference to
+// the content.
 func (s *Save) Keep(c Histories, a *table.Agent, content Stored) (rec *table.VersionRecord, refusal, err error) {
 	if refusal, err := quota.Check(c.Tx, "save", quota.Growth{Agent: a, Bytes: content.Bytes}); err != nil || refusal != nil {
 		return nil, refusal, err
@@ -273,7 +273,7 @@ func (s *Save) Keep(c Histories, a *table.Agent, content Stored) (rec *table.Ver
 	return s.record(at, content.Bytes), nil, nil
 }
 
-// record describes the version that s makes, whose content is at a place.
+// record returns the record of the version that s creates, with its content at the given place.
 func (s *Save) record(at table.Place, bytes uint64) *table.VersionRecord {
 	size := s.Size
 	if s.Base == nil {
@@ -287,8 +287,8 @@ func (s *Save) record(at table.Place, bytes uint64) *table.VersionRecord {
 	}
 }
 
-// AddVersion makes rec, whose content has its reference, the head of a. It
-// sets what follows from that. Forced, it ends the claim that there is.
+// AddVersion makes rec the head of a, and fills in the fields that depend on that. rec must already
+// hold a reference to its content. If forced is true, AddVersion ends any existing claim.
 func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced bool) (table.Result, error) {
 	if forced {
 		if err := c.Depose(a, rec.Kind.String()+` by force, by "`+rec.Instance+`"`); err != nil {
@@ -310,7 +310,7 @@ func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced b
 	if err := c.take(a, rec); err != nil {
 		return table.Result{}, err
 	}
-	if err := c.Account(a); err != nil { // the next command is judged by it
+	if err := c.Account(a); err != nil { // the next command's quota check needs it
 		return table.Result{}, err
 	}
 	e := hawser.Event{Kind: hawser.EventVersionSaved, Name: a.ID, Number: rec.Number, Size: int64(rec.Size), Instance: rec.Instance, Txn: rec.Txn}
@@ -325,7 +325,7 @@ func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced b
 	return res, err
 }
 
-// ChainOf sums up how a version that is there is stored.
+// ChainOf summarizes the delta chain of an existing version.
 func (c Histories) ChainOf(rec *table.VersionRecord) (record.Chain, error) {
 	s, err := c.placeOf(rec)
 	if err != nil {
@@ -334,8 +334,8 @@ func (c Histories) ChainOf(rec *table.VersionRecord) (record.Chain, error) {
 	return s.chain(rec.Position), nil
 }
 
-// take gives the next number of a's chain to rec, and lets the record go that
-// thereby leaves the window, if its version is gone.
+// take assigns the next number of a's chain to rec. It drops the record that leaves the
+// deduplication window as a result, if that version was removed.
 func (c Histories) take(a *table.Agent, rec *table.VersionRecord) error {
 	a.Head, a.Changed = rec.Number, true
 	a.Nonces.Add(rec.Number, rec.Nonce)
@@ -348,15 +348,15 @@ func (c Histories) take(a *table.Agent, rec *table.VersionRecord) error {
 		return err
 	}
 	if old.State != hawser.VersionGone && c.State.Level >= table.Level3 {
-		if floor, err := c.Reclaimable(a); err != nil || old.Number > floor { // it can come back
+		if floor, err := c.Reclaimable(a); err != nil || old.Number > floor { // it can still be undeleted
 			return err
 		}
 	}
 	return c.dropVersion(a, old)
 }
 
-// dropVersion removes a version, or a number that is none: its reference to
-// the content, and what is known of it but for what the window keeps.
+// dropVersion removes a version, or a number that is not a version. It releases the content and
+// drops the record, but keeps a stub while the number is in the deduplication window.
 func (c Histories) dropVersion(a *table.Agent, rec *table.VersionRecord) error {
 	if rec.State != hawser.VersionGone {
 		c.dropDerived(a.ID, rec)
@@ -373,7 +373,7 @@ func (c Histories) dropVersion(a *table.Agent, rec *table.VersionRecord) error {
 	return nil
 }
 
-// moved are the fields that say what a save consumes and sends.
+// moved encodes only the Consume and Emit fields of a save.
 type moved struct{ *Save }
 
 // Fields implements [table.Record].
@@ -386,7 +386,7 @@ func (s moved) Fields(f *table.Fields) {
 	}
 }
 
-// Moved identifies what s consumes and sends: empty for nothing, else 16 bytes.
+// Moved returns a 16-byte hash of the messages that s consumes and sends, or nil if there are none.
 func (s *Save) Moved() []byte {
 	if len(s.Consume) == 0 && len(s.Emit) == 0 {
 		return nil

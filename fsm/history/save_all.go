@@ -12,17 +12,17 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxSaves is the most saves of one [SaveAll]. It is frozen at [table.Level1].
+// maxSaves limits the saves in one [SaveAll]. It is frozen at [table.Level1].
 const maxSaves = 64
 
-// SaveAll saves several agents at one revision, or none of them. Each save is of
-// another agent, has a request of its own, and brings its content with it.
+// SaveAll atomically saves several agents at one revision. Each save must be for a different agent,
+// have its own request, and carry its content inline.
 type SaveAll struct {
 	Saves []*Save
 }
 
-// Fields implements [table.Record]. Each save has its length before it, since it ends
-// with a content, which takes all that is left.
+// Fields implements [table.Record]. Each save is length-prefixed, because its content consumes the
+// rest of the input.
 func (s *SaveAll) Fields(f *table.Fields) {
 	for i := range table.Items(f, 1, &s.Saves) {
 		var body []byte
@@ -78,8 +78,8 @@ func (s *SaveAll) check() error {
 	return nil
 }
 
-// Apply saves all. It checks each as a save; nothing is changed before all of it holds. All of them
-// are repeats, or none is.
+// Apply checks every save before it changes anything, and then applies them all. Either all saves
+// are retries or none is.
 func (s *SaveAll) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if err := s.check(); err != nil {
@@ -114,7 +114,8 @@ func (s *SaveAll) Apply(tx *table.Tx) (table.Result, error) {
 	return s.execute(c, agents, results)
 }
 
-// halfDone refuses requests if only some of them were executed: they were not sent together before.
+// halfDone returns the error for saves of which only some were already executed, which means that
+// they were not sent together before.
 func (s *SaveAll) halfDone(results []table.Result) error {
 	for i, res := range results {
 		if res.Repeated {

@@ -12,23 +12,22 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// segmentRecord is the stored form of a segment: contents at consecutive positions, each the
-// difference to the one before. The first is a keyframe or, when the segment has a parent, the
-// difference to the parent.
+// segmentRecord is the stored form of a segment: contents at consecutive positions, each a delta to
+// the previous one. The first content is a keyframe or, if the segment has a parent, a delta to the
+// parent.
 type segmentRecord struct {
-	// shared is set for good when an agent is forked from a version in it.
+	// shared is set permanently when an agent is forked from a version in the segment.
 	shared bool
-	// parent is the place that the first content is the difference to.
+	// parent is the base of the first content's delta.
 	parent table.Place
-	// base sums up the path to the parent as it was when the segment was made;
-	// a [Replace] may have shortened it since.
+	// base summarizes the delta chain up to parent when the segment was created. A [Replace] may
+	// have shortened the chain since.
 	base record.Chain
 	// first is the position of the first entry.
 	first uint32
 	// stamp counts the contents that were removed or replaced.
 	stamp uint64
-	// Invariant: there is an entry, and the last one has a reference, unless an
-	// archive is being restored.
+	// Invariant: entries is not empty, and the last entry is referenced, except during an import.
 	entries []segmentEntry
 }
 
@@ -38,7 +37,7 @@ type segmentEntry struct {
 	refs uint64
 	// bytes is the length of the content as stored.
 	bytes uint64
-	// upload holds the bytes, nil when they are in the content itself.
+	// upload identifies the parts that hold the bytes. It is nil for an inline content.
 	upload *[16]byte
 }
 
@@ -70,7 +69,7 @@ func (s *segmentRecord) Fields(f *table.Fields) {
 	f.Uint32(&s.first)
 	f.Uint(&s.stamp)
 	if f.Decoding() {
-		s.entries = make([]segmentEntry, 0, record.MaxChain) // with room for those to come
+		s.entries = make([]segmentEntry, 0, record.MaxChain) // leave capacity for later entries
 	}
 	for i := range table.Items(f, 2, &s.entries) {
 		s.entries[i].fields(f)
@@ -79,7 +78,7 @@ func (s *segmentRecord) Fields(f *table.Fields) {
 	f.Check(n > 0 && (s.entries[n-1].refs == 0) == (flags&segmentLoose != 0) && uint64(s.first)+uint64(n)-1 <= math.MaxUint32)
 }
 
-// flags says what a segment is, and so which fields it has.
+// flags returns the segment's flags, which determine the fields that are encoded.
 func (s *segmentRecord) flags() (flags byte) {
 	if s.shared {
 		flags |= segmentShared
@@ -93,7 +92,8 @@ func (s *segmentRecord) flags() (flags byte) {
 	return flags
 }
 
-// fields has the lowest bit of the length say whether an upload follows.
+// fields encodes or decodes an entry. The lowest bit of the length indicates whether an upload ID
+// follows.
 func (e *segmentEntry) fields(f *table.Fields) {
 	bytes := e.bytes << 1
 	if e.upload != nil {
@@ -108,7 +108,7 @@ func (e *segmentEntry) fields(f *table.Fields) {
 	}
 }
 
-// tip is the position of the last entry.
+// tip returns the position of the last entry.
 func (s *segmentRecord) tip() uint32 { return s.first + uint32(len(s.entries)-1) }
 
 // entry returns the entry of a position, nil when there is none.
@@ -119,7 +119,7 @@ func (s *segmentRecord) entry(position uint32) *segmentEntry {
 	return &s.entries[position-s.first]
 }
 
-// chain sums up the path to a position of s. The chain rule goes by it.
+// chain summarizes the delta chain up to a position of s, for the rule that limits chains.
 func (s *segmentRecord) chain(position uint32) record.Chain {
 	chain := s.base
 	for i, e := range s.entries[:position-s.first+1] {
@@ -133,7 +133,7 @@ func (s *segmentRecord) chain(position uint32) record.Chain {
 	return chain
 }
 
-// segment is a segment while a batch is applied. One that is not there has no entries.
+// segment is a segment's row during a batch. A segment that does not exist has no entries.
 type segment struct {
 	table.Row
 	segmentRecord
@@ -151,7 +151,7 @@ func (s *segment) AppendKey(dst []byte) []byte { return segmentKey(dst, s.number
 // IsThere implements [table.Keyed].
 func (s *segment) IsThere() bool { return len(s.entries) > 0 }
 
-// segment returns a segment as the batch has left it so far, nil when it has no record.
+// segment returns a segment, including pending changes, or nil if it has no record.
 func (c Histories) segment(number uint64) (*segment, error) {
 	s, err := segments.Get(c.Tx, number)
 	if err != nil || !s.IsThere() || s.Implied {
@@ -160,8 +160,8 @@ func (c Histories) segment(number uint64) (*segment, error) {
 	return s, nil
 }
 
-// lone returns the segment of a place that has no record: a keyframe of so many bytes, which only
-// the version that stored it refers to. The segment is empty where there can be no lone keyframe.
+// lone returns the implied record of a lone keyframe of the given size, which only the version that
+// stored it refers to. The record is empty if the level or position rules out a lone keyframe.
 func lone(level uint32, at table.Place, bytes uint64) segmentRecord {
 	if level < table.Level3 || at.Position != 0 {
 		return segmentRecord{}
@@ -178,7 +178,7 @@ func readSegment(src table.Source, number uint64) (rec segmentRecord, err error)
 	return rec, err
 }
 
-// place returns the segment of a place that must be there and is no lone keyframe.
+// place returns the segment of a place that must exist and is not a lone keyframe.
 func (c Histories) place(at table.Place) (*segment, error) {
 	s, err := segments.Get(c.Tx, at.Segment)
 	if err == nil && s.entry(at.Position) == nil {
@@ -187,7 +187,7 @@ func (c Histories) place(at table.Place) (*segment, error) {
 	return s, err
 }
 
-// placeOf returns the segment of a version that is there.
+// placeOf returns the segment of an existing version.
 func (c Histories) placeOf(rec *table.VersionRecord) (*segment, error) {
 	s, err := segments.Get(c.Tx, rec.Segment)
 	if err != nil {
@@ -257,7 +257,7 @@ func (s *segment) refer(position uint32) {
 	s.Changed, s.Implied = true, false
 }
 
-// Release takes the reference of a version from its content.
+// Release drops a version's reference to its content.
 func (c Histories) Release(rec *table.VersionRecord) error {
 	if _, err := c.placeOf(rec); err != nil {
 		return err
@@ -265,8 +265,8 @@ func (c Histories) Release(rec *table.VersionRecord) error {
 	return c.release(rec.Place())
 }
 
-// release takes a reference from a place. Contents without a reference are removed from the tip
-// down. An empty segment is removed too, and with it its reference to the parent.
+// release drops a reference to a place. Unreferenced contents are removed from the tip down. An
+// empty segment is removed too, along with its reference to the parent.
 func (c Histories) release(at table.Place) error {
 	for at.Segment != 0 {
 		s, err := c.place(at)

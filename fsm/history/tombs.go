@@ -12,14 +12,13 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxTombs is the most agents of one [PruneTombs]. It is frozen at [table.Level1].
+// maxTombs limits the agents in one [PruneTombs]. It is frozen at [table.Level1].
 const maxTombs = 512
 
-// PruneTombs removes what is left of agents that were deleted before Before,
-// in unix nanoseconds of machine time. New agents of their namespaces start
-// above their numbers from then on. Agents for which that does not hold, or
-// whose versions were not reclaimed yet, are left alone. One that was only
-// ever claimed may have messages: these go first, as with a [Delete].
+// PruneTombs removes the tombstones of agents that were deleted before Before, in Unix nanoseconds
+// of machine time. New agents in their namespaces then start above their numbers. It skips agents
+// that were deleted later or whose versions are not reclaimed yet. An agent that was claimed but
+// never saved may have messages; those are deleted first, as by a [Delete].
 type PruneTombs struct {
 	Agents []hawser.AgentID
 	Before int64
@@ -33,8 +32,9 @@ func (p *PruneTombs) Fields(f *table.Fields) {
 	f.Int63(&p.Before)
 }
 
-// Apply removes tombs. It makes no revision: an agent without a tomb is one
-// that never was, and starts at the floor. Messages that go make one.
+// Apply removes tombstones. That does not change the revision, because an agent without a tombstone
+// behaves like one that never existed and starts at the floor. Deleting messages does change the
+// revision.
 func (p *PruneTombs) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if len(p.Agents) > maxTombs {
@@ -103,11 +103,10 @@ func (v *View) floor(namespace string) (table.FloorRecord, error) {
 	return table.NamedFloor(namespace, value)
 }
 
-// Tombs lists agents that were deleted before a moment of the cluster's clock
-// and whose versions are reclaimed, at most limit (0 for hawser.DefaultPage,
-// never more than hawser.MaxPage). It may look at all deleted agents. The
-// leader proposes [PruneTombs] for them, 512 at a time. It omits an agent with an unresolved effect,
-// which would otherwise be forgotten and run again.
+// Tombs lists up to limit agents that were deleted before the given cluster time and whose versions
+// are reclaimed. A limit of 0 means hawser.DefaultPage, and the maximum is hawser.MaxPage. It may
+// scan all deleted agents. The leader proposes [PruneTombs] for them, 512 at a time. Tombs omits an
+// agent with an unresolved effect, which would otherwise be forgotten and run again.
 func (v *View) Tombs(before time.Time, limit int) ([]hawser.AgentID, error) {
 	it, err := v.Snap.Iter([]byte{table.PrefixTomb}, []byte{table.PrefixTomb + 1})
 	if err != nil {

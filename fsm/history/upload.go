@@ -14,31 +14,30 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// Rules of uploads. They are frozen at [table.Level1].
+// Limits of uploads. They are frozen at [table.Level1].
 const (
 	partSize = 128 << 10
 	maxParts = 2056
 	// MaxStaged bounds the parts that belong to no content yet, in bytes.
 	MaxStaged = 1 << 30
-	// maxExpire is the most uploads of one [ExpireUploads].
+	// maxExpire limits the uploads in one [ExpireUploads].
 	maxExpire = 1024
 )
 
-// uploadRecord is the stored form of an upload that belongs to no content yet. When a content takes
-// it over the record goes and the parts stay; parts without a record belong to a content.
+// uploadRecord is the stored form of an upload that belongs to no content yet. When a content
+// adopts the upload, the record is deleted and the parts remain, so parts without a record belong
+// to a content.
 type uploadRecord struct {
-	// parts counts the parts, bytes their bytes; end is one more than the
-	// highest index, short one more than the index of the part that has less
-	// than partSize bytes, 0 for none.
+	// parts counts the parts, and bytes is their total size. end is one more than the highest
+	// index. short is one more than the index of the part that is smaller than partSize, or 0.
 	parts, end, short uint32
 	bytes             uint64
 	// touched is the machine's time at the last part.
 	touched int64
 }
 
-// Part stages one part of a content that is too long for one log entry. Every
-// part but the last has record.PartSize bytes. A part that is there already
-// changes nothing.
+// Part stages one part of a content that is too long for one log entry. Every part except the last
+// has record.PartSize bytes. Staging a part again is harmless.
 type Part struct {
 	Upload [16]byte
 	Index  uint32
@@ -86,15 +85,15 @@ func (u *uploadRecord) Fields(f *table.Fields) {
 	f.Int(&u.touched)
 }
 
-// upload is an upload while a batch is applied.
+// upload is an upload's row during a batch.
 type upload struct {
 	table.Row
 	uploadRecord
 	id [16]byte
-	// open says that it has a record.
+	// open is set if the upload has a record.
 	open bool
-	// put holds the checksums of the parts that the batch put; dropped says
-	// that what the engine has of others is gone.
+	// put holds the checksums of the parts that the batch wrote. dropped is set if the batch
+	// deleted the parts stored in the engine.
 	put     map[uint32]uint32
 	dropped bool
 }
@@ -117,7 +116,7 @@ func (u *upload) Fields(f *table.Fields) {
 
 func (c Histories) upload(id [16]byte) (*upload, error) { return uploads.Get(c.Tx, id) }
 
-// part returns the checksum of a part, and whether it is there.
+// part returns the checksum of a part, and whether the part exists.
 func (c Histories) part(u *upload, index uint32) (crc uint32, ok bool, err error) {
 	if crc, ok := u.put[index]; ok || u.dropped {
 		return crc, ok, nil
@@ -219,8 +218,7 @@ func (u *upload) touch(now int64) {
 	}
 }
 
-// Stored is a content that can be stored: its bytes are in it, or all there in
-// the upload.
+// Stored is a content that is ready to be stored: its bytes are inline or in a complete upload.
 type Stored struct {
 	record.Content
 	upload *upload
@@ -235,7 +233,7 @@ func (s Stored) entry() segmentEntry {
 	return e
 }
 
-// Staged finds the bytes of a content. It changes nothing.
+// Staged checks that all bytes of a content are available. It changes nothing.
 func (c Histories) Staged(content record.Content) (s Stored, refusal, err error) {
 	s = Stored{Content: content, Bytes: uint64(len(content.Data))}
 	if content.Parts == 0 {
@@ -255,13 +253,13 @@ func (c Histories) Staged(content record.Content) (s Stored, refusal, err error)
 	return s, nil, nil
 }
 
-// takeUpload makes the parts of u belong to a content.
+// takeUpload closes u, so that its parts no longer count as staged.
 func (c Histories) takeUpload(u *upload) {
 	c.State.Staged -= u.bytes
 	u.open, u.Changed, u.uploadRecord = false, true, uploadRecord{}
 }
 
-// dropParts removes the parts of an upload that nobody needs.
+// dropParts removes all parts of an upload.
 func (c Histories) dropParts(id [16]byte) {
 	c.Key = partKey(c.Key[:0], id, 0)
 	c.Value = partKey(c.Value[:0], id, maxParts)
@@ -274,7 +272,7 @@ func (c Histories) dropParts(id [16]byte) {
 	u.put, u.dropped = nil, true
 }
 
-// Apply drops uploads that were given up.
+// Apply drops abandoned uploads.
 func (e *ExpireUploads) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if len(e.Uploads) > maxExpire {
@@ -297,9 +295,8 @@ func uploadError(code hawser.Code, id [16]byte, msg string) error {
 	return &hawser.Error{Code: code, Op: "upload", Key: fmt.Sprintf("%x", id), Msg: msg}
 }
 
-// Part returns one part of a content that is stored in parts, or of an upload
-// that belongs to no content yet. A part that is not there is
-// hawser.ErrNotFound, one that does not match its checksum hawser.ErrCorrupt.
+// Part returns one part of a multi-part content or of an upload in progress. It returns
+// hawser.ErrNotFound for a missing part, and hawser.ErrCorrupt for a part that fails its checksum.
 func (v *View) Part(upload [16]byte, index uint32) ([]byte, error) {
 	value, ok, err := v.Snap.Get(partKey(nil, upload, index))
 	if err != nil {
@@ -324,9 +321,9 @@ type Upload struct {
 	TouchedAt time.Time
 }
 
-// Uploads lists uploads that belong to no content yet, at most limit (0 for
-// hawser.DefaultPage, never more than hawser.MaxPage). The leader proposes
-// [ExpireUploads] for those that were given up.
+// Uploads lists up to limit uploads that belong to no content yet. A limit of 0 means
+// hawser.DefaultPage, and the maximum is hawser.MaxPage. The leader proposes [ExpireUploads] for
+// the abandoned ones.
 func (v *View) Uploads(limit int) ([]Upload, error) {
 	it, err := v.Snap.Iter([]byte{table.PrefixUpload}, []byte{table.PrefixUpload + 1})
 	if err != nil {

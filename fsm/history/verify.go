@@ -15,26 +15,26 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// maxVerify is the most numbers that one [View.Verify] looks at.
+// maxVerify limits the numbers that one [View.Verify] call covers.
 const maxVerify = 1024
 
 // Verdict is the result of [View.Verify] for one version.
 type Verdict struct {
 	Version hawser.Version
-	// Bytes were read and rebuilt for it.
+	// Bytes counts the bytes read and rebuilt for the version.
 	Bytes int64
 	// Err is nil if the version is intact, else it matches hawser.ErrCorrupt.
 	Err error
 }
 
-// Verify rebuilds the live versions of the numbers from to to, 0 for the head,
-// compares their SHA-256 and hands them to yield, oldest first, until that
-// returns false. It looks at the oldest 1024 numbers at most and returns the
-// first that it left out, 0 for none. What two versions share is read once, and
-// versions with one content in a row are rebuilt once. A version that is stored as a
-// difference takes the memory of two states, a keyframe that the next one is a difference
-// to that of one, and any other that is stored in parts none. An agent that is not there
-// is hawser.ErrNotFound.
+// Verify rebuilds the live versions in [from, to], checks their SHA-256, and passes the results to
+// yield, oldest first, until yield returns false. A to of 0 means the head. Verify covers at most
+// the oldest 1024 numbers, and returns the first number that it did not cover, or 0. It returns
+// hawser.ErrNotFound if the agent does not exist.
+//
+// Contents shared by consecutive versions are read once, and consecutive versions with the same
+// content are rebuilt once. A delta needs memory for two states, and a keyframe that is the base of
+// the next version needs memory for one. Any other multi-part keyframe is streamed.
 func (v *View) Verify(id hawser.AgentID, from, to uint64, yield func(Verdict) bool) (next uint64, err error) {
 	a, err := v.agent(id)
 	if err != nil {
@@ -76,7 +76,7 @@ func (v *View) live(id hawser.AgentID, from, to uint64) ([]*table.VersionRecord,
 	if from > to {
 		return nil, nil
 	}
-	if from == to { // an iterator can use no filters, and reads a block in every level of the engine
+	if from == to { // an iterator cannot use Bloom filters, and reads a block in every level of the engine
 		rec, err := table.ReadVersion(v.Snap, new([]byte), id, to)
 		if rec == nil || rec.State != hawser.VersionLive {
 			return nil, err
@@ -103,12 +103,12 @@ func (v *View) live(id hawser.AgentID, from, to uint64) ([]*table.VersionRecord,
 	return recs, nil
 }
 
-// rebuilder rebuilds versions of one agent, each from the one before where
-// that is on the way.
+// rebuilder rebuilds the versions of one agent, starting from the previous version's state if that
+// is in the delta chain.
 type rebuilder struct {
 	v *View
-	// state was rebuilt at the place at; both may be none. The next state may take the memory
-	// of spare. Nobody else uses either.
+	// state is the state rebuilt at the place at; both may be zero. spare is a buffer for the next
+	// state. The rebuilder owns both buffers.
 	at           table.Place
 	state, spare []byte
 	// last is the content that was verified last, with the hash sha and the outcome err.
@@ -117,7 +117,7 @@ type rebuilder struct {
 	err  error
 }
 
-// verifyNext verifies the first of some versions that come one after the other.
+// verifyNext verifies recs[0]. The following records determine whether its state must be kept.
 func (b *rebuilder) verifyNext(recs []*table.VersionRecord) (bytes int64, err error) {
 	rec := recs[0]
 	if b.last == rec.Place() && b.sha == rec.SHA {
@@ -140,9 +140,8 @@ func (b *rebuilder) verifyNext(recs []*table.VersionRecord) (bytes int64, err er
 	return bytes, err
 }
 
-// verify rebuilds one version and compares its hash. Unless keep is set, the
-// version after it does not start from it. Errors that match hawser.ErrCorrupt
-// are about the bytes.
+// verify rebuilds one version and checks its hash. keep must be set if the next version starts from
+// this one. Errors that match hawser.ErrCorrupt indicate corrupt bytes.
 func (b *rebuilder) verify(rec *table.VersionRecord, keep bool) (bytes int64, err error) {
 	way, _, err := b.v.way(rec)
 	if err != nil {
@@ -180,7 +179,7 @@ func (b *rebuilder) drop() {
 	b.at, b.state = table.Place{}, nil
 }
 
-// step goes on to the content at next.
+// step applies the content at next to the state.
 func (b *rebuilder) step(next table.Place) (int64, error) {
 	content, err := b.v.content(next)
 	if err != nil {
@@ -200,7 +199,7 @@ func (b *rebuilder) step(next table.Place) (int64, error) {
 	return int64(len(content.Data)), nil
 }
 
-// start unpacks a keyframe, whose data are in memory part by part.
+// start decompresses a keyframe, reading one part at a time.
 func (b *rebuilder) start(at table.Place, content record.Content) (int64, error) {
 	parts := &partsReader{v: b.v, content: content, rest: content.Data}
 	state, err := content.DecodeFrom(parts, b.spare, hawser.MaxStateSize)
@@ -214,14 +213,14 @@ func (b *rebuilder) start(at table.Place, content record.Content) (int64, error)
 	return parts.bytes, nil
 }
 
-// partsReader reads the data of a content, wherever they are.
+// partsReader reads the data of a content, whether inline or in parts.
 type partsReader struct {
 	v       *View
 	content record.Content
-	next    uint32 // part
+	next    uint32 // index of the next part
 	rest    []byte
-	bytes   int64 // read
-	err     error // the first
+	bytes   int64 // bytes read so far
+	err     error // first error
 }
 
 // Read implements io.Reader.
@@ -242,8 +241,7 @@ func (r *partsReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// stream verifies a keyframe that is stored in parts, one part after another.
-// It reports whether the content is one.
+// stream verifies a multi-part keyframe one part at a time. done is false if the content is inline.
 func (b *rebuilder) stream(at table.Place, sha hawser.Hash) (bytes int64, done bool, err error) {
 	content, err := b.v.content(at)
 	if err != nil || content.Parts == 0 {
@@ -267,7 +265,7 @@ func (b *rebuilder) stream(at table.Place, sha hawser.Hash) (bytes int64, done b
 	return bytes + int64(content.Size), true, verifier.Finish(content.CRC32C, sha)
 }
 
-// loadPart is Part for a part that belongs to a content.
+// loadPart is like Part, but reports a missing part as corruption.
 func (v *View) loadPart(upload [16]byte, index uint32) ([]byte, error) {
 	part, err := v.Part(upload, index)
 	if errors.Is(err, hawser.ErrNotFound) {
@@ -315,7 +313,7 @@ func (v *View) content(at table.Place) (record.Content, error) {
 	return parseContent(at, raw)
 }
 
-// parseContent is [View.content] of a stored value. The content aliases raw.
+// parseContent decodes and verifies a stored content for [View.content]. The content aliases raw.
 func parseContent(at table.Place, raw []byte) (record.Content, error) {
 	content, err := record.ParseContent(raw)
 	if err == nil {

@@ -15,15 +15,15 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// View shows the histories of one moment. All methods are safe for concurrent use.
+// View is an immutable snapshot of the histories. All methods are safe for concurrent use.
 type View struct {
 	Snap  *engine.Snapshot
 	State table.State
 }
 
-// Agent describes an agent. One that was deleted is described too, without a Version and with the
-// Head that its chain goes on from, and so is one that never was, or was forgotten, if it would not
-// start from 0; else the error matches hawser.ErrNotFound.
+// Agent describes an agent. For a deleted agent, Version is nil and Head is the number from which
+// its chain continues. The same applies to an agent that never existed or was forgotten, if its
+// namespace's floor is above 0. Otherwise the error matches hawser.ErrNotFound.
 func (v *View) Agent(id hawser.AgentID) (hawser.Agent, error) {
 	rec, err := v.agent(id)
 	if err != nil {
@@ -47,8 +47,8 @@ func (v *View) agent(id hawser.AgentID) (table.AgentRecord, error) {
 	return rec, err
 }
 
-// known returns the record of an agent. One that never was starts at the floor
-// of its namespace.
+// known returns the record of an agent. An agent that does not exist starts at its namespace's
+// floor.
 func (v *View) known(id hawser.AgentID) (table.AgentRecord, error) {
 	if v.State.Importing {
 		return table.AgentRecord{}, table.ErrImporting()
@@ -85,7 +85,7 @@ func (v *View) describe(id hawser.AgentID, rec table.AgentRecord) (hawser.Agent,
 	return a, nil
 }
 
-// chain returns a record that must be there.
+// chain returns a version record that must exist.
 func (v *View) chain(id hawser.AgentID, number uint64) (*table.VersionRecord, error) {
 	var scratch []byte
 	rec, err := table.ReadVersion(v.Snap, &scratch, id, number)
@@ -95,9 +95,9 @@ func (v *View) chain(id hawser.AgentID, number uint64) (*table.VersionRecord, er
 	return rec, err
 }
 
-// Version describes one version; number 0 is the head. A number that was
-// never given, or was given to a delete, and every number of a deleted agent,
-// is hawser.ErrNotFound; a version that was removed is hawser.ErrVersionGone.
+// Version describes one version. Number 0 means the head. It returns hawser.ErrNotFound for a
+// number above the head and for any number of a deleted agent, and hawser.ErrVersionGone for a
+// version that was removed or a number that a delete took.
 func (v *View) Version(id hawser.AgentID, number uint64) (hawser.Version, error) {
 	rec, err := v.version(id, number)
 	if err != nil {
@@ -114,7 +114,7 @@ func (v *View) version(id hawser.AgentID, number uint64) (*table.VersionRecord, 
 	return v.versionOf(id, a, number)
 }
 
-// versionOf is version for an agent that was read.
+// versionOf is like version for an agent whose record was already read.
 func (v *View) versionOf(id hawser.AgentID, a table.AgentRecord, number uint64) (*table.VersionRecord, error) {
 	rec, refusal, err := locate(id, a, number, func(number uint64) (*table.VersionRecord, error) {
 		var scratch []byte
@@ -126,7 +126,7 @@ func (v *View) versionOf(id hawser.AgentID, a table.AgentRecord, number uint64) 
 	return rec, err
 }
 
-// badVersion is for a version that was marked bad.
+// badVersion returns the error for a version that was marked bad.
 func badVersion(id hawser.AgentID, rec *table.VersionRecord) error {
 	return &hawser.Error{
 		Code: hawser.CodeCorrupt, Op: "version", Key: fmt.Sprintf("%s@%d", id, rec.Number),
@@ -134,30 +134,29 @@ func badVersion(id hawser.AgentID, rec *table.VersionRecord) error {
 	}
 }
 
-// corruptVersion is for a version that err keeps from being rebuilt.
+// corruptVersion returns the error for a version that cannot be rebuilt because of err.
 func corruptVersion(id hawser.AgentID, rec *table.VersionRecord, err error) error {
 	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "version", Key: fmt.Sprintf("%s@%d", id, rec.Number), Err: err}
 }
 
-// Tx reads the view's moment. It is for one caller.
+// Tx returns a read-only Tx on the view. It is not safe for concurrent use.
 func (v *View) Tx() *table.Tx { return table.NewTx(v.Snap, &table.Recent{}, nil, v.State) }
 
-// Claims returns who held what and who waited for it at the view's moment. What it returns
-// is for one goroutine.
+// Claims returns the view's leases, holders and waiters. The result is not safe for concurrent use.
 func (v *View) Claims() claim.Claims { return claim.Claims{Tx: v.Tx()} }
 
-// Inboxes returns the messages and sessions of the view's moment. It is for one goroutine.
+// Inboxes returns the view's messages and sessions. The result is not safe for concurrent use.
 func (v *View) Inboxes() inbox.Inboxes { return inbox.Inboxes{Tx: v.Tx()} }
 
-// ExpiredSessions is [inbox.Inboxes.ExpiredSessions].
+// ExpiredSessions calls [inbox.Inboxes.ExpiredSessions] on the view.
 func (v *View) ExpiredSessions(now time.Time, limit int) ([]inbox.SessionRef, error) {
 	return v.Inboxes().ExpiredSessions(now, limit)
 }
 
-// Journals returns the effects of agents at the view's moment. It is for one goroutine.
+// Journals returns the view's effect journals. The result is not safe for concurrent use.
 func (v *View) Journals() effect.Journals { return effect.Journals{Claims: v.Claims()} }
 
-// scan is [table.Tx.Scan] of the view's moment.
+// scan calls [table.Tx.Scan] on the view.
 func (v *View) scan(lower, upper []byte, yield func(key, value []byte) (bool, error)) error {
 	return v.Tx().Scan(lower, upper, yield)
 }

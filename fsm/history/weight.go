@@ -12,34 +12,33 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Rewrite is a place where a keyframe, put there by a [Replace], would free
-// what lies before it.
+// Rewrite is a place where storing a keyframe with [Replace] would free the earlier contents.
 type Rewrite struct {
 	// Agent and Number name the version at the place.
 	Agent  hawser.AgentID
 	Number uint64
-	// Segment, Position and Stamp are those of the Replace.
+	// Segment, Position and Stamp are the arguments for the Replace.
 	Segment  uint64
 	Position uint32
 	Stamp    uint64
-	// These are stored bytes. Dead: only the version's own path still needs them. Own: they
-	// are at the place now. Rest: they follow it in the segment.
+	// Dead, Own and Rest are stored sizes. Dead is the size of the contents that only this
+	// version's delta chain still needs. Own is the size of the content at the place, and Rest is
+	// the size of the later contents in the segment.
 	Dead, Own, Rest int64
-	// Keyframe is about how large the new keyframe becomes: as the one that the
-	// path starts with, but no larger than the state.
+	// Keyframe estimates the size of the new keyframe: the size of the chain's current keyframe,
+	// but at most the size of the state.
 	Keyframe int64
-	// Grows is set when the agent's head is in the segment, so that the next
-	// save may go there.
+	// Grows is set if the agent's head is in the segment, so that the next save may extend it.
 	Grows bool
 }
 
-// maxRewriteReads is how many records one [View.Rewrites] reads.
+// maxRewriteReads limits the records that one [View.Rewrites] call reads.
 const maxRewriteReads = 10_000
 
-// Rewrites lists where the segments of an agent have dead weight before the
-// oldest version that is there, if that version is one of this agent's. It looks
-// at the numbers below before, 0 for all, newest first, stops after 10,000 records
-// and returns what to go on before, 0 for the end. An agent that has no version has none.
+// Rewrites lists the segments of an agent that hold unreferenced contents before their oldest
+// existing version, if that version belongs to the agent. It scans the numbers below before (all if
+// 0), newest first, and stops after 10,000 records. Pass next as before to continue; next is 0 when
+// the scan is complete. An agent without a version has no rewrites.
 func (v *View) Rewrites(id hawser.AgentID, before uint64) (rewrites []Rewrite, next uint64, err error) {
 	return v.rewrites(id, before, maxRewriteReads)
 }
@@ -80,10 +79,9 @@ func (v *View) rewrites(id hawser.AgentID, before uint64, reads int) (rewrites [
 	return rewrites, next, nil
 }
 
-// lowest returns the lowest live version of each segment among the numbers from
-// to to, the segments of the oldest numbers first, and what to go on before if it
-// stopped after so many reads. That there is one still lower elsewhere, rewrite
-// sees.
+// lowest returns, for each segment, the live version at its lowest position among the numbers in
+// [from, to], sorted by number. If it stops at the limit of reads, next is the number below which
+// to continue. It may miss a lower version outside the range; rewrite detects that.
 func (v *View) lowest(id hawser.AgentID, from, to uint64, reads int) (order []candidate, next uint64, err error) {
 	index := map[uint64]int{}
 	s := scan{v: v}
@@ -107,8 +105,8 @@ func (v *View) lowest(id hawser.AgentID, from, to uint64, reads int) (order []ca
 	return order, next, err
 }
 
-// rewrite weighs what is before a version, and reports whether that is dead
-// and worth anything.
+// rewrite measures the contents before a version, and reports whether they are unreferenced and a
+// keyframe would free any bytes.
 func (v *View) rewrite(id hawser.AgentID, low candidate) (Rewrite, bool, error) {
 	s, err := v.segment(low.at, 0)
 	if err != nil {
@@ -134,7 +132,7 @@ func (v *View) rewrite(id hawser.AgentID, low candidate) (Rewrite, bool, error) 
 	return r, r.Dead > 0, err
 }
 
-// weightAbove returns the bytes that the machine frees with the only reference to a place.
+// weightAbove returns the number of bytes that dropping one reference to a place would free.
 func (v *View) weightAbove(at table.Place) (bytes int64, err error) {
 	for at.Segment != 0 {
 		s, err := v.segment(at, 0)
