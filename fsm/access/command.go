@@ -13,13 +13,13 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// Rules of [table.Level2]: all is one record, so that both are bounded well.
+// Limits frozen at [table.Level2]. Tokens and rules share one record, so both limits are low.
 const (
 	maxAccessTokens = 2_000
 	maxAccessRules  = 2_000
 )
 
-// AddToken adds a token. A repeat changes nothing.
+// AddToken adds a token. It is idempotent.
 type AddToken struct {
 	ID       TokenID
 	Hash     auth.Hash
@@ -30,19 +30,19 @@ type AddToken struct {
 	Admin bool
 }
 
-// EndTokens removes a token, or all of an identity. Result.Pruned counts them.
+// EndTokens revokes one token, or all tokens of an identity. Result.Pruned counts the revoked
+// tokens.
 type EndTokens struct {
 	// ID is zero for all tokens of Identity.
 	ID       TokenID
 	Identity string
 }
 
-// SetRule gives an identity a role for some agents, in the place of the one that it had
-// for exactly these. Role [auth.None] takes it away. Result.Released says that there
-// was one.
+// SetRule grants an identity a role on a set of agents, replacing its rule for exactly that set.
+// Role [auth.None] removes the rule. Result.Released reports whether a rule existed.
 type SetRule struct{ auth.Rule }
 
-// Enforce has every caller need a rule for what it does, or no longer.
+// Enforce turns access control on or off. While it is on, every call needs a rule that allows it.
 type Enforce struct{ On bool }
 
 // Fields implements [table.Record].
@@ -150,7 +150,7 @@ func (a *AddToken) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), nil
 }
 
-// grant sets a rule and reports whether there was room.
+// grant sets a rule. It reports false if the limit on rules is reached.
 func (r *Record) grant(rule auth.Rule) bool {
 	i, there := r.rule(rule)
 	switch {
@@ -183,7 +183,7 @@ func (e *EndTokens) Apply(tx *table.Tx) (table.Result, error) {
 	return res, nil
 }
 
-// Apply sets or removes a rule. The last administrator stays while rules are enforced.
+// Apply sets or removes a rule. The last administrator cannot be removed while rules are enforced.
 func (s *SetRule) Apply(tx *table.Tx) (table.Result, error) {
 	if !table.ValidPart(s.Identity) || s.Namespace != "" && !table.ValidPart(s.Namespace) || s.Prefix != "" && !table.ValidPart(s.Prefix) ||
 		s.Role > auth.Admin || s.Role == auth.Admin && s.Namespace != "" || s.Prefix != "" && s.Namespace == "" {
@@ -215,7 +215,7 @@ func (s *SetRule) Apply(tx *table.Tx) (table.Result, error) {
 	return res, nil
 }
 
-// Apply switches enforcement. It needs an administrator.
+// Apply turns enforcement on or off. Turning it on requires that an administrator exists.
 func (e *Enforce) Apply(tx *table.Tx) (table.Result, error) {
 	r, err := Read(tx)
 	if err != nil || r.Enforced == e.On {

@@ -1,10 +1,9 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package access stores who may do what: the hashes of tokens, the rules, and
-// whether they are enforced. It decides nothing; see cluster/authz.
+// Package access stores the access control data: token hashes, rules, and whether the rules are
+// enforced. It makes no authorization decisions; see cluster/authz.
 //
-// All of it is one record, which belongs to the cluster and not to its agents.
-// The restore of an archive adds to it by the commands of this package. Every
-// command is of [table.Level2].
+// The data is a single record, which belongs to the cluster and not to its agents. Restoring an
+// archive adds to it through this package's commands. All commands were added in [table.Level2].
 package access

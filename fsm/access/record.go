@@ -12,10 +12,10 @@ import (
 	"github.com/hawserdb/hawser/internal/auth"
 )
 
-// TokenID names a token; it is no secret.
+// TokenID identifies a token. It is not secret.
 type TokenID [8]byte
 
-// Token is a token as it is stored: without its secret.
+// Token is the stored form of a token, which omits the secret.
 type Token struct {
 	ID       TokenID
 	Hash     auth.Hash
@@ -24,14 +24,14 @@ type Token struct {
 	Created, Expires int64
 }
 
-// IsLive reports whether the token counts at a moment of machine time.
+// IsLive reports whether the token is valid at machine time now.
 func (t *Token) IsLive(now int64) bool { return t.Expires == 0 || now < t.Expires }
 
-// Record is all that is stored.
+// Record holds all access control data.
 type Record struct {
-	// Enforced says that callers need a rule for what they do.
+	// Enforced is set if every call needs a rule that allows it.
 	Enforced bool
-	// Tokens are in the order of their ids, Rules in that of identity, namespace and prefix.
+	// Tokens is sorted by ID, and Rules by identity, namespace and prefix.
 	Tokens []Token
 	Rules  []auth.Rule
 }
@@ -58,7 +58,7 @@ func ruleFields(f *table.Fields, r *auth.Rule) {
 	f.String(&r.Namespace, &r.Prefix)
 }
 
-// Read returns what a moment of the machine has, or what a batch has left so far.
+// Read returns the record, including the pending changes of tx.
 func Read(tx *table.Tx) (*Record, error) {
 	value, err := tx.Get(table.AccessKey())
 	if err != nil || value == nil {
@@ -71,21 +71,23 @@ func Read(tx *table.Tx) (*Record, error) {
 	return r, nil
 }
 
-// put makes no revision: an archive can be restored only before the first one.
+// put stores the record. It does not advance the revision, because an archive can be restored only
+// at revision 0.
 func (r *Record) put(tx *table.Tx) { tx.Put(table.AccessKey(), table.Encode(nil, r)) }
 
 func (r *Record) token(id TokenID) (place int, there bool) {
 	return slices.BinarySearchFunc(r.Tokens, id, func(t Token, id TokenID) int { return bytes.Compare(t.ID[:], id[:]) })
 }
 
-// rule returns the place of the rule for the same identity and agents.
+// rule searches for the rule with the same identity and agents, and returns its index or insertion
+// point.
 func (r *Record) rule(of auth.Rule) (place int, there bool) {
 	return slices.BinarySearchFunc(r.Rules, of, func(a, b auth.Rule) int {
 		return cmp.Or(cmp.Compare(a.Identity, b.Identity), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Prefix, b.Prefix))
 	})
 }
 
-// hasAdmin reports whether somebody may change access control.
+// hasAdmin reports whether any identity has the admin role.
 func (r *Record) hasAdmin() bool {
 	return slices.ContainsFunc(r.Rules, func(rule auth.Rule) bool { return rule.Role == auth.Admin })
 }

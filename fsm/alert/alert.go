@@ -11,17 +11,17 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Kind says why a person is needed. Values are stored: append only.
+// Kind is the reason why a person is needed. The values are stored, so only append.
 type Kind uint8
 
 // The kinds, each with the meaning of [Key.Number].
 const (
-	Question   Kind = iota + 1 // the first version that asks
+	Question   Kind = iota + 1 // the first version that asks the question
 	Message                    // the number of a question in an inbox
 	Hang                       // the newest version of a run
 	NoWorker                   // the newest version of a run
-	Quarantine                 // the first version of the supervisor's record that says so
-	Token                      // the token's end in unix nanoseconds
+	Quarantine                 // the first version of the supervisor's record that shows the quarantine
+	Token                      // the token's expiry in Unix nanoseconds
 	kindCount                  // ends the kinds of [table.Level3]
 )
 
@@ -40,13 +40,14 @@ func (k Kind) Level() uint32 {
 	return table.Level3
 }
 
-// names are those of the doctor's findings. Events store them, so they are frozen at the level of their kind.
+// names holds the name of each kind, as in the doctor's findings. Events store the names, so each
+// is frozen at the level of its kind.
 var names = [kindEnd]string{
 	Question: "agent-waits", Message: "agent-waits", Hang: "run-stalled", NoWorker: "worker-missing", Quarantine: "agent-quarantined", Token: "token-ends",
 	UnknownEffect: "effect-unknown", ServiceWait: "service-unavailable",
 }
 
-// String returns the name that people see. Questions and messages have the same name.
+// String returns the user-visible name. Questions and messages have the same name.
 func (k Kind) String() string {
 	if k >= kindEnd {
 		return "unknown"
@@ -54,7 +55,7 @@ func (k Kind) String() string {
 	return names[k]
 }
 
-// Cluster stands in the place of the agent in the signals of tokens.
+// Cluster is the placeholder agent for signals about tokens.
 var Cluster = hawser.AgentID{Namespace: hawser.DefaultNamespace}
 
 // Key identifies a signal.
@@ -64,7 +65,7 @@ type Key struct {
 	Number uint64
 }
 
-// minKey is the fewest bytes that an encoded Key takes.
+// minKey is the minimum encoded size of a Key.
 const minKey = 4
 
 // Fields implements [table.Record].
@@ -78,7 +79,8 @@ func (k *Key) isValid() bool {
 	return k.Kind > 0 && k.Kind < kindEnd && (table.ValidAgent(k.Agent) || k.Agent == Cluster)
 }
 
-// A signal is stored in one of two families: unsent until the webhook has taken it, and then sent.
+// A signal is stored under one of two key prefixes: unsent until the webhook has accepted it, and
+// sent afterwards.
 const unsent, sent = 'n', 's'
 
 func agentKey(family byte, id hawser.AgentID) []byte {
@@ -89,13 +91,13 @@ func (k *Key) in(family byte) []byte {
 	return binary.BigEndian.AppendUint64(append(agentKey(family, k.Agent), byte(k.Kind)), k.Number)
 }
 
-// Signal is something that needs a person.
+// Signal is an alert: a condition that needs a person's attention.
 type Signal struct {
 	Key
-	// Text says what has happened, in at most [MaxText] bytes.
+	// Text describes the condition, in at most [MaxText] bytes.
 	Text string
-	// Serial counts the signals of a generation, and Since is the cluster's clock when the signal
-	// began. [Set] fills in both.
+	// Serial numbers the signals within a generation, and Since is the cluster time at which the
+	// signal began. [Set] fills in both.
 	Serial uint64
 	Since  int64
 }
@@ -109,10 +111,10 @@ func (s *Signal) Fields(f *table.Fields) {
 	f.Int63(&s.Since)
 }
 
-// Counts sums up the signals by their kinds.
+// Counts holds the number of signals by kind.
 type Counts struct {
 	Open, Begun [kindEnd]uint64
-	// Unsent is how many open signals the webhook has not taken.
+	// Unsent counts the open signals that the webhook has not accepted.
 	Unsent uint64
 	serial uint64
 }
@@ -124,7 +126,7 @@ func (c *Counts) Fields(f *table.Fields) {
 	for k := Question; k < kindCount; k++ {
 		f.Uint(&c.Open[k], &c.Begun[k])
 	}
-	// The record keeps its form of level 3 until a signal of level 4 has begun.
+	// The record keeps its level 3 encoding until a level 4 signal has begun.
 	hasLevel4 := func() bool { return c.Begun[UnknownEffect]+c.Begun[ServiceWait] > 0 }
 	if f.More(hasLevel4()) {
 		f.Uint(&c.Open[UnknownEffect], &c.Begun[UnknownEffect], &c.Open[ServiceWait], &c.Begun[ServiceWait])
@@ -158,7 +160,7 @@ func Of(tx *table.Tx, id hawser.AgentID) (open []Signal, err error) {
 	return open, nil
 }
 
-// Unsent returns at most limit open signals that the webhook has not taken, in the order of their agents.
+// Unsent returns up to limit open signals that the webhook has not accepted, ordered by agent.
 func Unsent(tx *table.Tx, limit int) (found []Signal, err error) {
 	lower := []byte{table.PrefixSignal, unsent}
 	_, err = scan(tx, lower, table.KeyAfter(lower), func(s *Signal) bool {
@@ -168,8 +170,8 @@ func Unsent(tx *table.Tx, limit int) (found []Signal, err error) {
 	return found, err
 }
 
-// Agents returns the agents of at most limit open signals. The first call begins at nil, and the next
-// call at next, which is nil at the end.
+// Agents returns the agents of up to limit open signals. Pass nil as from in the first call, and
+// the returned next in later calls. next is nil when the scan is complete.
 func Agents(tx *table.Tx, from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
 	if from == nil {
 		from = []byte{table.PrefixSignal, unsent}

@@ -18,31 +18,33 @@ import (
 )
 
 const (
-	// Poll is the time between two looks at an agent whose signals can change without a notice to the leader.
+	// Poll is the interval between checks of an agent whose signals can change without the leader
+	// being notified.
 	Poll = 30 * time.Second
-	// mostBetween is how many versions are read to tell a question from the one before.
+	// mostBetween limits the versions read to distinguish a new question from the previous one.
 	mostBetween = 100
-	// So many messages of an inbox, with so many bytes, are searched for questions.
+	// The search for questions reads at most inboxMessages messages and inboxBytes bytes of an
+	// inbox.
 	inboxMessages, inboxBytes = 1000, 1 << 20
 	// maxUnknownEffects is the max number of signals for the effects of one agent.
 	maxUnknownEffects = 10
-	// unquoted stands in the place of a question's text.
+	// unquoted is the placeholder for a question's text.
 	unquoted = "a question waits for an answer"
 )
 
-// Found is the result of a look at an agent.
+// Found is the result of checking an agent.
 type Found struct {
-	// Open are the signals that the agent has, and Due those that it should have.
+	// Open lists the agent's stored signals, and Due lists the signals that it should have.
 	Open, Due []Signal
 	// Lock is the lock that no worker holds, if a signal of kind [NoWorker] is due.
 	Lock string
 	// Owner holds the agent's claim, and is nil if no process does.
 	Owner *claim.Holder
-	// Again is when the agent needs another look, zero for never.
+	// Again is the time at which the agent must be checked again, or zero for never.
 	Again time.Time
 }
 
-// Find looks at an agent at a time of the cluster's clock.
+// Find checks an agent for signals at cluster time now.
 func Find(tx *table.Tx, id hawser.AgentID, now time.Time) (found Found, err error) {
 	f := finder{claims: claim.Claims{Tx: tx}, id: id, now: now}
 	if f.Open, err = Of(tx, id); err != nil {
@@ -103,8 +105,9 @@ func (f *finder) open(kind Kind) *Signal {
 	return nil
 }
 
-// lasting adds the signal that text finds in the newest version of an agent. An open signal lasts if the
-// versions since then have its text too. Otherwise a person has answered in between, and a new signal begins.
+// lasting adds the signal that text derives from the labels of an agent's head. An open signal
+// continues if all versions since it began yield the same text. Otherwise a person has responded in
+// between, and a new signal begins.
 func (f *finder) lasting(kind Kind, id hawser.AgentID, head *table.VersionRecord, text func(Labels) string) error {
 	due := clip(text(head.Labels))
 	if due == "" {
@@ -153,8 +156,8 @@ func (f *finder) quarantine(*table.VersionRecord, *claim.Holder) error {
 	})
 }
 
-// messages finds the questions in the inbox of an agent without an owner. Their signals last while
-// somebody owns the agent, because a person claims it to answer.
+// messages finds the questions in the inbox of an agent without an owner. Their signals stay open
+// while the agent is owned, because a person claims the agent in order to answer.
 func (f *finder) messages(_ *table.VersionRecord, owner *claim.Holder) error {
 	if owner != nil && f.open(Message) == nil {
 		return nil

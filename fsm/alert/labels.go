@@ -16,15 +16,17 @@ import (
 )
 
 const (
-	// Runs begins the names of durable runs.
+	// Runs is the name prefix of durable runs.
 	Runs = "runs/"
-	// Workers begins the names of the locks that workers hold, one for each workflow that they know.
+	// Workers is the name prefix of the locks that workers hold, one for each workflow that they
+	// can run.
 	Workers = Runs + "workflows/"
-	// Records begins the names under which supervisors keep their records of agents.
+	// Records is the name prefix under which supervisors store their records of agents.
 	Records = "recovery/"
-	// HangAfter is how long the worker of a run may record nothing until the run counts as hung.
+	// HangAfter is the time without progress after which a run counts as hung.
 	HangAfter = 10 * time.Minute
-	// lineLength is how much of a message is shown, and lockLength how much of a workflow's name is in its lock.
+	// lineLength limits the excerpt of a message, and lockLength limits the part of a workflow's
+	// name that is used in its lock.
 	lineLength, lockLength = 200, 400
 )
 
@@ -42,13 +44,14 @@ func (l Labels) Question(name string) (text string, asks bool) {
 // IsQuarantine reports whether the labels of a supervisor's record put its agent in quarantine.
 func (l Labels) IsQuarantine() bool { return l["action"] == "quarantine" }
 
-// IsOpen reports whether a run has not ended, and waits for no person and no time.
+// IsOpen reports whether a run is unfinished and is not waiting for a person or a timer.
 func (l Labels) IsOpen() bool { return l["run"] == "open" }
 
-// MayHang reports whether a run is open, and no timeouts of its own limit its running steps.
+// MayHang reports whether a run is open and its running steps have no timeouts of their own.
 func (l Labels) MayHang() bool { return l.IsOpen() && l["timed"] == "" }
 
-// Due returns when a run needs a worker: the zero time for now. It returns false if the run never does by itself.
+// Due returns the time at which a run needs a worker; the zero time means now. It returns false if
+// the run will not need one without outside input.
 func (l Labels) Due() (time.Time, bool) {
 	if state := l["run"]; state != "sleeping" && state != "waiting" {
 		return time.Time{}, l.IsOpen()
@@ -90,7 +93,7 @@ func (l Labels) WorkersLock() string {
 	return Workers + string(name[:min(len(name), lockLength)])
 }
 
-// FirstLine returns the beginning of a text, and "" for other bytes.
+// FirstLine returns the first line of payload, truncated, or "" if payload is not UTF-8.
 func FirstLine(payload []byte) string {
 	if !utf8.Valid(payload) {
 		return ""
@@ -99,10 +102,11 @@ func FirstLine(payload []byte) string {
 	return line
 }
 
-// clip cuts a text to [MaxText] bytes, and drops a character that was cut.
+// clip truncates text to [MaxText] bytes, and drops a partial last character.
 func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), MaxText)], "") }
 
-// Subject returns the agent that a supervisor's record is about, and any other agent itself.
+// Subject returns the agent that a supervisor's record describes. For any other agent it returns
+// id.
 func Subject(id hawser.AgentID) hawser.AgentID {
 	id.Name = strings.TrimPrefix(id.Name, Records)
 	return id

@@ -13,13 +13,13 @@ import (
 
 // Rules frozen at [table.Level3].
 const (
-	// MaxSet is the most changes of one [Set].
+	// MaxSet limits the changes in one [Set].
 	MaxSet = 200
-	// MaxText is the longest text of a signal, in bytes.
+	// MaxText is the maximum length of a signal's text, in bytes.
 	MaxText = 400
 )
 
-// Set begins and ends signals, and notes the signals that the webhook has taken. A repeat changes nothing.
+// Set opens and closes signals, and marks those that the webhook has accepted. It is idempotent.
 type Set struct {
 	Begin     []Signal
 	End, Sent []Key
@@ -56,7 +56,7 @@ func (s *Set) isValid() bool {
 		!slices.ContainsFunc(s.Begin, func(b Signal) bool { return !b.isValid() || len(b.Text) > MaxText })
 }
 
-// Apply implements the command. Only a signal that begins makes a revision.
+// Apply applies the changes. Only a new signal advances the revision.
 func (s *Set) Apply(tx *table.Tx) (table.Result, error) {
 	if !s.isValid() || s.FieldLevel() > tx.State.Level {
 		return tx.Refuse(table.Invalid("set signals", fmt.Sprintf("a signal is not valid, or there are more than %d", MaxSet)))
@@ -105,7 +105,7 @@ func (c *Counts) begin(tx *table.Tx, s Signal) error {
 	s.Serial, s.Since = c.serial, tx.State.Time
 	tx.PutListed(s.in(unsent), table.Encode(nil, &s))
 	if tx.State.Revision == 0 {
-		return nil // a revision would keep archives out of a cluster that was never used
+		return nil // advancing the revision would prevent restoring an archive into an unused cluster
 	}
 	event := hawser.Event{Kind: hawser.EventSignal, Name: s.Agent, Reason: s.reason()}
 	if s.Kind <= NoWorker { // the number is that of a version or a message
@@ -116,7 +116,8 @@ func (c *Counts) begin(tx *table.Tx, s Signal) error {
 	return nil
 }
 
-// reason is what the event of a signal says. It quotes no question and no message, because events outlast a purge.
+// reason returns the reason for the signal's event. It quotes no question or message, because
+// events outlast a purge.
 func (s *Signal) reason() string {
 	text := s.Text
 	switch s.Kind { //nolint:exhaustive // the other kinds quote only names and errors

@@ -8,33 +8,33 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Note says who asks for what. The node that leads makes it.
+// Note describes a request and its caller. The leader creates it.
 type Note struct {
-	// Identity is the name of the caller, empty without one, and Proof how it was proved.
+	// Identity is the caller's name, or empty. Proof is the authentication method.
 	Identity, Proof string
-	// Address is where the call came from, without a port. It is empty for what the
-	// cluster does by itself. Instance is what the caller calls itself.
+	// Address is the caller's address without the port. It is empty for the cluster's own actions.
+	// Instance is the instance name that the caller reported.
 	Address, Instance string
-	// Node is the node that took down the note.
+	// Node is the node that created the note.
 	Node string
-	// Action says in a few words what was asked for.
+	// Action names the requested operation in a few words.
 	Action string
 	// Subject is an agent or another name, or only a namespace; zero for the cluster.
 	Subject hawser.AgentID
-	// Versions are those that the action concerns. The machine puts those that it has
-	// removed.
+	// Versions lists the versions that the action concerns. If the command removed versions, the
+	// machine replaces the list with those.
 	Versions []Range
-	// Detail is more text, also of users.
+	// Detail is additional text, which may come from users.
 	Detail string
-	// Code is why a call was refused, 0 for one that was not. Of a command the machine
-	// sets it. Count is how many alike it stands for, 0 for one.
+	// Code is the error code of a rejected call, or 0. For a command, the machine sets it. Count is
+	// the number of similar calls that the note represents; 0 means one.
 	Code  hawser.Code
 	Count uint64
-	// Aside has the entry stand on the second shelf.
+	// Aside puts the entry in the secondary queue.
 	Aside bool
 }
 
-// Range is the versions First to Last.
+// Range is the inclusive range of versions [First, Last].
 type Range struct{ First, Last uint64 }
 
 // Fields implements [table.Record].
@@ -53,13 +53,13 @@ func (n *Note) Fields(f *table.Fields) {
 	f.Bool(&n.Aside)
 }
 
-// Noted is a command that says itself what the trail has to tell of it.
+// Noted is implemented by commands that describe themselves for the audit log.
 type Noted interface {
-	// Note returns the action, its subject and details, or nil if the trail does not record it.
+	// Note returns the action, its subject and details, or nil if the command is not audited.
 	Note() *Note
 }
 
-// Because returns the detail of a note with the reason that somebody gave, if any.
+// Because returns a note's detail, with the caller's reason appended if there is one.
 func Because(what, reason string) string {
 	if reason == "" {
 		return what
@@ -67,11 +67,11 @@ func Because(what, reason string) string {
 	return what + ": " + reason
 }
 
-// Entry is a note with what became of it.
+// Entry is a note together with its outcome.
 type Entry struct {
 	Note
 	stamp
-	// Number is the version that the command has made, 0 for none.
+	// Number is the version that the command created, or 0.
 	Number uint64
 }
 

@@ -16,7 +16,7 @@ type Member struct {
 	Voter bool
 }
 
-// members are the nodes of which the machine was told last.
+// members is the last reported list of the cluster's nodes.
 type members []Member
 
 // Fields implements [table.Record].
@@ -32,8 +32,8 @@ func (m *members) fields(f *table.Fields) {
 	}
 }
 
-// compare notes the nodes of the cluster, and returns what has changed since the last time. The first
-// time there is nothing to compare them with.
+// compare stores m and returns the changes since the previous list. The first call returns no
+// changes.
 func (m members) compare(tx *table.Tx) (facts []Fact, err error) {
 	key := append(bookKey(), 'm')
 	value, err := tx.Get(key)

@@ -11,36 +11,37 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// gathered is for how long refused writes of an instance to an agent are one moment. It is frozen
-// at [table.Level2].
+// gathered is the period over which an instance's rejected writes to an agent are combined into one
+// moment. It is frozen at [table.Level2].
 const gathered = time.Hour
 
-// Fact is something that happened by itself, and not because somebody asked for it. Its Kind
-// decides which fields are set.
+// Fact is an event in the cluster history that no caller requested. Its Kind determines which
+// fields are set.
 type Fact struct {
 	Kind hawser.MomentKind
-	// Node is the id of the node, and Agent the agent, that it is about.
+	// Node and Agent identify the node or agent concerned.
 	Node  string
 	Agent hawser.AgentID
-	// Instance owns the agent, has lost it, or was refused. Other is who came before or after it,
-	// or who owns the agent instead; of a leader it is the one before.
+	// Instance is the instance that owns the agent, lost it, or was rejected. Other is its
+	// predecessor or successor, or the actual owner. For an election, Other is the previous leader.
 	Instance, Other string
-	// Name is that of a condition, or the version of a node's program.
+	// Name is the name of a condition, or the version of a node's binary.
 	Name string
 	// Number is a term, a feature level or a version.
 	Number uint64
-	// Since is when something began that this ends or tells of, in unix nanoseconds, 0 if it has
-	// no length: a condition, the silence of an owner, the time without one.
+	// Since is the start of the period that the fact ends or describes, such as a condition, an
+	// owner's silence or the time without an owner. It is in Unix nanoseconds, or 0 for an
+	// instantaneous fact.
 	Since int64
-	// Reason says why, as far as it is known.
+	// Reason is the cause, if known.
 	Reason string
-	// Count is how many times it happened, until the time Until; 0 for once.
+	// Count is the number of occurrences up to the time Until; 0 means one.
 	Count uint64
 	Until int64
 }
 
-// Fields implements [table.Record]. Count and Until have a fixed length, so that a moment can count
-// up in its place.
+// Fields implements [table.Record]. Count and Until have a fixed length, so that updating them does
+// not change a moment's size.
 func (x *Fact) Fields(f *table.Fields) {
 	f.Byte((*byte)(&x.Kind))
 	f.String(&x.Node)
@@ -71,12 +72,12 @@ func (m *Moment) Fields(f *table.Fields) {
 	m.Fact.Fields(f)
 }
 
-// openKey is the key of what a fact begins or ends, nil if it does neither. The value is the number
-// of the moment that began it, on the shelf of agents.
+// openKey returns the key of the period that a fact begins or ends, or nil if it does neither. The
+// key's value is the number, in the agent queue, of the moment that began the period.
 func (x *Fact) openKey() []byte {
 	var what byte
 	var instance string
-	switch x.Kind { //nolint:exhaustive // the others have no length
+	switch x.Kind { //nolint:exhaustive // the other kinds are instantaneous
 	case hawser.MomentClaimLost, hawser.MomentTakenOver:
 		what = 'c'
 	case hawser.MomentUnhealthy, hawser.MomentHealthy:
@@ -90,7 +91,7 @@ func (x *Fact) openKey() []byte {
 	return append(key, instance...)
 }
 
-// begins reports whether a fact may end, or be counted up, later.
+// begins reports whether a later fact may end this one or increase its count.
 func (x *Fact) begins() bool {
 	return x.Kind == hawser.MomentClaimLost && x.Other == "" || x.Kind == hawser.MomentUnhealthy || x.Kind == hawser.MomentWriteRefused
 }
@@ -98,7 +99,8 @@ func (x *Fact) begins() bool {
 // ends reports whether a fact is the end of another one.
 func (x *Fact) ends() bool { return x.Kind == hawser.MomentTakenOver || x.Kind == hawser.MomentHealthy }
 
-// open returns the moment that began what a key stands for, and its number, nil for none.
+// open returns the moment that began the period stored under key, and its number. The moment is nil
+// if there is none.
 func (r read) open(key []byte) (*Moment, uint64, error) {
 	value, err := r(key)
 	if err != nil || value == nil {
@@ -118,8 +120,9 @@ func (r read) open(key []byte) (*Moment, uint64, error) {
 	return m, number, nil
 }
 
-// Tell keeps facts as moments. An agent that changes its owner in good order, or a healthy owner, is
-// no news. Further refusals of an instance are counted in the first moment, for an hour.
+// Tell stores facts as moments. It skips orderly changes of owner, and reports of health that end
+// no unhealthy period. For an hour after an instance's first rejected write, further rejections
+// only increase that moment's count.
 func Tell(tx *table.Tx, facts ...Fact) error {
 	var news []*Moment
 	for i := range facts {
@@ -156,8 +159,8 @@ func Tell(tx *table.Tx, facts ...Fact) error {
 	return nil
 }
 
-// isNews reports whether a moment is to be kept. It completes the end of something, and counts a
-// refusal where one is known.
+// isNews reports whether m must be stored. It fills in a moment that ends a period, and adds a
+// rejected write to an existing moment if there is one.
 func (m *Moment) isNews(tx *table.Tx) (bool, error) {
 	counts := m.Kind == hawser.MomentWriteRefused
 	if !m.ends() && !counts {
@@ -184,7 +187,7 @@ func (m *Moment) isNews(tx *table.Tx) (bool, error) {
 	return true, nil
 }
 
-// forget is called before a moment of the shelf of agents goes.
+// forget removes the open period of a moment that is being evicted from the agent queue.
 func forget(tx *table.Tx, number uint64, value []byte) error {
 	m, err := table.Parse[Moment](value)
 	if err != nil {

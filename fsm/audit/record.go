@@ -11,20 +11,21 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxNotes is the most notes, facts and members of one [Record]. It is frozen at [table.Level2].
+// maxNotes limits the notes, the facts and the members in one [Record]. It is frozen at
+// [table.Level2].
 const maxNotes = 256
 
-// minFact is the fewest bytes that a fact takes.
+// minFact is the minimum encoded size of a fact.
 const minFact = 11
 
-// Record adds what came without a command: notes of changes of nodes, refusals and reads, and
-// facts that nodes have seen. Without anything it only removes entries that are too old; Result.More
-// says that there are others.
+// Record adds entries that have no command of their own: notes of membership changes, rejected
+// calls and reads, and facts that nodes observed. An empty Record only removes expired entries, and
+// Result.More reports whether more remain.
 type Record struct {
 	Notes []Note
 	Facts []Fact
-	// Members are all nodes of the cluster, if the leader has looked at them. The machine tells
-	// what has changed.
+	// Members, if set, lists all nodes of the cluster. The machine records the changes since the
+	// previous list.
 	Members []Member
 }
 
@@ -45,7 +46,8 @@ func (r *Record) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (r *Record) Traits() table.Traits { return table.Traits{DuringImport: true} }
 
-// Apply adds entries and moments. They are no change of the state, so there is no revision.
+// Apply adds entries and moments. They are not part of the users' state, so the revision does not
+// change.
 func (r *Record) Apply(tx *table.Tx) (table.Result, error) {
 	if max(len(r.Notes), len(r.Facts), len(r.Members)) > maxNotes {
 		return tx.Refuse(table.Invalid("record", fmt.Sprintf("more than %d notes, facts or members", maxNotes)))
@@ -92,7 +94,8 @@ func (r *Record) trim(tx *table.Tx) (table.Result, error) {
 	return res, nil
 }
 
-// SetTrail changes what is kept. What is no longer kept goes with the next entries.
+// SetTrail changes the settings of the audit log. Entries beyond the new limits are removed as new
+// entries arrive.
 type SetTrail struct{ Settings }
 
 // Apply implements the command.

@@ -16,17 +16,17 @@ import (
 const (
 	defaultAge   = 90 * 24 * time.Hour
 	defaultBytes = 64 << 20
-	// minBytes leaves room for the longest entries.
+	// minBytes is large enough for the longest entries.
 	minBytes = 1 << 20
-	// maxTrimmed is the most entries that go with one that comes.
+	// maxTrimmed limits the entries that one write removes from each queue.
 	maxTrimmed = 64
-	// overhead is what an entry takes beside its value, about.
+	// overhead is the approximate size of an entry in addition to its value.
 	overhead = 32
-	// nodeBytes and agentBytes are the sizes of the shelves of moments.
+	// nodeBytes and agentBytes are the sizes of the two queues of moments.
 	nodeBytes, agentBytes = 8 << 20, 32 << 20
 )
 
-// The shelves. The first two hold entries, the others moments.
+// The queues. The first two hold entries, and the others hold moments.
 const (
 	changes = iota
 	aside
@@ -35,13 +35,13 @@ const (
 	shelfCount
 )
 
-// Settings say what is kept.
+// Settings configures the audit log.
 type Settings struct {
-	// MaxAge is the age at which entries and moments go, MaxBytes the size of both shelves of
-	// entries.
+	// MaxAge is the age at which entries and moments expire. MaxBytes is the combined size of the
+	// two queues of entries.
 	MaxAge   time.Duration
 	MaxBytes uint64
-	// Reads has the nodes note who restores states.
+	// Reads makes the nodes also record restores of states.
 	Reads bool
 }
 
@@ -52,13 +52,13 @@ func (s *Settings) Fields(f *table.Fields) {
 	f.Bool(&s.Reads)
 }
 
-// shelf is a queue of entries: numbers first to next-1 are there.
+// shelf is a queue that holds the entries numbered [first, next).
 type shelf struct{ first, next, bytes uint64 }
 
-// book is the stored form of what is known of the trail as a whole.
+// book is the stored metadata of the audit log.
 type book struct {
 	Settings
-	// sequence is that of the newest entry or moment.
+	// sequence is the sequence of the newest entry or moment.
 	sequence uint64
 	shelves  [shelfCount]shelf
 }
@@ -83,7 +83,7 @@ func (b *book) Fields(f *table.Fields) {
 	}
 }
 
-// room is what a shelf may take.
+// room returns the size limit of a queue.
 func (b *book) room(shelf int) uint64 {
 	return [...]uint64{changes: b.MaxBytes / 2, aside: b.MaxBytes / 2, ofNodes: nodeBytes, ofAgents: agentBytes}[shelf]
 }
@@ -112,11 +112,11 @@ func (r read) book() (*book, error) {
 	return b, err
 }
 
-// stamp is how the entries and moments of all shelves begin.
+// stamp is the common header of entries and moments.
 type stamp struct {
-	// Sequence orders the entries and moments, from 1. Some may be gone.
+	// Sequence orders the entries and moments, starting at 1. Removed ones leave gaps.
 	Sequence uint64
-	// Time is the cluster's clock in unix nanoseconds, Revision the state after it.
+	// Time is the cluster time in Unix nanoseconds, and Revision is the revision after the event.
 	Time     int64
 	Revision uint64
 }
@@ -128,7 +128,7 @@ func (s *stamp) fields(f *table.Fields) {
 	f.Uint(&s.Revision)
 }
 
-// stamped returns what must be on a shelf, and its stamp.
+// stamped returns a value that must exist in a queue, and its header.
 func (r read) stamped(shelf int, number uint64) (value []byte, s stamp, err error) {
 	if value, err = r(entryKey(shelf, number)); err != nil {
 		return nil, s, err
@@ -140,7 +140,7 @@ func (r read) stamped(shelf int, number uint64) (value []byte, s stamp, err erro
 	return value, s, err
 }
 
-// add puts an entry or a moment on a shelf, and returns its number there.
+// add appends an entry or a moment to a queue, and returns its number in that queue.
 func (b *book) add(tx *table.Tx, shelf int, r table.Record) (number uint64) {
 	value := table.Encode(nil, r)
 	s := &b.shelves[shelf]
@@ -151,14 +151,14 @@ func (b *book) add(tx *table.Tx, shelf int, r table.Record) (number uint64) {
 	return number
 }
 
-// next returns the stamp of the next entry or moment.
+// next returns the header of the next entry or moment.
 func (b *book) next(tx *table.Tx) stamp {
 	b.sequence++
 	return stamp{b.sequence, tx.State.Time, tx.State.Revision}
 }
 
-// Add keeps what became of a command with its note. A command that was executed before,
-// and is only repeated, has its entry.
+// Add stores a command's note with its outcome. It skips a retry, because the first attempt already
+// has an entry.
 func Add(tx *table.Tx, n *Note, res *table.Result) error {
 	if res.Repeated {
 		return nil
@@ -173,7 +173,7 @@ func Add(tx *table.Tx, n *Note, res *table.Result) error {
 	return write(tx, &e)
 }
 
-// removedBy returns the versions of an agent that a command has removed one by one.
+// removedBy returns the individual versions of an agent that a command removed.
 func removedBy(res *table.Result, agent hawser.AgentID) (removed []Range) {
 	for _, e := range res.Events {
 		if e.Kind == hawser.EventVersionPruned && e.Name == agent {
@@ -205,8 +205,8 @@ func write(tx *table.Tx, entries ...*Entry) error {
 	return nil
 }
 
-// trim removes the oldest of each shelf that are too many or too old, so many at most, and
-// reports whether there are more.
+// trim removes the oldest entries of each queue while the queue is over its size or the entries are
+// expired, up to the given limit per queue. It reports whether more remain to be removed.
 func (b *book) trim(tx *table.Tx, most int) (more bool, err error) {
 	from := read(tx.Get)
 	for i := range b.shelves {
@@ -236,5 +236,5 @@ func (b *book) trim(tx *table.Tx, most int) (more bool, err error) {
 	return more, nil
 }
 
-// expired reports whether something is too old.
+// expired reports whether an entry or moment is older than MaxAge.
 func (b *book) expired(s stamp, now int64) bool { return now-s.Time > int64(b.MaxAge) }

@@ -11,16 +11,16 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxScan is how many entries one [Log.Read] looks at.
+// maxScan limits the entries that one [Log.Read] call scans.
 const maxScan = 10_000
 
-// Log is the trail of one moment.
+// Log reads the audit log of one snapshot.
 type Log struct {
 	from read
 	book *book
 }
 
-// Of returns what src has of the trail. An error stops the node.
+// Of returns the audit log stored in src. An error must stop the node.
 func Of(src table.Source) (*Log, error) {
 	from := read(func(key []byte) ([]byte, error) {
 		value, _, err := src.Get(key)
@@ -30,10 +30,10 @@ func Of(src table.Source) (*Log, error) {
 	return &Log{from: from, book: b}, err
 }
 
-// Settings says what is kept.
+// Settings returns the log's settings.
 func (l *Log) Settings() Settings { return l.book.Settings }
 
-// Stale reports whether there are entries or moments that are too old at a time of the cluster's clock.
+// Stale reports whether any entry or moment is expired at cluster time now.
 func (l *Log) Stale(now int64) (bool, error) {
 	for i, s := range l.book.shelves {
 		if s.first == s.next {
@@ -53,10 +53,10 @@ type Query struct {
 	After         uint64
 	Since, Before int64
 	Identity      string
-	// Subject selects what concerns a namespace, or an agent in it. A name that ends with a
-	// slash selects all below it.
+	// Subject selects the entries about a namespace or an agent in it. A name that ends with a
+	// slash selects all names under it.
 	Subject hawser.AgentID
-	// Version selects what concerns a version of the agent.
+	// Version selects the entries about one version of the agent.
 	Version uint64
 	// Refused selects calls that were refused.
 	Refused bool
@@ -72,8 +72,8 @@ func (q *Query) wants(e *Entry) bool {
 	return concerns(q.Subject, e.Subject)
 }
 
-// concerns reports whether a name is the one wanted: all of a namespace without a name in it, and
-// with a slash at its end all below it.
+// concerns reports whether id matches wanted. An empty name matches the whole namespace, and a name
+// that ends with a slash matches all names under it.
 func concerns(wanted, id hawser.AgentID) bool {
 	switch {
 	case wanted.Namespace != "" && id.Namespace != wanted.Namespace:
@@ -84,8 +84,8 @@ func concerns(wanted, id hawser.AgentID) bool {
 	return wanted.Name == "" || id.Name == wanted.Name
 }
 
-// Read returns entries in their order, limit at most. It stops after 10,000 that it has looked
-// at. The next call goes on after last; more says whether that makes sense.
+// Read returns up to limit matching entries in order. It scans at most 10,000 entries. If more is
+// true, pass last as q.After to continue.
 func (l *Log) Read(q Query, limit int) (entries []*Entry, last uint64, more bool, err error) {
 	last, more, err = l.merge(changes, span{q.After, q.Since, q.Before}, limit, func(value []byte) (bool, error) {
 		e, err := table.Parse[Entry](value)
@@ -103,11 +103,11 @@ type MomentQuery struct {
 	// After, Since and Before are as in [Query].
 	After         uint64
 	Since, Before int64
-	// Agent selects what concerns an agent, or all below a name that ends with a slash, or a
-	// namespace.
+	// Agent selects the moments about an agent, about all agents under a name that ends with a
+	// slash, or about a namespace.
 	Agent hawser.AgentID
-	// Sees reports whether the caller may hear of an agent; the zero id stands for the conditions of
-	// nodes. Nil for a caller who may hear of everything.
+	// Sees reports whether the caller may see an agent's moments; the zero ID represents the
+	// conditions of nodes. If Sees is nil, the caller may see everything.
 	Sees func(hawser.AgentID) bool
 }
 
@@ -119,7 +119,7 @@ func (q *MomentQuery) wants(m *Moment) bool {
 	return q.Sees == nil || isOpen || q.Sees(m.Agent)
 }
 
-// Moments is [Log.Read] for moments.
+// Moments is like [Log.Read] for moments.
 func (l *Log) Moments(q MomentQuery, limit int) (moments []*Moment, last uint64, more bool, err error) {
 	last, more, err = l.merge(ofNodes, span{q.After, q.Since, q.Before}, limit, func(value []byte) (bool, error) {
 		m, err := table.Parse[Moment](value)
@@ -132,14 +132,14 @@ func (l *Log) Moments(q MomentQuery, limit int) (moments []*Moment, last uint64,
 	return moments, last, more, err
 }
 
-// span is where a reading begins and ends.
+// span holds the bounds of a query.
 type span struct {
 	after         uint64
 	since, before int64
 }
 
-// merge calls take with what a shelf and the next one hold, in the order of its sequences, until it
-// has taken as much as the limit.
+// merge calls take with the values of the given queue and the next one, in sequence order, until
+// take has accepted limit values.
 func (l *Log) merge(shelf int, in span, limit int, take func(value []byte) (bool, error)) (last uint64, more bool, err error) {
 	last = in.after
 	var at [2]uint64
@@ -187,7 +187,7 @@ func (l *Log) merge(shelf int, in span, limit int, take func(value []byte) (bool
 	return last, false, nil
 }
 
-// find returns the number of the first entry or moment of a shelf that is late enough.
+// find returns the number of the first value in a queue that satisfies the lower bounds of in.
 func (l *Log) find(shelf int, in span) (uint64, error) {
 	s := l.book.shelves[shelf]
 	var failed error

@@ -10,17 +10,17 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Acquire asks for a resource under a lease. It is granted when it is free,
-// else the lease is queued; Result.Grant says which. A lease that holds the
-// resource gets the same grant again, one that waits may change its priority.
+// Acquire requests a resource under a lease. The resource is granted if it is free, and otherwise
+// the lease is queued; Result.Grant reports which. A lease that already holds the resource gets the
+// same grant again, and a queued lease may change its priority.
 type Acquire struct {
 	Resource hawser.Resource
 	Lease    hawser.LeaseID
-	// Priority puts it before those of a lower one in the queue.
+	// Priority orders the queue: higher priorities come first.
 	Priority int32
-	// Capacity is how many may hold a lock at once, 0 for 1.
+	// Capacity is the number of leases that may hold a lock at once. 0 means 1.
 	Capacity uint32
-	// NoWait has it refused, not queued, when the resource is not free.
+	// NoWait rejects the request instead of queuing it if the resource is not free.
 	NoWait     bool
 	Generation uint64
 }
@@ -53,9 +53,8 @@ func (q *Acquire) check() error {
 	return nil
 }
 
-// Apply grants or queues. What is checked, in this order: form, generation,
-// lease, what the lease has there already, the limits of the lease and the
-// queue.
+// Apply grants the resource or queues the lease. It checks, in this order: fields, generation,
+// lease, the lease's existing hold or queue position, and the limits of the lease and the queue.
 func (q *Acquire) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if err := q.check(); err != nil {
@@ -97,7 +96,7 @@ func (q *Acquire) Apply(tx *table.Tx) (table.Result, error) {
 	return c.queued(r, t, c.settle(r))
 }
 
-// acquireAgain is for a lease that has the resource, or a place in its queue.
+// acquireAgain handles a lease that already holds the resource or waits for it.
 func (c Claims) acquireAgain(q *Acquire, r *resource, l *lease, has *HoldRecord) (table.Result, error) {
 	if !has.Queued {
 		if i := r.holder(l.id); i >= 0 && r.Holders[i].Ended != "" {
@@ -118,7 +117,7 @@ func (c Claims) acquireAgain(q *Acquire, r *resource, l *lease, has *HoldRecord)
 	return c.queued(r, c.reorder(r, l, has.Turn, q.Priority), nil)
 }
 
-// refusal returns an error if a lease can get neither the resource nor a place.
+// refusal returns an error if a lease can be neither granted the resource nor queued.
 func (c Claims) refusal(q *Acquire, r *resource, l *lease) error {
 	refuse := func(code hawser.Code, format string, args ...any) error {
 		return &hawser.Error{Code: code, Op: "acquire", Key: q.Resource.String(), Msg: fmt.Sprintf(format, args...)}
@@ -136,8 +135,7 @@ func (c Claims) refusal(q *Acquire, r *resource, l *lease) error {
 	return nil
 }
 
-// grant makes a lease a holder, with a number above all that were given for
-// the resource.
+// grant makes a lease a holder, with a number above all earlier numbers for the resource.
 func (c Claims) grant(r *resource, l *lease) error {
 	h := Holder{Lease: l.id, Instance: l.Instance, TTL: l.TTL, Since: c.State.Time}
 	e := hawser.Event{Kind: hawser.EventLockGranted, Name: r.name.Name, Instance: l.Instance, Lease: l.id}
@@ -161,9 +159,9 @@ func (c Claims) grant(r *resource, l *lease) error {
 	return nil
 }
 
-// serve grants a resource as far as it is free to those who wait: to the first
-// of the ranking that still does, else to the first of the queue. A lease that
-// was ended is passed over: its place goes with it.
+// serve grants a resource to waiters while it is free. It prefers the first lease in ranking that
+// still waits, and otherwise takes the head of the queue. A lease that has ended is dequeued and
+// skipped.
 func (c Claims) serve(r *resource, ranking []hawser.LeaseID) error {
 	for r.isFree() && r.Waiting > 0 {
 		l, t, err := c.next(r, ranking)
@@ -204,7 +202,7 @@ func (c Claims) next(r *resource, ranking []hawser.LeaseID) (*lease, Turn, error
 	return l, first.Turn, err
 }
 
-// granted tells a lease of its hold.
+// granted returns the result for a lease that holds the resource.
 func (c Claims) granted(r *resource, l *lease, err error) (table.Result, error) {
 	i := r.holder(l.id)
 	if err != nil || i < 0 {

@@ -17,8 +17,8 @@ type command interface {
 	Apply(tx *table.Tx) (table.Result, error)
 }
 
-// newClaims returns the claims of an empty store, and what applies a command to them. The
-// leader is that of term 4.
+// newClaims returns the claims of an empty store, and a function that applies a command to them.
+// The leader's term is 4.
 func newClaims(t *testing.T) (claim.Claims, func(command) table.Result) {
 	t.Helper()
 	db, err := engine.Open(t.TempDir(), engine.Options{})
@@ -38,8 +38,8 @@ func newClaims(t *testing.T) (claim.Claims, func(command) table.Result) {
 	}
 }
 
-// Claim: a lease ends by the time of the leader that rules now, and not by that of an earlier
-// one, since each counts anew.
+// A lease expires only by the clock of the current leader, because each new leader restarts the
+// TTL.
 func TestEndLease_ByTheTimeOfALeader(t *testing.T) {
 	c, apply := newClaims(t)
 	lease := hawser.LeaseID{1}
@@ -60,8 +60,7 @@ func TestEndLease_ByTheTimeOfALeader(t *testing.T) {
 	}
 }
 
-// Claim: whoever owns an agent writes to it by the fence of the claim, and nobody else does,
-// nor the owner once the lease has ended.
+// Only an agent's owner can write to it, using the claim's fence, and only while its lease is open.
 func TestClaims_Authorise(t *testing.T) {
 	c, apply := newClaims(t)
 	lease, id := hawser.LeaseID{1}, hawser.AgentID{Namespace: "default", Name: "a"}

@@ -5,6 +5,6 @@ package claim
 
 import "github.com/hawserdb/hawser/fsm/table"
 
-// Claims are the leases, who holds what under them, and who waits for it, as a batch has
-// left them so far or as a view shows them.
+// Claims provides access to leases, holders and waiters, in a batch with its pending changes or in
+// a view.
 type Claims struct{ *table.Tx }

@@ -8,18 +8,17 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Authority lets a write through to an agent that is, or was, claimed.
+// Authority authorizes a write to an agent that is or was claimed.
 type Authority struct {
 	// Fence is the token of the claim, 0 for none.
 	Fence uint64
-	// Force ends whatever claim there is, instead.
+	// Force, used instead of Fence, ends any existing claim.
 	Force bool
 }
 
-// Authorise returns the epoch under which a write is made, 0 for none, or why
-// it is refused. An agent that was claimed takes no write without a fence
-// until it is unclaimed; a fence is good while its claim is live and its lease
-// open.
+// Authorise checks a write, and returns the epoch under which it is made (0 for none) or a refusal.
+// Once claimed, an agent accepts no write without a fence until it is unclaimed. A fence is valid
+// while its claim is live and its lease is open.
 func (c Claims) Authorise(op string, a *table.Agent, by Authority) (epoch uint64, refusal, err error) {
 	if by.Fence == 0 && (by.Force || !a.Fenced) {
 		return 0, nil, nil
@@ -59,8 +58,8 @@ func fencedError(a *table.Agent, live *Holder) error {
 	return e
 }
 
-// Depose ends the claim of an agent, if there is one, from outside. The
-// command at hand makes a revision.
+// Depose revokes the claim on an agent, if there is one. The current command must advance the
+// revision.
 func (c Claims) Depose(a *table.Agent, reason string) error {
 	if !a.Busy {
 		return nil
@@ -72,10 +71,10 @@ func (c Claims) Depose(a *table.Agent, reason string) error {
 	return c.end(r, 0, reason)
 }
 
-// Owner returns the live claim of an agent, nil when nobody owns it.
+// Owner returns the live claim on an agent, or nil if it has no owner.
 func (c Claims) Owner(a *table.Agent) (*Holder, error) {
 	if !a.Busy {
-		return nil, nil //nolint:nilnil // nil says that there is none, as documented
+		return nil, nil //nolint:nilnil // nil means no owner, as documented
 	}
 	r, err := c.resource(Of(a.ID))
 	if err != nil {

@@ -10,15 +10,14 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxClaimed is how many agents one [ClaimFree] names: each makes an event.
+// maxClaimed limits the agents in one [ClaimFree], because each emits an event.
 const maxClaimed = 256
 
-// ClaimFree claims those of some agents that are free under a lease: that have a
-// version, no owner and nobody who waits. The others are passed over, and so are
-// all that come after the lease holds as much as it can. One that the lease holds
-// already gives the same grant again. Result.Claims tells of those that it holds
-// then.
-type ClaimFree struct { //nolint:revive // the released list has this name
+// ClaimFree claims, under a lease, each listed agent that is free: it has a version, no owner and
+// no waiter. It skips the other agents, and all remaining ones once the lease reaches its limit. An
+// agent that the lease already holds yields the same grant again. Result.Claims lists the named
+// agents that the lease then holds.
+type ClaimFree struct { //nolint:revive // the recordings of releases have this name
 	Lease      hawser.LeaseID
 	Namespace  string
 	Names      []string
@@ -50,8 +49,7 @@ func (q *ClaimFree) check() error {
 	return nil
 }
 
-// Apply claims what is free. What is checked, in this order: form, generation,
-// lease.
+// Apply claims the free agents. It checks, in this order: fields, generation, lease.
 func (q *ClaimFree) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if err := q.check(); err != nil {
@@ -83,8 +81,8 @@ func (q *ClaimFree) Apply(tx *table.Tx) (table.Result, error) {
 	return res, nil
 }
 
-// claimFree returns the grant of an agent that is the lease's by now, nil when it is
-// not.
+// claimFree claims an agent if it is free. It returns the lease's grant, or nil if the lease does
+// not hold the agent.
 func (c Claims) claimFree(id hawser.AgentID, l *lease) (*table.Grant, error) {
 	a, err := c.Agent(id)
 	if err != nil {
@@ -100,7 +98,7 @@ func (c Claims) claimFree(id hawser.AgentID, l *lease) (*table.Grant, error) {
 	switch {
 	case live != nil && live.Lease == l.id:
 	case a.Live == 0 || a.Busy || l.Held >= maxHolds:
-		return nil, nil //nolint:nilnil // nil says that it is not, as documented
+		return nil, nil //nolint:nilnil // nil means not held, as documented
 	default:
 		c.Revise()
 		r.Capacity = 1
@@ -115,8 +113,8 @@ func (c Claims) claimFree(id hawser.AgentID, l *lease) (*table.Grant, error) {
 	return res.Grant, err
 }
 
-// Free lists the first agents below a prefix that are free as [ClaimFree] has it, and
-// counts all that have a version. It reads their records.
+// Free lists the first limit agents under prefix that are free, as defined by [ClaimFree], and
+// counts all agents under prefix that have a version. It reads each of their records.
 func (c Claims) Free(namespace, prefix string, limit int) (free []string, agents int, err error) {
 	s, err := table.Select(namespace, prefix)
 	if err != nil {
@@ -144,9 +142,9 @@ func (c Claims) Free(namespace, prefix string, limit int) (free []string, agents
 	return free, agents, err
 }
 
-// ClaimsOf lists the agents below a prefix that a lease holds, and counts in held
-// also those that it waits for or that somebody has taken from it without its
-// acknowledgement. It lists at most limit of those after the first skip.
+// ClaimsOf lists the agents under prefix that a lease holds. held also counts the agents that the
+// lease waits for, and revoked claims that it has not acknowledged. The list omits the first skip
+// agents counted in held, and has at most limit entries.
 func (c Claims) ClaimsOf(lease hawser.LeaseID, namespace, prefix string, skip, limit int) (claims []table.Claimed, held int, err error) {
 	s, err := table.Select(namespace, prefix)
 	if err != nil {

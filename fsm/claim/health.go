@@ -10,14 +10,14 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxHealthChanges is how many changes one [SetHealth] has.
+// maxHealthChanges limits the changes in one [SetHealth].
 const maxHealthChanges = 400
 
-// SetHealth notes how the owners of agents do, as the leader judges it. Nothing else in
-// the machine depends on that.
+// SetHealth records the health of agents' owners, as evaluated by the leader. Nothing else in the
+// machine depends on it.
 type SetHealth struct {
-	// Term is that of the leader that has judged: refused after a newer one has started,
-	// which judges anew.
+	// Term is the term of the evaluating leader. The command is rejected once a newer leader has
+	// started, because that leader evaluates health again.
 	Term    uint64
 	Changes []HealthChange
 }
@@ -26,7 +26,7 @@ type SetHealth struct {
 // or the state is the same.
 type HealthChange struct {
 	Agent hawser.AgentID
-	// Token is that of the claim.
+	// Token is the claim's fencing token.
 	Token  uint64
 	State  hawser.HealthState
 	Reason string
@@ -44,10 +44,10 @@ func (s *SetHealth) Fields(f *table.Fields) {
 	}
 }
 
-// minHealthChange is the fewest bytes that a change takes.
+// minHealthChange is the minimum encoded size of a change.
 const minHealthChange = 5
 
-// Apply notes changes. What is checked, in this order: form, the term.
+// Apply records the changes. It checks the fields first, then the term.
 func (s *SetHealth) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if len(s.Changes) > maxHealthChanges {
@@ -75,7 +75,7 @@ func (s *SetHealth) Apply(tx *table.Tx) (table.Result, error) {
 	return c.Result(), nil
 }
 
-// setHealth reports whether something has changed.
+// setHealth applies one change, and reports whether the health changed.
 func (c Claims) setHealth(h *HealthChange) (bool, error) {
 	r, err := c.resource(Of(h.Agent))
 	if err != nil {

@@ -19,42 +19,40 @@ const (
 	maxHolds    = 10_000
 	maxWaiters  = 10_000
 	maxCapacity = 1_000
-	// MaxReason is the longest reason for an end, in bytes.
+	// MaxReason is the maximum length of a reason, in bytes.
 	MaxReason = 256
-	// maxEnds is how many holds and places one [EndLease] ends: each makes two
-	// events at most.
+	// maxEnds limits the holds and queue positions that one [EndLease] ends, because each emits up
+	// to two events.
 	maxEnds = 400
 )
 
-// OpenLease opens a lease, under which resources can be held. Opening one that
-// is open changes nothing. The machine knows no deadlines: somebody who has a
-// clock ends the lease.
+// OpenLease opens a lease, under which resources can be held. It is idempotent. The machine tracks
+// no deadlines; the leader ends a lease when it expires.
 type OpenLease struct {
 	Lease    hawser.LeaseID
 	Instance string
 	TTL      time.Duration
 	// Generation is the one that the client knew; 0 for none.
 	Generation uint64
-	// Owner is the identity that opens it, empty for none: the lease is of no use to others.
+	// Owner is the identity that opens the lease, or empty. Other identities cannot use the lease.
 	Owner string
 }
 
-// EndLease ends a lease, which makes every fence under it void, and then
-// what it held and where it waited: 400 resources at most. Result.More says
-// that some are left: repeat it.
+// EndLease ends a lease, which invalidates all its fences, and then releases up to 400 of its holds
+// and queue positions. If Result.More is set, the command must be repeated for the rest.
 type EndLease struct {
 	Lease hawser.LeaseID
-	// Term is 0 when the holder itself ends it. Else its time is over, by the
-	// clock of the leader that started this term; the command is refused when
-	// another one has started since, because that one counts anew.
+	// Term is 0 if the holder ends the lease. Otherwise the lease expired by the clock of this
+	// term's leader. The command is then rejected if another leader has started since, because a
+	// new leader restarts the TTL.
 	Term uint64
-	// Rankings say whom to serve first, where that is not the order of the queue.
+	// Rankings override the order of the queue for some resources.
 	Rankings   []Ranking
 	Generation uint64
 }
 
-// Ranking is whom to serve first when a resource becomes free: the first of
-// the candidates that still waits for it, else the first of the queue.
+// Ranking selects the next holder of a resource that becomes free: the first candidate that still
+// waits for it, or otherwise the head of the queue.
 type Ranking struct {
 	Resource   hawser.Resource
 	Candidates []hawser.LeaseID
@@ -72,7 +70,7 @@ func (o *OpenLease) Fields(f *table.Fields) {
 	}
 }
 
-// FieldLevel implements extended.
+// FieldLevel returns the feature level of the newest field that is set.
 func (o *OpenLease) FieldLevel() uint32 {
 	if o.Owner != "" {
 		return table.Level2
@@ -94,8 +92,8 @@ func (e *EndLease) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (e *EndLease) Traits() table.Traits { return table.Traits{Lease: &e.Lease} }
 
-// Apply opens a lease. What is checked, in this order: form, generation, that
-// it is not open or was ended, the number of leases.
+// Apply opens a lease. It checks, in this order: fields, generation, that the lease is neither open
+// nor ended, and the number of leases.
 func (o *OpenLease) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if o.Lease.IsZero() || len(o.Instance) > table.MaxKeyPart || len(o.Owner) > table.MaxKeyPart || o.TTL < minTTL || o.TTL > maxTTL {
@@ -125,8 +123,8 @@ func (o *OpenLease) Apply(tx *table.Tx) (table.Result, error) {
 	return c.Result(), nil
 }
 
-// Apply ends a lease. What is checked, in this order: form, generation, that
-// there is one, the term.
+// Apply ends a lease. It checks, in this order: fields, generation, that the lease exists, and the
+// term.
 func (e *EndLease) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if e.Lease.IsZero() || len(e.Rankings) > maxEnds {
@@ -162,8 +160,8 @@ func (e *EndLease) Apply(tx *table.Tx) (table.Result, error) {
 	return res, err
 }
 
-// leaveAll ends what a lease holds and where it waits, as far as one command
-// gets, and removes the lease when nothing is left.
+// leaveAll releases up to maxEnds of a lease's holds and queue positions, and removes the lease
+// when none remain.
 func (c Claims) leaveAll(l *lease, rankings []Ranking) (more bool, err error) {
 	resources, err := c.HoldsOf(l.id, maxEnds+1)
 	if err != nil {
@@ -172,7 +170,7 @@ func (c Claims) leaveAll(l *lease, rankings []Ranking) (more bool, err error) {
 	if more = len(resources) > maxEnds; more {
 		resources = resources[:maxEnds]
 	}
-	ranked := make(map[hawser.Resource][]hawser.LeaseID, len(rankings)) // looked up only
+	ranked := make(map[hawser.Resource][]hawser.LeaseID, len(rankings)) // never iterated, so deterministic
 	for _, ranking := range rankings {
 		ranked[ranking.Resource] = ranking.Candidates
 	}
@@ -191,14 +189,14 @@ func (c Claims) leaveAll(l *lease, rankings []Ranking) (more bool, err error) {
 	return more, nil
 }
 
-// Reasons for ends.
+// Reasons why a lease or a hold ended.
 const (
 	ReasonReleased = "released"
 	ReasonExpired  = "expired"
 	ReasonDeleted  = "the agent was deleted"
 )
 
-// lease is a lease while a batch is applied: the zero record when there is none.
+// lease is a lease's row during a batch. Its record is zero if the lease does not exist.
 type lease struct {
 	table.Row
 	id hawser.LeaseID
@@ -215,13 +213,13 @@ func (l *lease) AppendKey(dst []byte) []byte { return leaseKey(dst, l.id) }
 // IsThere implements [Keyed].
 func (l *lease) IsThere() bool { return l.TTL != 0 }
 
-// LeaseRecord is the stored form of a lease: nothing of one that is not
-// open and has nothing left.
+// LeaseRecord is the stored form of a lease. A lease that has ended and holds nothing has no
+// record.
 type LeaseRecord struct {
 	Instance string
 	TTL      int64
 	Opened   int64
-	// Held counts what it holds and where it waits.
+	// Held counts the resources that the lease holds or waits for.
 	Held uint64
 	// Ended is the reason for the end, empty while the lease is open.
 	Ended string

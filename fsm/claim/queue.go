@@ -8,8 +8,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Turn is a place in a queue: those of a higher priority come first, then
-// those who came first.
+// Turn is a position in a queue. Queues are ordered by descending priority, then by arrival.
 type Turn struct {
 	Priority int32
 	Sequence uint64
@@ -39,9 +38,9 @@ type WaiterRecord struct {
 	since int64
 }
 
-// HoldRecord is the stored form of what a lease has in a resource.
+// HoldRecord is the stored form of a lease's hold on a resource, or of its position in the queue.
 type HoldRecord struct {
-	// Queued tells a place in the queue from a hold.
+	// Queued is set for a queue position, and clear for a hold.
 	Queued bool
 	Turn   Turn
 }
@@ -72,7 +71,7 @@ func ParseWaiter(key, value []byte) (w WaiterRecord, err error) {
 	return w, err
 }
 
-// has returns what a lease has in a resource, nil for nothing.
+// has returns a lease's hold or queue position for a resource, or nil.
 func (c Claims) has(lease hawser.LeaseID, name hawser.Resource) (*HoldRecord, error) {
 	value, err := c.Get(heldKey(lease, name))
 	if err != nil || value == nil {
@@ -101,7 +100,7 @@ func (c Claims) HoldsOf(lease hawser.LeaseID, limit int) ([]hawser.Resource, err
 	return resources, err
 }
 
-// enqueue puts a lease at its place in the queue.
+// enqueue adds a lease to the queue, according to its priority.
 func (c Claims) enqueue(r *resource, l *lease, priority int32) Turn {
 	t := Turn{Priority: priority, Sequence: r.Sequence}
 	if r.Waiting == 0 || t.Before(r.Front) {
@@ -127,8 +126,8 @@ func (c Claims) dequeue(r *resource, l *lease, t Turn) {
 	l.Held, l.Changed = l.Held-1, true
 }
 
-// reorder gives a waiter another priority. It keeps its place among equals by
-// when it came.
+// reorder changes a waiter's priority. The waiter keeps its arrival order among those with equal
+// priority.
 func (c Claims) reorder(r *resource, l *lease, from Turn, priority int32) Turn {
 	to := Turn{Priority: priority, Sequence: from.Sequence}
 	c.Drop(waiterKey(r.name, from))
@@ -141,8 +140,7 @@ func (c Claims) reorder(r *resource, l *lease, from Turn, priority int32) Turn {
 	return to
 }
 
-// waiters calls yield with those who wait for a resource, in order, until it
-// returns false.
+// waiters calls yield with a resource's waiters, in order, until yield returns false.
 func (c Claims) waiters(r *resource, yield func(WaiterRecord) bool) error {
 	if r.Waiting == 0 {
 		return nil
@@ -158,10 +156,10 @@ func (c Claims) waiters(r *resource, yield func(WaiterRecord) bool) error {
 	})
 }
 
-// maxPosition is the furthest place in a queue that is counted.
+// maxPosition caps the reported position in a queue.
 const maxPosition = 100
 
-// position counts who is before a turn, up to 100.
+// position counts the waiters ahead of t, up to maxPosition.
 func (c Claims) position(r *resource, t Turn) (int, error) {
 	n := 0
 	err := c.waiters(r, func(w WaiterRecord) bool {

@@ -12,27 +12,27 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Release gives back what a lease holds, takes it out of the queue, or
-// acknowledges that somebody else has ended its hold. Result.Released is false
-// when there was nothing of that.
+// Release releases a lease's hold, removes the lease from the queue, or acknowledges that its hold
+// was revoked. Result.Released is false if the lease neither held the resource nor waited for it.
 type Release struct {
 	Resource hawser.Resource
 	Lease    hawser.LeaseID
-	// Token is of the hold, 0 for whatever the lease has there.
+	// Token identifies the hold. 0 matches any hold or queue position of the lease.
 	Token uint64
 	// Ranking is as in [Ranking].
 	Ranking    []hawser.LeaseID
 	Generation uint64
 }
 
-// EndClaim ends a claim from outside. Its fence is void at once. The next in the queue
-// is granted the agent when the holder acknowledges that ([Release]), when its
-// lease ends, or when its time is over ([Succeed]).
+// EndClaim revokes a claim, which invalidates its fence immediately. The next waiter is granted the
+// agent when the holder acknowledges the revocation ([Release]), its lease ends, or its grace
+// period expires ([Succeed]).
 type EndClaim struct {
 	Agent hawser.AgentID
-	// Epoch is the claim's. Of an unclaim it is the agent's, claimed or not.
+	// Epoch is the claim's epoch. With Unclaim it is the agent's epoch, whether or not the agent is
+	// claimed.
 	Epoch uint64
-	// To is the instance that comes next: it must wait for the agent.
+	// To is the instance that gets the agent next. It must already be waiting for the agent.
 	To string
 	// Unclaim, instead of To, opens the agent to writes without a fence until it
 	// is claimed again.
@@ -41,10 +41,10 @@ type EndClaim struct {
 	Generation uint64
 }
 
-// Succeed ends the wait for a holder whose hold was ended from outside.
+// Succeed removes a revoked holder that has not acknowledged the revocation in time.
 type Succeed struct {
 	Resource hawser.Resource
-	// Token is of the hold.
+	// Token identifies the hold.
 	Token uint64
 	// Term is as in [EndLease].
 	Term    uint64
@@ -91,8 +91,8 @@ func (q *Succeed) Fields(f *table.Fields) {
 	f.Leases(&q.Ranking)
 }
 
-// Apply gives back. What is checked, in this order: form, generation, what the
-// lease has there.
+// Apply releases the resource. It checks, in this order: fields, generation, and the lease's hold
+// or queue position.
 func (q *Release) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if !validResource(q.Resource) {
@@ -121,8 +121,7 @@ func (q *Release) Apply(tx *table.Tx) (table.Result, error) {
 	return res, err
 }
 
-// leave takes from a lease what it has in a resource, and reports whether it
-// had something.
+// leave removes a lease's hold or queue position, and reports whether it had either.
 func (c Claims) leave(r *resource, l *lease, reason string, ranking []hawser.LeaseID) (bool, error) {
 	has, err := c.has(l.id, r.name)
 	if err != nil || has == nil {
@@ -135,7 +134,7 @@ func (c Claims) leave(r *resource, l *lease, reason string, ranking []hawser.Lea
 	return true, c.vacate(r, l, reason, ranking)
 }
 
-// vacate removes a holder, and serves those who wait.
+// vacate removes a holder and grants the resource to the next waiters.
 func (c Claims) vacate(r *resource, l *lease, reason string, ranking []hawser.LeaseID) error {
 	i := r.holder(l.id)
 	if i < 0 {
@@ -156,7 +155,7 @@ func (c Claims) vacate(r *resource, l *lease, reason string, ranking []hawser.Le
 	return c.settle(r)
 }
 
-// end makes the fence of a holder void, unless it is already.
+// end invalidates a holder's fence, unless it is already invalid.
 func (c Claims) end(r *resource, i int, reason string) error {
 	h := &r.Holders[i]
 	if h.Ended != "" {
@@ -175,15 +174,15 @@ func (c Claims) end(r *resource, i int, reason string) error {
 		a.Epoch++
 		a.Changed = true
 		if a.Live == 0 {
-			a.Deleted = c.State.Time // keep the tomb, which knows the epoch, for as long as others
+			a.Deleted = c.State.Time // keep the tombstone, which holds the epoch, as long as any other
 		}
 	}
 	c.Emit(e)
 	return nil
 }
 
-// Apply ends a claim. What is checked, in this order: form, generation, that an
-// earlier one has not done it, the epoch, that To waits.
+// Apply revokes a claim. It checks, in this order: fields, generation, retry, epoch, and that To is
+// waiting.
 func (q *EndClaim) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if !table.ValidAgent(q.Agent) || (q.To == "") != q.Unclaim || len(q.To) > table.MaxKeyPart || len(q.Reason) > MaxReason {
@@ -206,7 +205,7 @@ func (q *EndClaim) Apply(tx *table.Tx) (table.Result, error) {
 	return c.handOver(q, a, r)
 }
 
-// Of is an agent as something that is claimed.
+// Of returns the resource that represents the claim on an agent.
 func Of(id hawser.AgentID) hawser.Resource {
 	return hawser.Resource{Kind: hawser.ResourceClaim, Name: id}
 }
@@ -268,7 +267,7 @@ func reason(what, why string) string {
 	return what + ": " + why
 }
 
-// isNext reports whether a lease is open and of an instance.
+// isNext reports whether lease id belongs to the given instance.
 func (c Claims) isNext(id hawser.LeaseID, instance string) bool {
 	if id.IsZero() {
 		return false
@@ -277,7 +276,7 @@ func (c Claims) isNext(id hawser.LeaseID, instance string) bool {
 	return err == nil && l.Instance == instance
 }
 
-// waiting returns the first lease of an instance that waits, zero for none.
+// waiting returns an instance's first open lease in the queue, or zero.
 func (c Claims) waiting(r *resource, instance string) (found hawser.LeaseID, err error) {
 	var failed error
 	err = c.waiters(r, func(w WaiterRecord) bool {
@@ -297,8 +296,8 @@ func (c Claims) waiting(r *resource, instance string) (found hawser.LeaseID, err
 	return found, err
 }
 
-// Apply removes a holder whose hold was ended and who has not acknowledged it.
-// What is checked, in this order: form, term, that it is there.
+// Apply removes a revoked holder that has not acknowledged. It checks, in this order: fields, term,
+// and that the holder exists.
 func (q *Succeed) Apply(tx *table.Tx) (table.Result, error) {
 	c := Claims{tx}
 	if !validResource(q.Resource) {

@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// resource is something that is held or waited for, while a batch is applied. One that
-// nobody holds or waits for has capacity 0.
+// resource is the row of a claim or lock during a batch. A resource without holders or waiters has
+// capacity 0.
 type resource struct {
 	table.Row
 	name hawser.Resource
@@ -30,19 +30,19 @@ func (r *resource) AppendKey(dst []byte) []byte {
 // IsThere implements [Keyed].
 func (r *resource) IsThere() bool { return r.Capacity != 0 }
 
-// ResourceRecord is the stored form of a resource. There is one as long as somebody
-// holds the resource or waits for it.
+// ResourceRecord is the stored form of a resource. It exists as long as the resource has a holder
+// or a waiter.
 type ResourceRecord struct {
-	// Capacity is how many may hold it at once.
+	// Capacity is the number of leases that may hold the resource at once.
 	Capacity uint64
-	// Waiting counts those who wait, sequence those who ever did since the
-	// resource was free.
+	// Waiting counts the current waiters. Sequence counts all waiters since the resource was last
+	// unused.
 	Waiting, Sequence uint64
-	// Front is at most the turn of the first who waits.
+	// Front is a lower bound on the turn of the first waiter.
 	Front Turn
-	// Holders are there in the order of their grants.
+	// Holders lists the holders in grant order.
 	Holders []Holder
-	// health is how the owner of an agent does, as a leader has judged it last.
+	// health is the health of the agent's owner, as last evaluated by a leader.
 	health hawser.HealthState
 }
 
@@ -54,10 +54,10 @@ type Holder struct {
 	// Number is the agent's epoch or the grant number of the lock.
 	Number uint64
 	Since  int64
-	// Ended is the reason why somebody else has ended the hold, empty while it is good.
-	// The holder keeps its place until it acknowledges that or its time is over.
+	// Ended is the reason why the hold was revoked, or empty while it is valid. A revoked holder
+	// keeps the resource until it acknowledges or its grace period expires.
 	Ended string
-	// Successor comes next, before the queue; zero for none.
+	// Successor, if not zero, gets the resource next, ahead of the queue.
 	Successor hawser.LeaseID
 }
 
@@ -98,13 +98,13 @@ func (r *ResourceRecord) Fields(f *table.Fields) {
 	f.Check((len(r.Holders) > 0 || r.Waiting > 0) && r.Capacity > 0)
 }
 
-// minHolder is the fewest bytes that a holder takes.
+// minHolder is the minimum encoded size of a holder.
 const minHolder = 16 + 5 + 16
 
 func (c Claims) resource(name hawser.Resource) (*resource, error) { return resources.Get(c.Tx, name) }
 
-// settle is called after every change of a resource. One that nobody holds or
-// waits for is forgotten. The agent notes whether there is a claim to look for.
+// settle must be called after every change to a resource. It removes a resource without holders or
+// waiters, and updates the agent's Busy flag.
 func (c Claims) settle(r *resource) error {
 	r.Changed = true
 	busy := len(r.Holders) > 0 || r.Waiting > 0
@@ -126,13 +126,13 @@ func validResource(r hawser.Resource) bool {
 	return (r.Kind == hawser.ResourceClaim || r.Kind == hawser.ResourceLock) && table.ValidAgent(r.Name)
 }
 
-// resourceKey is the key of a resource in the family of prefix h or w.
+// resourceKey appends the key of a resource under prefix h or w.
 func resourceKey(dst []byte, prefix byte, r hawser.Resource) []byte {
 	dst = append(append(dst, prefix, byte(r.Kind)), r.Name.Namespace...)
 	return append(append(dst, 0), r.Name.Name...)
 }
 
-// SplitResource is the reverse of resourceKey, without the prefix.
+// SplitResource parses a resource key without its prefix byte.
 func SplitResource(key []byte) (r hawser.Resource, ok bool) {
 	if len(key) == 0 {
 		return r, false

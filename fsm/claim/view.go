@@ -18,30 +18,29 @@ type LeaseInfo struct {
 	Instance string
 	TTL      time.Duration
 	OpenedAt time.Time
-	// Held counts what it holds and where it waits.
+	// Held counts the resources that the lease holds or waits for.
 	Held uint64
-	// Ended is set when it was ended and has something left: see [EndLease].
+	// Ended is set if the lease has ended but still has resources to release; see [EndLease].
 	Ended bool
 	// Owner is the identity that opened it, empty for none.
 	Owner string
 }
 
-// HoldState says what a lease has in a resource.
+// HoldState is a lease's relation to a resource.
 type HoldState uint8
 
 const (
-	// HoldNone is nothing.
+	// HoldNone means that the lease neither holds the resource nor waits for it.
 	HoldNone HoldState = iota
-	// HoldQueued is a place in the queue.
+	// HoldQueued means that the lease waits for the resource.
 	HoldQueued
-	// HoldGranted is the resource.
+	// HoldGranted means that the lease holds the resource.
 	HoldGranted
-	// HoldEnded is a hold that somebody else has ended and that was not
-	// acknowledged yet.
+	// HoldEnded means that the hold was revoked and the lease has not acknowledged that.
 	HoldEnded
 )
 
-// String returns the state in words.
+// String returns the name of the state.
 func (s HoldState) String() string {
 	switch s {
 	case HoldNone:
@@ -56,10 +55,10 @@ func (s HoldState) String() string {
 	return fmt.Sprintf("hold state %d", uint8(s))
 }
 
-// Hold says how a lease stands to a resource.
+// Hold describes a lease's relation to a resource.
 type Hold struct {
 	State HoldState
-	// Token is the fence of a hold, Reason why it was ended.
+	// Token is the hold's fencing token, and Reason explains a revocation.
 	Token  uint64
 	Reason string
 	// Head is the head of the agent that is held, nil when it has no version,
@@ -68,8 +67,7 @@ type Hold struct {
 	Seen uint64
 }
 
-// EndedHold is a hold that somebody else has ended and that was not
-// acknowledged yet.
+// EndedHold is a revoked hold that has not been acknowledged.
 type EndedHold struct {
 	Resource hawser.Resource
 	Lease    hawser.LeaseID
@@ -93,8 +91,7 @@ func (l *LeaseRecord) info(id hawser.LeaseID) LeaseInfo {
 	}
 }
 
-// Leases lists leases in the order of their ids: those after one, and at most
-// limit of them.
+// Leases lists up to limit leases in ID order, starting after the given ID.
 func (c Claims) Leases(after hawser.LeaseID, limit int) ([]LeaseInfo, error) {
 	var leases []LeaseInfo
 	err := c.Scan(append(leaseKey(nil, after), 0), []byte{table.PrefixLease + 1}, func(key, value []byte) (bool, error) {
@@ -108,8 +105,8 @@ func (c Claims) Leases(after hawser.LeaseID, limit int) ([]LeaseInfo, error) {
 	return leases, err
 }
 
-// EndedHolds lists the claims that somebody else has ended and whose holders
-// have not acknowledged it. It looks at all claims.
+// EndedHolds lists the revoked claims that their holders have not acknowledged. It scans all
+// claims.
 func (c Claims) EndedHolds() ([]EndedHold, error) {
 	var ended []EndedHold
 	lower := []byte{table.PrefixResource, byte(hawser.ResourceClaim)}
@@ -134,7 +131,7 @@ func parseResource(key, value []byte) (hawser.Resource, *ResourceRecord, error) 
 	return name, rec, err
 }
 
-// asked is resource for somebody who may ask for anything.
+// asked returns a resource for a read request, after validating the untrusted name.
 func (c Claims) asked(name hawser.Resource) (*resource, error) {
 	if !validResource(name) {
 		return nil, table.Invalid("resource", "its kind or name is not valid")
@@ -145,8 +142,8 @@ func (c Claims) asked(name hawser.Resource) (*resource, error) {
 	return c.resource(name)
 }
 
-// Hold tells what a lease has in a resource. The error matches
-// hawser.ErrLeaseExpired when the lease is not open.
+// Hold returns a lease's relation to a resource. The error matches hawser.ErrLeaseExpired if the
+// lease is not open.
 func (c Claims) Hold(name hawser.Resource, lease hawser.LeaseID) (Hold, error) {
 	r, err := c.asked(name)
 	if err != nil {
@@ -174,7 +171,7 @@ func (c Claims) Hold(name hawser.Resource, lease hawser.LeaseID) (Hold, error) {
 	return Hold{State: HoldQueued}, nil
 }
 
-// Waiters lists the first of those who wait for a resource, in order.
+// Waiters lists the first limit waiters for a resource, in order.
 func (c Claims) Waiters(name hawser.Resource, limit int) ([]hawser.Waiter, error) {
 	r, err := c.resource(name)
 	if err != nil {
@@ -193,11 +190,10 @@ func (c Claims) Waiters(name hawser.Resource, limit int) ([]hawser.Waiter, error
 	return waiters, cmp.Or(err, failed)
 }
 
-// maxListedWaiters is the most waiters in a description of a resource.
+// maxListedWaiters limits the waiters in the description of a resource.
 const maxListedWaiters = 100
 
-// Holding describes a resource; ok is false when nobody holds it or waits for
-// it.
+// Holding describes a resource. ok is false if it has no holder and no waiter.
 func (c Claims) Holding(name hawser.Resource) (holding hawser.Holding, ok bool, err error) {
 	r, err := c.asked(name)
 	if err != nil {
@@ -233,9 +229,8 @@ func (c Claims) holding(name hawser.Resource, rec *ResourceRecord) (hawser.Holdi
 	return h, nil
 }
 
-// Holdings lists the resources of a kind and namespace that are held or waited
-// for, in ascending order of their names: those below a prefix and after a name, and at
-// most limit of them.
+// Holdings lists up to limit resources of a kind that have holders or waiters. It covers the names
+// under prefix in a namespace, in ascending order, starting after the name after.
 func (c Claims) Holdings(kind hawser.ResourceKind, namespace, prefix, after string, limit int) ([]hawser.Holding, error) {
 	named := func(name string) hawser.Resource {
 		return hawser.Resource{Kind: kind, Name: hawser.AgentID{Namespace: namespace, Name: name}}

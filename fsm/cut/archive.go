@@ -12,13 +12,14 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Export yields the cuts of a namespace, of all for "". Yield must not keep the items.
+// Export yields the cuts of a namespace, or of all namespaces if it is "". yield must not retain
+// the items.
 func (c Cuts) Export(namespace string, yield func(snapshot.Item) error) error {
 	s := table.Selection{Namespace: namespace}
 	return s.Within(table.PrefixCut, func(lower, upper []byte) error {
 		return c.Scan(lower, upper, func(key, value []byte) (bool, error) {
 			id, ok := table.SplitAgentKey(key)
-			if !ok { // how many there are
+			if !ok { // the namespace's counter, not a cut
 				return true, nil
 			}
 			k, err := namedCut(id, value)
@@ -50,7 +51,7 @@ func (k *cutRecord) item() *snapshot.Cut {
 	return item
 }
 
-// Import makes a cut of an archive whose agents are there.
+// Import restores a cut from an archive. Its agents must already be imported.
 func (c Cuts) Import(item *snapshot.Cut) (refusal, err error) {
 	there, err := c.cut(item.Name)
 	if err != nil {
@@ -86,7 +87,8 @@ func (c Cuts) Import(item *snapshot.Cut) (refusal, err error) {
 	return nil, c.countCut(k.name.Namespace, 1)
 }
 
-// importHold has retention keep a version of a cut, unless it went with its agent.
+// importHold protects a version of a cut from retention, unless the version was deleted with its
+// agent.
 func (c Cuts) importHold(id hawser.AgentID, number uint64) (refusal, err error) {
 	a, err := c.Agent(id)
 	if err != nil || number <= a.Floor {

@@ -11,8 +11,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table/tabletest"
 )
 
-// Claim: decoding a record, whatever the bytes, neither panics nor loses anything: what decodes
-// has one encoding.
+// Decoding a record never panics, and the result encodes to the same bytes.
 func FuzzStored(f *testing.F) {
 	f.Add(table.Encode(nil, &cutRecord{
 		name: hawser.AgentID{Namespace: "default", Name: "c"}, digest: hawser.Hash{1}, label: "l", byPrefix: true, prefix: "p", created: 1e18, revision: 300,

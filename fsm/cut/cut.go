@@ -20,43 +20,42 @@ const (
 	maxCutAgents    = 250
 	maxCutRollbacks = 16
 	maxCutLabel     = 256
-	// maxCommandEvents is the most events of one command.
+	// maxCommandEvents limits the events of one command.
 	maxCommandEvents = 1_000
 )
 
-// MakeCut records the versions of agents that are current. The same again
-// changes nothing; the same name for anything else is refused with
-// hawser.ErrRequestMismatch.
+// MakeCut records the current versions of a set of agents. It is idempotent. A different cut with
+// the same name is rejected with hawser.ErrRequestMismatch.
 type MakeCut struct {
 	Name hawser.AgentID
 	// Agents are names in the namespace of the cut, ascending. Each must have a
 	// version.
 	Agents []string
-	// ByPrefix, instead, takes the agents under Prefix that have one, as
-	// [View.Agents] finds them.
+	// ByPrefix, used instead of Agents, selects the agents under Prefix that have a version, as
+	// [history.View.Agents] does.
 	ByPrefix   bool
 	Prefix     string
 	Label      string
 	Generation uint64
 }
 
-// RollbackCut appends to each agent of a cut a version equal to the one in it,
-// aborts the agents' undecided transactions, ends their claims and raises the
-// epochs of those that were ever claimed: all at one revision, or nothing.
+// RollbackCut appends to each agent of a cut a copy of its version in the cut. It also aborts the
+// agents' undecided transactions, ends their claims, and raises the epochs of those that were ever
+// claimed. All of this happens atomically, at one revision.
 type RollbackCut struct {
 	Cut hawser.AgentID
-	// Revision is the one at which the cut was made, so that another cut of its
-	// name is not taken for it.
+	// Revision is the revision at which the cut was made. It distinguishes the cut from others that
+	// had the same name.
 	Revision uint64
-	// Request.Seen is how often agents had been rolled back to the cut.
+	// Request.Seen is the number of rollbacks to the cut that the caller has seen.
 	Request history.Request
-	// LeaveOut has agents that cannot be rolled back left as they are.
+	// LeaveOut skips agents that cannot be rolled back.
 	LeaveOut         bool
 	Instance, Reason string
 }
 
-// DeleteCut removes a cut; its versions are retention's again. Result.Released
-// is false when it was not there.
+// DeleteCut removes a cut, after which retention may remove its versions. Result.Released is false
+// if the cut did not exist.
 type DeleteCut struct {
 	Cut hawser.AgentID
 	// Revision is as in [RollbackCut].
@@ -71,12 +70,13 @@ func (m *MakeCut) Fields(f *table.Fields) {
 	f.Uint(&m.Generation)
 }
 
-// Traits implements fsm.Treated. A cut keeps what would go, so the state grows.
+// Traits implements fsm.Treated. A cut retains versions that would be pruned, so it counts as
+// growth.
 func (m *MakeCut) Traits() table.Traits {
 	return table.Traits{Grows: true, New: table.NewName{Op: "cut", ID: m.Name, IsCut: true}}
 }
 
-// digest tells a repeat from another cut.
+// digest returns a hash that distinguishes a retry from a different cut.
 func (m *MakeCut) digest() hawser.Hash {
 	return sha256.Sum256(table.Encode(nil, cutSelection{m}))
 }
@@ -122,13 +122,13 @@ func (d *DeleteCut) Traits() table.Traits { return table.Traits{Cut: &d.Cut} }
 // Note implements [audit.Noted].
 func (d *DeleteCut) Note() *audit.Note { return &audit.Note{Action: "delete cut", Subject: d.Cut} }
 
-// Cuts are the cuts, as a batch has left them so far or as a view shows them.
+// Cuts provides access to cuts, in a batch with its pending changes or in a view.
 type Cuts struct{ twophase.Txns }
 
 // cutRecord is the stored form of a cut.
 type cutRecord struct {
 	name hawser.AgentID
-	// digest is of what was asked for, so that another cut is told from a repeat.
+	// digest identifies the request, to distinguish a retry from a different cut.
 	digest   hawser.Hash
 	label    string
 	byPrefix bool
@@ -147,15 +147,14 @@ type cutAgent struct {
 	number uint64
 }
 
-// cutRollback is the stored result of a rollback, for a repeat.
+// cutRollback is the stored result of a rollback, kept to answer a retry.
 type cutRollback struct {
 	nonce            hawser.Nonce
 	revision         uint64
 	time             int64
 	leaveOut         bool
 	instance, reason string
-	// made are the versions that the agents of the cut got, in their order; 0 for
-	// those left out.
+	// made holds the version created for each agent of the cut, or 0 if the agent was skipped.
 	made []uint64
 }
 
@@ -194,16 +193,16 @@ func (b *cutRollback) fields(f *table.Fields, agents int) {
 	}
 }
 
-// minCutRollback is the fewest bytes that a rollback takes.
+// minCutRollback is the minimum encoded size of a rollback.
 const minCutRollback = 16 + 5
 
 func cutKey(name hawser.AgentID) []byte { return table.AgentKey(nil, table.PrefixCut, name) }
 
-// cutsKey is of the number of cuts in a namespace. It is no cut's key: those
-// have a zero byte after the namespace.
+// cutsKey returns the key of a namespace's number of cuts. It cannot collide with a cut's key,
+// which has a zero byte after the namespace.
 func cutsKey(namespace string) []byte { return append([]byte{table.PrefixCut}, namespace...) }
 
-// cut returns a cut as the batch has left it so far, nil when there is none.
+// cut returns a cut, including pending changes, or nil if it does not exist.
 func (c Cuts) cut(name hawser.AgentID) (*cutRecord, error) {
 	value, err := c.Get(cutKey(name))
 	if err != nil || value == nil {
@@ -223,7 +222,7 @@ func namedCut(name hawser.AgentID, value []byte) (*cutRecord, error) {
 	return k, nil
 }
 
-// cuts is how many cuts a namespace has.
+// cuts returns the number of cuts in a namespace.
 func (c Cuts) cuts(namespace string) (n uint64, err error) {
 	value, err := c.Get(cutsKey(namespace))
 	if err != nil || value == nil {
@@ -255,7 +254,7 @@ func (k *cutRecord) agent(i int) hawser.AgentID {
 	return hawser.AgentID{Namespace: k.name.Namespace, Name: k.agents[i].name}
 }
 
-// info describes a cut, but for its agents.
+// info describes a cut, without its agents.
 func (k *cutRecord) info() hawser.Cut {
 	cut := hawser.Cut{
 		Name: k.name, Label: k.label, ByPrefix: k.byPrefix, Prefix: k.prefix, CreatedAt: table.Unix(k.created), Revision: hawser.Revision(k.revision),

@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// Apply makes a cut. It checks, in this order: form, generation, repeat, limits, that the agents
-// have versions.
+// Apply makes a cut. It checks, in this order: fields, generation, retry, limits, and that the
+// agents have versions.
 func (m *MakeCut) Apply(tx *table.Tx) (table.Result, error) {
 	c := Cuts{twophase.Of(tx)}
 	if err := m.check(); err != nil {
@@ -49,7 +49,7 @@ func (m *MakeCut) Apply(tx *table.Tx) (table.Result, error) {
 	return c.makeCut(&cutRecord{name: m.Name, digest: digest, label: m.Label, byPrefix: m.ByPrefix, prefix: m.Prefix}, agents)
 }
 
-// check refuses what no node proposes.
+// check rejects a malformed command, which no correct node proposes.
 func (m *MakeCut) check() error {
 	refused := func(code hawser.Code, msg string) error { return &hawser.Error{Code: code, Op: "cut", Msg: msg} }
 	switch {
@@ -72,7 +72,7 @@ func (m *MakeCut) check() error {
 	return nil
 }
 
-// cutAgents returns the agents of a cut, or why it cannot be made.
+// cutAgents returns the agents of a new cut, or a refusal.
 func (c Cuts) cutAgents(m *MakeCut) (agents []*table.Agent, refusal, err error) {
 	names := m.Agents
 	if m.ByPrefix {
@@ -102,15 +102,14 @@ func (c Cuts) cutAgents(m *MakeCut) (agents []*table.Agent, refusal, err error) 
 	return agents, nil, nil
 }
 
-// liveBelow returns the first names under a prefix of agents that have a
-// version as the batch has left them so far, limit of them at most.
+// liveBelow returns the first limit names of live agents under prefix, including pending changes.
 func (c Cuts) liveBelow(namespace, prefix string, limit int) ([]string, error) {
 	root, below := strings.TrimSuffix(prefix, "/"), ""
 	if prefix != "" {
 		below = root + "/"
 	}
 	found := map[string]bool{}
-	for _, a := range c.Seen() { // what the batch has made may not be stored yet
+	for _, a := range c.Seen() { // agents created by this batch are not stored yet
 		if a.ID.Namespace == namespace && a.Live != 0 && (strings.HasPrefix(a.ID.Name, below) || a.ID.Name == prefix) {
 			found[a.ID.Name] = true
 		}
@@ -148,7 +147,7 @@ func (c Cuts) liveBelow(namespace, prefix string, limit int) ([]string, error) {
 	return names[:min(len(names), limit)], nil
 }
 
-// makeCut records the heads of agents, and has retention keep them from now on.
+// makeCut records the agents' heads and protects them from retention.
 func (c Cuts) makeCut(k *cutRecord, agents []*table.Agent) (table.Result, error) {
 	heads := make([]*table.VersionRecord, len(agents))
 	var bad []string
@@ -188,8 +187,7 @@ func (c Cuts) holdVersion(id hawser.AgentID, rec *table.VersionRecord, by int) {
 	c.PutRecord(id, &changed)
 }
 
-// cutResult is the result of a command that concerns a cut, with its agents as
-// they were when it was made.
+// cutResult returns the result of a command about cut k, with the versions that the cut recorded.
 func (c Cuts) cutResult(k *cutRecord) table.Result {
 	res := c.Result()
 	cut := k.info()
@@ -200,7 +198,7 @@ func (c Cuts) cutResult(k *cutRecord) table.Result {
 	return res
 }
 
-// Apply deletes a cut. It checks, in this order: form, generation, that it is there.
+// Apply deletes a cut. It checks, in this order: fields, generation, and that the cut exists.
 func (d *DeleteCut) Apply(tx *table.Tx) (table.Result, error) {
 	c := Cuts{twophase.Of(tx)}
 	if !table.ValidAgent(d.Cut) {
@@ -223,7 +221,7 @@ func (d *DeleteCut) Apply(tx *table.Tx) (table.Result, error) {
 		if err != nil {
 			return table.Result{}, err
 		}
-		if of.number <= floor { // it went with its agent
+		if of.number <= floor { // the version was deleted with its agent
 			continue
 		}
 		rec, err := c.Record(a.ID, of.number)
@@ -244,7 +242,7 @@ func (d *DeleteCut) Apply(tx *table.Tx) (table.Result, error) {
 	return res, c.countCut(k.name.Namespace, -1)
 }
 
-// enumerate joins what is said of several agents, up to about 2 KiB of it.
+// enumerate joins descriptions of agents, and truncates the list at about 2 KiB.
 func enumerate(items []string) string {
 	size := 0
 	for i, item := range items {

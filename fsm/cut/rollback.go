@@ -18,9 +18,9 @@ import (
 // cutPlan lists the steps of a rollback to a cut.
 type cutPlan struct {
 	steps []cutStep
-	// txns are the undecided transactions of the agents, each once, tellings how
-	// many participants are told of their end. It stops at more than one command
-	// may tell.
+	// txns lists the agents' undecided transactions, each once, and tellings counts the abort
+	// events for their participants. Collection stops once that count exceeds the limit of one
+	// command.
 	txns     []*table.Txn
 	tellings int
 }
@@ -34,8 +34,8 @@ type cutStep struct {
 	problem string
 }
 
-// planCut looks at all that a rollback to a cut touches. It changes nothing, so
-// that what is not possible is refused as a whole.
+// planCut collects everything that a rollback to a cut affects. It changes nothing, so that an
+// impossible rollback is rejected as a whole.
 func (c Cuts) planCut(k *cutRecord) (*cutPlan, error) {
 	p := &cutPlan{steps: make([]cutStep, len(k.agents))}
 	seen := map[hawser.TxnID]bool{}
@@ -66,7 +66,7 @@ func (c Cuts) planCut(k *cutRecord) (*cutPlan, error) {
 	return p, nil
 }
 
-// cutProblem says why an agent cannot be rolled back to a version. It is empty if the agent can.
+// cutProblem returns the reason why an agent cannot be rolled back to a version, or "" if it can.
 func (c Cuts) cutProblem(a *table.Agent, number uint64) (string, error) {
 	if number <= a.Floor || a.Live == 0 {
 		return "the agent was deleted since", nil
@@ -109,7 +109,7 @@ func (c Cuts) planTxns(p *cutPlan, s *cutStep, seen map[hawser.TxnID]bool) error
 	})
 }
 
-// size is how many agents are rolled back.
+// size returns the number of agents to roll back.
 func (p *cutPlan) size() (n int) {
 	for i := range p.steps {
 		if p.steps[i].problem == "" {
@@ -137,9 +137,9 @@ func (p *cutPlan) check(name hawser.AgentID, leaveOut bool) error {
 	return p.checkSize(name)
 }
 
-// checkSize refuses a rollback that makes too many events for one command: an agent makes two
-// events, its new version and the end of its claim, a transaction one for each participant, and the
-// rollback one.
+// checkSize rejects a rollback that would emit too many events for one command. Each agent emits
+// two, for its new version and the end of its claim. Each transaction emits one per participant,
+// and the rollback itself emits one.
 func (p *cutPlan) checkSize(name hawser.AgentID) error {
 	if most := maxCommandEvents - 1 - 2*p.size(); p.tellings > most {
 		return cutError(hawser.CodeRefused, "rollback", name,
@@ -148,8 +148,8 @@ func (p *cutPlan) checkSize(name hawser.AgentID) error {
 	return nil
 }
 
-// Apply rolls agents back. It checks, in this order: form, generation, that there is the cut,
-// repeat, expiry, that each agent can be rolled back, limits.
+// Apply rolls the agents back. It checks, in this order: fields, generation, that the cut exists,
+// retry, request expiry, that each agent can be rolled back, and limits.
 func (q *RollbackCut) Apply(tx *table.Tx) (table.Result, error) {
 	c := Cuts{twophase.Of(tx)}
 	if !table.ValidAgent(q.Cut) || len(q.Instance) > table.MaxKeyPart || len(q.Reason) > claim.MaxReason {
@@ -190,7 +190,7 @@ func unknownCut(op string, name hawser.AgentID) error {
 	return cutError(hawser.CodeNotFound, op, name, "there is no such cut, or not any more")
 }
 
-// execute does what was planned.
+// execute carries out plan p.
 func (q *RollbackCut) execute(c Cuts, k *cutRecord, p *cutPlan) (table.Result, error) {
 	c.Revise()
 	why := cutReason(q.Cut.Name, q.Reason)
@@ -226,11 +226,11 @@ func (q *RollbackCut) execute(c Cuts, k *cutRecord, p *cutPlan) (table.Result, e
 	return res, nil
 }
 
-// rollBack makes an agent what it was. Its epoch rises whether somebody owns it
-// or did: whoever did owned another future of it. One that nobody ever owned has
-// no fence to make void, and an epoch would close it when it is restored from an
-// archive. An agent that is at the version already gets a new one too, so that a save that was made from the old head
-// finds another.
+// rollBack rolls back one agent. It raises the epoch of an agent that has or ever had an owner,
+// because that owner's state belongs to the abandoned history. An agent that never had an owner has
+// no fence to invalidate, and a non-zero epoch would make it reject unfenced writes after a restore
+// from an archive. An agent that is already at the version also gets a new one, so that a
+// conditional save based on the old head conflicts.
 func (q *RollbackCut) rollBack(c Cuts, s *cutStep, why string) (number uint64, err error) {
 	epoch := s.a.Epoch
 	if err := c.Depose(s.a, why); err != nil {
@@ -252,7 +252,7 @@ func (q *RollbackCut) rollBack(c Cuts, s *cutStep, why string) (number uint64, e
 	return res.Number, c.Journals.Rewind(s.a, res.Number, s.number)
 }
 
-// cutReason is the reason in the events for claims and transactions that a rollback ends.
+// cutReason returns the reason for the events of claims and transactions that a rollback ends.
 func cutReason(cut, reason string) string {
 	why := "rolled back to cut " + cut
 	if reason != "" {
@@ -277,7 +277,7 @@ func (c Cuts) report(k *cutRecord, p *cutPlan) *hawser.RollbackReport {
 	return r
 }
 
-// repeat is the result of a rollback that was done before.
+// repeat returns the result for a retry of a completed rollback.
 func (q *RollbackCut) repeat(c Cuts, k *cutRecord, back *cutRollback) (table.Result, error) {
 	if back.leaveOut != q.LeaveOut {
 		return c.Refuse(cutError(hawser.CodeRequestMismatch, "rollback", q.Cut, "it was done with another choice of what to leave out"))

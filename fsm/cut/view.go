@@ -8,7 +8,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// asked returns a cut for a caller that may ask for anything.
+// asked returns a cut for a read request, after validating the untrusted name.
 func (c Cuts) asked(name hawser.AgentID) (*cutRecord, error) {
 	switch {
 	case !table.ValidAgent(name):
@@ -23,7 +23,7 @@ func (c Cuts) asked(name hawser.AgentID) (*cutRecord, error) {
 	return k, err
 }
 
-// Info describes a cut with its agents, and says which of them can no longer be restored.
+// Info describes a cut with its agents, and reports which of them can no longer be rolled back.
 func (c Cuts) Info(name hawser.AgentID) (hawser.Cut, error) {
 	k, err := c.asked(name)
 	if err != nil {
@@ -44,9 +44,8 @@ func (c Cuts) Info(name hawser.AgentID) (hawser.Cut, error) {
 	return cut, nil
 }
 
-// List lists the cuts of a namespace in the order of their names, without their
-// agents: those after one, and at most limit of them (0 for hawser.DefaultPage,
-// never more than hawser.MaxPage).
+// List lists up to limit cuts of a namespace in name order, without their agents, starting after
+// the name after. A limit of 0 means hawser.DefaultPage, and the maximum is hawser.MaxPage.
 func (c Cuts) List(namespace, after string, limit int) ([]hawser.Cut, error) {
 	if !table.ValidPart(namespace) || after != "" && !table.ValidPart(after) {
 		return nil, table.Invalid("cuts", "a name is not valid")
@@ -76,8 +75,8 @@ func (c Cuts) List(namespace, after string, limit int) ([]hawser.Cut, error) {
 	return cuts, err
 }
 
-// Plan reports what a rollback to a cut would do. Problem is set if it would be refused for another
-// reason than the problems of agents.
+// Plan reports what a rollback to a cut would do. Problem is set if the rollback would be rejected
+// for a reason other than the problems of individual agents.
 func (c Cuts) Plan(name hawser.AgentID) (hawser.RollbackReport, error) {
 	k, err := c.asked(name)
 	if err != nil {

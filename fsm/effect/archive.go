@@ -17,9 +17,10 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Export yields the journals of the agents of a selection, each with its effects and after the one
-// from which it inherits. A journal of an agent that is not selected comes as far as forks read it.
-// Yield must not keep the items. It holds in memory the journals that forks read.
+// Export yields the journals of the selected agents, each followed by its effects and after the
+// journal that it inherits from. The journal of an unselected agent is included only as far as
+// selected forks inherit it. yield must not retain the items. Export holds in memory one entry for
+// each journal that forks inherit from.
 func (c Journals) Export(s table.Selection, yield func(snapshot.Item) error) error {
 	x := exporter{c: c, yield: yield, read: map[uint64]*readJournal{}}
 	if err := c.each(s, x.note); err != nil {
@@ -50,9 +51,10 @@ func (c Journals) each(s table.Selection, f func(id hawser.AgentID, journal uint
 	return nil
 }
 
-// readJournal is a journal that forks read.
+// readJournal tracks a journal that forks inherit from.
 type readJournal struct {
-	// owner is zero if it is not selected; then the effects below a sequence are needed.
+	// owner is zero if the journal's agent is not selected. Only effects with a sequence less than
+	// below are then needed.
 	owner hawser.AgentID
 	below uint64
 	done  bool
@@ -71,7 +73,7 @@ func (x *exporter) of(journal uint64) *readJournal {
 	return x.read[journal]
 }
 
-// note finds out what of other journals an agent reads.
+// note records which parts of other journals an agent inherits.
 func (x *exporter) note(id hawser.AgentID, number uint64) error {
 	for owner := true; number != 0; owner = false {
 		j, err := x.c.journal(number)
@@ -84,7 +86,7 @@ func (x *exporter) note(id hawser.AgentID, number uint64) error {
 		if j.parent != 0 {
 			p := x.of(j.parent)
 			if p.below >= j.position {
-				return nil // and so are those above
+				return nil // the ancestors are already covered too
 			}
 			p.below = j.position
 		}
@@ -125,7 +127,7 @@ func (x *exporter) journal(number uint64, owner hawser.AgentID) error {
 	return x.effects(number, below)
 }
 
-// exportWindow is how many sequences of a journal an export sorts in memory at a time.
+// exportWindow is the number of a journal's sequences that an export sorts in memory at a time.
 const exportWindow = 1 << 20
 
 // effects yields the effects of a journal below a sequence, in the order of their sequences.
@@ -187,8 +189,9 @@ func (x *exporter) effect(journal uint64, id string) error {
 	return nil
 }
 
-// ImportJournal makes a journal. One without an owner must be followed by a fork that reads it:
-// waiting is the number of such a journal that came last, and next that of the one to wait for.
+// ImportJournal creates a journal. A journal without an owner must be followed by a fork that
+// inherits from it. waiting is the number of the previous journal if it had no owner, and next is
+// the value to pass as waiting in the next call.
 func (c Journals) ImportJournal(item *snapshot.Journal, waiting uint64) (next uint64, refusal, err error) {
 	there, err := c.Get(journalKey(item.Number))
 	if err != nil {
@@ -231,8 +234,8 @@ func (c Journals) ImportJournal(item *snapshot.Journal, waiting uint64) (next ui
 	return next, nil, err
 }
 
-// inheritFrom has a journal of an archive read its parent. Counted says that the parent has been
-// waiting for it.
+// inheritFrom links an imported journal to its parent. counted indicates that the parent's count of
+// children already includes it.
 func (c Journals) inheritFrom(j *journalRecord, counted bool) (refusal, err error) {
 	if j.parent == 0 {
 		return nil, nil
@@ -259,7 +262,7 @@ func (c Journals) inheritFrom(j *journalRecord, counted bool) (refusal, err erro
 	return nil, nil
 }
 
-// ImportEffect puts an effect into a journal, behind those that are there.
+// ImportEffect appends an effect to a journal.
 func (c Journals) ImportEffect(item *snapshot.Effect) (refusal, err error) {
 	there, err := c.Get(journalKey(item.Journal))
 	if err != nil {
@@ -328,7 +331,7 @@ func (c Journals) continueResult(j *journalRecord, e *effectRecord, item *snapsh
 	return nil, nil
 }
 
-// stamp returns a time as it is stored, 0 for none.
+// stamp converts t to its stored form, which is 0 for the zero time.
 func stamp(t time.Time) int64 {
 	if t.IsZero() {
 		return 0

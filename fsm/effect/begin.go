@@ -14,7 +14,7 @@ import (
 type BeginEffect struct {
 	Agent hawser.AgentID
 	ID    string
-	// Nonce tells a repeat of this call from another one.
+	// Nonce distinguishes a retry of this call from a different call.
 	Nonce  hawser.Nonce
 	Policy hawser.EffectPolicy
 	// Description and Input are as in [hawser.Effect].
@@ -44,10 +44,10 @@ func (b *BeginEffect) Traits() table.Traits {
 	}
 }
 
-// Apply lets the caller run an effect, or reports its state. It checks, in this order: form,
-// generation, fence, the agent, that the effect was not begun with another input, limits. Unlike in
-// other commands the fence comes before the repeat: the answer lets the caller act, and an instance
-// that lost its claim must not.
+// Apply allows the caller to run an effect, or reports the effect's state. It checks, in this
+// order: fields, generation, fence, the agent, that the effect was not begun with a different
+// input, and limits. Unlike other commands, it checks the fence before it checks for a retry,
+// because the response allows the caller to act, and an instance that lost its claim must not act.
 func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 	c := Journals{claim.Claims{Tx: tx}}
 	switch {
@@ -83,13 +83,13 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 		return res, err
 	case e.state == hawser.EffectRetry, e.state == hawser.EffectOpen && b.Policy == hawser.OnUnknownRetry:
 		return b.run(f, before(e, inherited), e, epoch)
-	case e.isGone(): // at any level, or old clients would take an empty result; neither answer changes the state
+	case e.isGone(): // at every level, or old clients would accept an empty result; neither response changes the state
 		return c.Refuse(hawser.EffectResultGoneError(b.Agent, b.ID))
 	}
 	return f.answer(b.ID)
 }
 
-// run lets the caller run the effect.
+// run records a new attempt and allows the caller to run the effect.
 func (b *BeginEffect) run(f *Effects, before, e *effectRecord, epoch uint64) (table.Result, error) {
 	c := f.c
 	c.Revise()

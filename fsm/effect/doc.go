@@ -1,19 +1,20 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package effect keeps journals: what agents did to the world outside, such as a payment.
+// Package effect keeps journals of agents' external side effects, such as payments.
 //
-// [BeginEffect] asks whether the caller may run an effect, [FinishEffect] or a save records its
-// end, and [ResolveEffect] records it by hand. No rollback touches a journal. A version reflects
-// the end of an effect if it was saved after the end, on a line of versions that no rollback has
-// abandoned. A restore reports all other effects ([Journals.EffectsAt]).
+// [BeginEffect] asks whether the caller may run an effect. [FinishEffect] or a save records its
+// outcome, and [ResolveEffect] records the outcome manually. A rollback never undoes a journal. A
+// version reflects an effect's outcome if it was saved after the effect finished, on a line of
+// versions that no rollback has abandoned. A restore reports all other effects
+// ([Journals.EffectsAt]).
 //
-// A fork has a journal of its own, which names the journal of its source and a position in it. The
-// fork sees the current state of the effects before that position. A journal counts its readers,
-// and is removed with the last reader.
+// A fork has its own journal, which refers to its source's journal and a position in it. The fork
+// sees the current state of the effects before that position. A journal counts its readers, and is
+// removed with the last one.
 //
-// From [table.Level3] on a journal is never full. Each new effect makes room: the oldest results
-// are dropped, and effects that no rollback can reach are forgotten (trim.go). An effect that has
-// lost its result is still done. A result that is too long for one command comes in pieces
+// From [table.Level3] on, a journal is never full. Each new effect trims it: the oldest results are
+// dropped, and effects that no rollback can reach are forgotten (trim.go). An effect whose result
+// was dropped is still done. A result that is too long for one command arrives in pieces
 // (piece.go).
 package effect

@@ -14,14 +14,14 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// find returns an effect as the agent sees it, nil if nobody has begun it. Inherited is set if it
-// is in another agent's journal.
+// find returns an effect as the agent sees it, or nil if it was never begun. inherited is set if
+// the effect is in another agent's journal.
 func (f *Effects) find(id string) (e *effectRecord, inherited bool, err error) {
 	e, depth, err := f.c.find(f.links, id)
 	return e, depth > 0, err
 }
 
-// own returns the agent's own journal. It makes the journal if there is none.
+// own returns the agent's own journal, creating it if necessary.
 func (f *Effects) own() (*journalLink, error) {
 	if len(f.links) > 0 {
 		return &f.links[0], nil
@@ -62,8 +62,8 @@ func (c Journals) putJournal(number uint64, j *journalRecord) {
 	c.PutListed(journalKey(number), table.Encode(nil, j))
 }
 
-// put writes an effect to the agent's own journal. It replaces before, nil for none. Result belongs
-// to an effect that is done.
+// put writes an effect to the agent's own journal, replacing before if that is not nil. result is
+// the result of a done effect.
 func (f *Effects) put(id string, before *effectRecord, e effectRecord, result []byte) error {
 	j, err := f.own()
 	if err != nil {
@@ -101,7 +101,7 @@ func (f *Effects) put(id string, before *effectRecord, e effectRecord, result []
 	return nil
 }
 
-// before returns the effect if it is in the own journal, nil if it is inherited.
+// before returns e if it is in the agent's own journal, or nil if it is inherited.
 func before(e *effectRecord, inherited bool) *effectRecord {
 	if inherited {
 		return nil
@@ -109,13 +109,12 @@ func before(e *effectRecord, inherited bool) *effectRecord {
 	return e
 }
 
-// checkRoom returns an error if the journal has no room for another effect. It is the rule below
-// [table.Level3].
+// checkRoom returns an error if the journal is full. It applies only below [table.Level3].
 func (f *Effects) checkRoom(id string) error {
 	const advice = "journals make room by themselves once all nodes run the new version: finish the upgrade"
 	j := f.links[0]
 	full := hawser.CodeRefused
-	if j.open > 0 { // there may be room when they end
+	if j.open > 0 { // finishing them may free space
 		full = hawser.CodeOverloaded
 	}
 	switch reserved := j.bytes + j.inheritedBytes + (j.open+1)*maxEffectResult; {
@@ -130,8 +129,8 @@ func (f *Effects) checkRoom(id string) error {
 	return nil
 }
 
-// effectKeyOf returns the idempotency key of an effect: the service that is called recognises a
-// retry by it.
+// effectKeyOf returns the idempotency key of an effect, by which the called service recognises a
+// retry.
 func (c Journals) effectKeyOf(agent hawser.AgentID, id string) string {
 	h := sha256.New()
 	h.Write(c.State.Cluster[:])
@@ -141,14 +140,15 @@ func (c Journals) effectKeyOf(agent hawser.AgentID, id string) string {
 	return "hawser-" + hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// end says how an effect ends.
+// end describes the outcome of an effect.
 type end struct {
 	failed bool
 	reason string
 	result []byte
-	// whole is the digest of a result of which result is a piece, zero for none.
+	// whole is the digest of the complete result if result is only a piece, and otherwise zero.
 	whole hawser.Hash
-	// version is saved with the end, 0 for none. resolved is set if the end is recorded by hand.
+	// version is the version saved with the outcome, or 0. resolved is set if the outcome was
+	// recorded manually.
 	version  uint64
 	resolved bool
 }
@@ -168,16 +168,16 @@ func (d *end) digest() hawser.Hash {
 	return sha256.Sum256(d.result)
 }
 
-// is reports whether an effect ended in this way.
+// is reports whether e finished with this outcome.
 func (d *end) is(e *effectRecord) bool { return e.state == d.state() && e.digest == d.digest() }
 
-// repeats reports whether d repeats the end of an effect. A result that is gone cannot be compared,
-// so any result repeats it.
+// repeats reports whether d is the outcome already recorded for e. A dropped result cannot be
+// compared, so it matches any result.
 func (c Journals) repeats(d end, e *effectRecord) bool {
 	return d.is(e) || c.State.Level >= table.Level3 && e.isGone() && !d.failed
 }
 
-// finish records the end of an effect.
+// finish records the outcome of an effect.
 func (f *Effects) finish(id string, e *effectRecord, inherited bool, d end) error {
 	next := *e
 	next.state, next.version, next.finished = d.state(), d.version, f.c.State.Time
@@ -191,10 +191,10 @@ func (f *Effects) finish(id string, e *effectRecord, inherited bool, d end) erro
 	return f.put(id, before(e, inherited), next, d.result)
 }
 
-// sinceNow returns the number of the first version that can reflect an effect that ends now. That
-// is the next version. If a vote has staged the next version, its state was made before, and the
-// number is one higher; if that transaction is aborted, one more restore than necessary tells of
-// the end.
+// sinceNow returns the number of the first version that can reflect an effect that finishes now.
+// That is normally the next version. If a vote has staged the next version, its state predates the
+// outcome, so the number is one higher. If that transaction then aborts, one extra restore reports
+// the outcome.
 func (f *Effects) sinceNow() (uint64, error) {
 	if !f.a.Locked {
 		return f.a.Head + 1, nil
@@ -215,7 +215,7 @@ func (f *Effects) event(kind hawser.EventKind, id string, number uint64, instanc
 	f.c.Emit(e)
 }
 
-// ended emits the event for the end of an effect.
+// ended emits the event for a finished effect.
 func (f *Effects) ended(id string, d end, epoch uint64) {
 	reason := ""
 	if d.failed {
@@ -252,16 +252,17 @@ func unknownEffect(op string, agent hawser.AgentID, id string) error {
 	return effectError(hawser.CodeNotFound, op, agent, id, "nobody has begun it, or it was forgotten")
 }
 
-// otherEnd refuses to end an effect that has ended with another result.
+// otherEnd returns the error for an effect that already finished with a different outcome.
 func otherEnd(op string, agent hawser.AgentID, id string, e *effectRecord) error {
 	return effectError(hawser.CodeRequestMismatch, op, agent, id, "it is %s already, with another result", e.state)
 }
 
-// Journals are the effects of agents, as a batch has left them so far or as a view shows them.
+// Journals provides access to the effects of agents, in a batch with its pending changes or in a
+// view.
 type Journals struct{ claim.Claims }
 
-// Effects are the effects of one agent, for a command. The first link is the agent's own journal;
-// there is no link before the agent has a journal.
+// Effects gives a command access to one agent's effects. The first link is the agent's own journal.
+// There are no links until the agent has a journal.
 type Effects struct {
 	c     Journals
 	a     *table.Agent
@@ -273,8 +274,7 @@ func (c Journals) of(a *table.Agent) (*Effects, error) {
 	return &Effects{c: c, a: a, links: links}, err
 }
 
-// under returns the effects of an agent for a caller that has some authority. It refuses another
-// generation, then a fence that is not good.
+// under returns an agent's effects after checking the generation and then the caller's fence.
 func (c Journals) under(op string, id hawser.AgentID, by claim.Authority, generation uint64) (f *Effects, epoch uint64, refusal, err error) {
 	if generation != 0 && generation != c.State.Generation {
 		return nil, 0, table.WrongGeneration(op, id, generation, c.State.Generation), nil

@@ -11,18 +11,18 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// FinishEffect records the end of an effect.
+// FinishEffect records the outcome of an effect.
 type FinishEffect struct {
 	Agent      hawser.AgentID
 	End        EffectEnd
 	Fence      uint64
 	Generation uint64
 
-	// The fields that follow are of [table.Level3].
+	// The following fields were added in [table.Level3].
 
-	// Nonce is that of the [BeginEffect] that let the caller run the effect, zero if that is not
-	// said. With it the end is taken after the caller's claim has ended, unless the agent was
-	// claimed again.
+	// Nonce is the nonce of the [BeginEffect] that allowed the caller to run the effect, or zero.
+	// If it is set, the outcome is accepted even after the caller's claim has ended, unless the
+	// agent was claimed again.
 	Nonce hawser.Nonce
 	// Piece is set if End.Result is a piece of a longer result.
 	Piece *Piece
@@ -36,10 +36,10 @@ func (q *FinishEffect) FieldLevel() uint32 {
 	return 0
 }
 
-// EffectEnd says how an effect ended.
+// EffectEnd is the outcome of an effect.
 type EffectEnd struct { //nolint:revive // the name is released: see commands.txt in internal/testutil/compat/testdata
 	ID string
-	// Failed is set if it did not happen, for Reason.
+	// Failed is set if the effect did not happen, and Reason explains why.
 	Failed bool
 	Reason string
 	Result []byte
@@ -60,7 +60,8 @@ func (q *FinishEffect) Fields(f *table.Fields) {
 	}
 }
 
-// Traits implements fsm.Treated. Full disks do not refuse it: the call was made, and to forget that is worse.
+// Traits implements fsm.Treated. The command is accepted even if the disks are full, because the
+// call has been made and losing its outcome would be worse.
 func (q *FinishEffect) Traits() table.Traits {
 	return table.Traits{Bytes: len(q.End.Result), Write: "effect"}
 }
@@ -73,8 +74,8 @@ func (e *EffectEnd) Fields(f *table.Fields) {
 	f.Bytes(&e.Result)
 }
 
-// Apply records how an effect ended. It checks, in this order: form, generation, that it was begun,
-// repeat, fence, that it has no other end.
+// Apply records the outcome of an effect. It checks, in this order: fields, generation, that the
+// effect was begun, retry, fence, and that it has no other outcome.
 func (q *FinishEffect) Apply(tx *table.Tx) (table.Result, error) {
 	c := Journals{claim.Claims{Tx: tx}}
 	if refusal := q.check(); refusal != nil {
@@ -118,7 +119,7 @@ func (q *FinishEffect) Apply(tx *table.Tx) (table.Result, error) {
 	return q.record(of, e, inherited, d, epoch)
 }
 
-// check refuses a command that no node proposes.
+// check rejects a malformed command, which no correct node proposes.
 func (q *FinishEffect) check() error {
 	if !table.ValidAgent(q.Agent) {
 		return table.Invalid("finish effect", "the agent's name is not valid")
@@ -133,8 +134,8 @@ func (q *FinishEffect) check() error {
 	return CheckEnds("finish effect", []EffectEnd{end})
 }
 
-// isLate reports whether the caller ran the effect under a claim after which nobody has claimed the
-// agent. The end of a claim raises the epoch by one, and so does the next grant.
+// isLate reports whether the caller ran the effect under the agent's most recent claim, which may
+// have ended. Ending a claim raises the epoch by one, and so does the next grant.
 func (q *FinishEffect) isLate(c Journals, a *table.Agent, e *effectRecord) bool {
 	if e == nil || q.Nonce == (hawser.Nonce{}) || q.Nonce != e.nonce || q.Fence == 0 {
 		return false
@@ -142,7 +143,7 @@ func (q *FinishEffect) isLate(c Journals, a *table.Agent, e *effectRecord) bool 
 	return q.Fence == c.Token(a.Epoch) || a.Epoch > 0 && q.Fence == c.Token(a.Epoch-1)
 }
 
-// record ends the effect, unless more pieces of its result are to come.
+// record finishes the effect, unless more pieces of its result are still to come.
 func (q *FinishEffect) record(f *Effects, e *effectRecord, inherited bool, d end, epoch uint64) (table.Result, error) {
 	if q.Piece != nil {
 		whole, refusal, err := f.assemble(q.End.ID, q.Piece, d.result)
@@ -165,7 +166,7 @@ func (e *EffectEnd) end(version uint64) end {
 	return end{failed: e.Failed, reason: e.Reason, result: e.Result, version: version}
 }
 
-// CheckEnds refuses ends of effects that no node proposes.
+// CheckEnds rejects malformed outcomes, which no correct node proposes.
 func CheckEnds(op string, ends []EffectEnd) error {
 	size := 0
 	for i, e := range ends {
@@ -191,8 +192,8 @@ func CheckEnds(op string, ends []EffectEnd) error {
 	return nil
 }
 
-// Ended reports whether the effects of an agent have ended as a save says. They have if the save is
-// a repeat; an effect that is not there was forgotten since.
+// Ended reports whether an agent's effects already have the outcomes that a save carries, as they
+// do if the save is a retry. A missing effect is assumed to have been forgotten since.
 func (c Journals) Ended(agent hawser.AgentID, ends []EffectEnd) (bool, error) {
 	if len(ends) == 0 {
 		return true, nil
@@ -217,8 +218,9 @@ func (c Journals) Ended(agent hawser.AgentID, ends []EffectEnd) (bool, error) {
 	return true, nil
 }
 
-// Ending returns the effects of an agent for a save that carries ends, nil if there are none. It
-// refuses an end of an effect that nobody has begun, or that has ended otherwise.
+// Ending checks the outcomes that a save carries, and returns the agent's effects, or nil if there
+// are no outcomes. It rejects an outcome for an effect that was never begun or that finished
+// differently.
 func (c Journals) Ending(a *table.Agent, ends []EffectEnd) (f *Effects, refusal, err error) {
 	if len(ends) == 0 {
 		return nil, nil, nil
@@ -247,8 +249,8 @@ func (f *Effects) check(ends []EffectEnd) (refusal, err error) {
 	return nil, nil
 }
 
-// Saved records the ends that a save carries, with the version that it makes. An effect that ended
-// before is changed only if no version so far reflects that.
+// Saved records the outcomes that a save carries, with the version that it creates. An effect that
+// finished earlier is updated only if no version reflects it yet.
 func (f *Effects) Saved(ends []EffectEnd, version uint64) error {
 	for i := range ends {
 		e, depth, err := f.c.find(f.links, ends[i].ID)

@@ -9,9 +9,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// ForgetEffects removes up to 1,000 effects that ended and that a version reflects. Result.More is
-// set if there are others. Effects that forks inherit stay. From [table.Level3] on it needs no
-// fence, so that people can use it while the agent runs.
+// ForgetEffects removes up to 1,000 finished effects that Version reflects. Result.More is set if
+// more remain. Effects that forks inherit are kept. From [table.Level3] on it needs no fence, so
+// that operators can use it while the agent runs.
 type ForgetEffects struct {
 	Agent      hawser.AgentID
 	Version    uint64
@@ -25,7 +25,7 @@ func (q *ForgetEffects) Fields(f *table.Fields) {
 	f.Uint(&q.Version, &q.Fence, &q.Generation)
 }
 
-// Apply forgets. It checks, in this order: form, generation, fence.
+// Apply removes the effects. It checks, in this order: fields, generation, fence.
 func (q *ForgetEffects) Apply(tx *table.Tx) (table.Result, error) {
 	c := Journals{claim.Claims{Tx: tx}}
 	if !table.ValidAgent(q.Agent) || q.Version == 0 {
@@ -66,7 +66,7 @@ func (q *ForgetEffects) Apply(tx *table.Tx) (table.Result, error) {
 	return res, nil
 }
 
-// forget removes an effect that has ended. The caller stores the journal.
+// forget removes a finished effect. The caller must store the journal.
 func (c Journals) forget(j *journalLink, id string) error {
 	e, err := c.indexed(j.number, id)
 	if err != nil {

@@ -23,7 +23,7 @@ const (
 	maxEffectResults     = 16 << 20
 	maxForkDepth         = 64
 	maxForget            = 1_000
-	// maxRewinds is the most rollbacks that a journal tells apart.
+	// maxRewinds is the number of rollbacks that a journal records individually.
 	maxRewinds = 64
 )
 
@@ -34,35 +34,37 @@ type journalRecord struct {
 	// Invariant: owned or children > 0.
 	owned    bool
 	children uint64
-	// parent is the journal that this one inherits from, 0 for none. It inherits the effects with a
-	// sequence below position. depth counts the journals above.
+	// parent is the journal that this one inherits from, or 0. Effects with a sequence below
+	// position are inherited. depth counts the journal's ancestors.
 	parent, position, depth uint64
-	// from is the version of the parent's agent that the first one here repeats.
+	// from is the version at which the parent's agent was forked.
 	from uint64
-	// inherited counts the inherited effects, inheritedBytes their results; an open effect counts
-	// as the longest result possible.
+	// inherited counts the inherited effects, and inheritedBytes is the size of their results. An
+	// open effect counts as a result of the maximum size.
 	inherited, inheritedBytes uint64
-	// next is the sequence of the next effect. shared is the newest position of a child: effects
+	// next is the sequence of the next effect. shared is the highest position of any child; effects
 	// below it cannot be forgotten.
 	next, shared uint64
-	// count and open count the effects here and the open ones, bytes sums up the results.
+	// count is the number of this journal's effects, open the number of open ones, and bytes the
+	// total size of the results.
 	count, open, bytes uint64
-	// last is the highest since of an effect here.
+	// last is the highest since value of any effect in this journal.
 	last uint64
-	// rewinds are the rollbacks of the agent, in ascending order, that went back before the end of
-	// an effect or before an earlier rollback.
+	// rewinds lists, in ascending order, the agent's rollbacks to a version before an effect's
+	// outcome or before an earlier rollback.
 	rewinds []rewind
 
-	// The fields that follow are of [table.Level3].
+	// The following fields were added in [table.Level3].
 
-	// dropped is a place before which no effect has a result. forgotten is a place before which
-	// all effects are gone, except those that were rolled back or are shared with another journal.
+	// dropped and forgotten are trimming cursors. No effect before dropped has a result. All
+	// effects before forgotten have been removed, except those that were rolled back or are shared
+	// with another journal.
 	dropped, forgotten place
-	// staged sums up the pieces of results that are not complete.
+	// staged is the total size of the pieces of incomplete results.
 	staged uint64
 }
 
-// place is a position in the index of the effects that ended.
+// place is a position in the index of finished effects.
 type place struct{ since, sequence uint64 }
 
 func (p place) key(journal uint64) []byte {
@@ -73,14 +75,14 @@ func (p place) before(q place) bool {
 	return p.since < q.since || p.since == q.since && p.sequence < q.sequence
 }
 
-// placeOf returns the place of a key of the index.
+// placeOf returns the position that an index key encodes.
 func placeOf(key []byte) place {
 	return place{binary.BigEndian.Uint64(key[len(key)-16:]), binary.BigEndian.Uint64(key[len(key)-8:])}
 }
 
-// rewind is a rollback: version at repeats version to. It may stand for several, the first of which
-// made version start. Then no version from start on counts as reflecting an effect that ended
-// between to and at, although some do. Invariant: start <= at, and to < at.
+// rewind is a rollback: version at is a copy of version to. It may summarize several rollbacks,
+// where the first created version start. In that case no version from start on counts as reflecting
+// an effect that finished between to and at, even if it does. Invariant: start <= at, and to < at.
 type rewind struct{ start, at, to uint64 }
 
 // Fields implements [table.Record].
@@ -100,9 +102,9 @@ func (j *journalRecord) Fields(f *table.Fields) {
 	f.Check((j.owned || j.children > 0) && j.next > 0 && j.open <= j.count && j.shared <= j.next)
 }
 
-// reflects reports whether version number of the journal's agent reflects the end of an effect: it
-// was saved after the end, and no rollback lies between. since is the first version that could
-// reflect it.
+// reflects reports whether the given version of the journal's agent reflects an effect's outcome:
+// it was saved after the effect finished, with no rollback in between. since is the first version
+// that could reflect the outcome.
 func (j *journalRecord) reflects(number, since uint64) bool {
 	for _, w := range slices.Backward(j.rewinds) {
 		if w.start > number {
@@ -116,11 +118,11 @@ func (j *journalRecord) reflects(number, since uint64) bool {
 	return since <= number
 }
 
-// span is the effects that ended with a since from low to high, both included.
+// span is the set of finished effects whose since value is in [low, high].
 type span struct{ low, high uint64 }
 
-// unreflected returns the ends that version number does not reflect, newest first. It agrees with
-// [journalRecord.reflects].
+// unreflected returns the spans of outcomes that the given version does not reflect, newest first.
+// It agrees with [journalRecord.reflects].
 func (j *journalRecord) unreflected(number uint64) (spans []span) {
 	high := uint64(math.MaxUint64 - 1)
 	above := func(since uint64) {
@@ -153,13 +155,13 @@ type effectRecord struct {
 	instance    string
 	epoch, head uint64
 	begun       int64
-	// version was saved with its end, 0 for none. since is the first version that could reflect the
-	// end.
+	// version is the version saved with the outcome, or 0. since is the first version that could
+	// reflect the outcome.
 	version, since uint64
 	finished       int64
 	reason         string
 	resolved       bool
-	// digest and size describe the result. The digest is notKept if the result is gone.
+	// digest and size describe the result. The digest is notKept if the result was dropped.
 	digest   hawser.Hash
 	size     uint64
 	revision uint64
@@ -185,12 +187,11 @@ func (e *effectRecord) Fields(f *table.Fields) {
 	f.Check(e.sequence > 0 && e.state >= hawser.EffectOpen && e.state <= hawser.EffectRetry && e.state.Finished() == (e.since != 0))
 }
 
-// notKept is the digest of an effect whose result is gone. The text behind it is frozen at
-// [table.Level3].
+// notKept is the digest of a dropped result. The hashed text is frozen at [table.Level3].
 var notKept = hawser.Hash(sha256.Sum256([]byte(hawser.EffectResultNotKept)))
 
-// isGone reports whether the effect is done and has lost its result. An effect that ended below
-// [table.Level3] may have [hawser.EffectResultNotKept] stored in its place.
+// isGone reports whether the effect is done and its result was dropped. An effect that finished
+// below [table.Level3] may have [hawser.EffectResultNotKept] stored as its result.
 func (e *effectRecord) isGone() bool { return e.digest == notKept }
 
 // info describes an effect of an agent, without its result.
@@ -209,7 +210,7 @@ func (e *effectRecord) info(agent hawser.AgentID, id string, inherited bool) haw
 	return info
 }
 
-// A key of a journal has the journal's number, one of these kinds, and a name.
+// A journal's keys consist of the journal's number, one of these kinds, and the suffix shown.
 const (
 	journalEffect = 'e' // id
 	journalResult = 'r' // id
@@ -222,14 +223,14 @@ func journalKey(journal uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte{table.PrefixJournal}, journal)
 }
 
-// journalsKey is the key of the newest journal's number.
+// journalsKey returns the key of the highest journal number.
 func journalsKey() []byte { return []byte{table.PrefixJournal} }
 
 func effectKey(journal uint64, kind byte, id string) []byte {
 	return append(append(journalKey(journal), kind), id...)
 }
 
-// indexKey finds an effect by its state.
+// indexKey returns the effect's key in the index of open or of finished effects.
 func (e *effectRecord) indexKey(journal uint64) []byte {
 	if e.state.Finished() {
 		return place{e.since, e.sequence}.key(journal)
@@ -237,7 +238,7 @@ func (e *effectRecord) indexKey(journal uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(journalKey(journal), journalOpen), e.sequence)
 }
 
-// endedKey is the prefix of the index keys of effects that ended with this since.
+// endedKey returns the key prefix of the finished effects with the given since value.
 func endedKey(journal, since uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(journalKey(journal), journalEnded), since)
 }
@@ -287,17 +288,16 @@ func (c Journals) result(journal uint64, id string, e *effectRecord) ([]byte, er
 	return result, err
 }
 
-// journalLink is a journal that an agent reads, up to a sequence.
+// journalLink is a journal that an agent reads, limited to sequences less than below.
 type journalLink struct {
 	number uint64
 	*journalRecord
 	below uint64
-	// at is the version of the journal's agent from which it is seen.
+	// at is the version of the journal's agent from which the journal is viewed.
 	at uint64
 }
 
-// links returns the journals that an agent reads, its own first, as they are seen from one of its
-// versions.
+// links returns the journals that an agent reads, its own first, as viewed from version at.
 func (c Journals) links(journal, at uint64) (links []journalLink, err error) {
 	below := uint64(math.MaxUint64)
 	for journal != 0 {
@@ -311,8 +311,8 @@ func (c Journals) links(journal, at uint64) (links []journalLink, err error) {
 	return links, nil
 }
 
-// find returns an effect as an agent sees it, nil if nobody has begun it, and the index of its
-// journal in links.
+// find returns an effect as an agent sees it, and the index of its journal in links. The effect is
+// nil if it was never begun.
 func (c Journals) find(links []journalLink, id string) (e *effectRecord, depth int, err error) {
 	for i, l := range links {
 		e, err := c.effect(l.number, id)

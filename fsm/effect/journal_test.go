@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table/tabletest"
 )
 
-// Claim: a version reflects what ended on its line of versions, and nothing that
-// was rolled back.
+// A version reflects the effects that finished on its line of versions, and none that were rolled
+// back.
 func TestJournal_Reflects(t *testing.T) {
 	j := journalRecord{rewinds: []rewind{{10, 10, 7}, {12, 12, 4}, {15, 15, 9}}} // 13, 14 follow 4; 15 repeats 9
 	for _, c := range []struct {
@@ -54,8 +54,7 @@ func TestJournal_Reflects(t *testing.T) {
 	}
 }
 
-// Claim: decoding a record, whatever the bytes, neither panics nor loses anything: what decodes
-// has one encoding.
+// Decoding a record never panics, and the result encodes to the same bytes.
 func FuzzStored(f *testing.F) {
 	f.Add(table.Encode(nil, &journalRecord{
 		owned: true, children: 300, parent: 2, position: 301, depth: 3, from: 302, inherited: 303, inheritedBytes: 1 << 20,

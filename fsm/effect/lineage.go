@@ -10,7 +10,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Inherit lets a fork read the journal of its source, as it is now.
+// Inherit makes a fork inherit the current effects of its source.
 func (c Journals) Inherit(a *table.Agent, source hawser.AgentID, from uint64) error {
 	parent, position, from, err := c.heritage(source, from)
 	if err != nil || parent == 0 {
@@ -28,9 +28,9 @@ func (c Journals) Inherit(a *table.Agent, source hawser.AgentID, from uint64) er
 	return c.link(a.Journal, j, parent, position, from)
 }
 
-// Adopt lets a journal read that of the deleted agent which had the same name before, as a fork of
-// that agent would. It does nothing to a journal that has a parent or children, because their depths
-// would change.
+// Adopt makes a journal inherit from the journal of the deleted agent that previously had the same
+// name, as a fork of that agent would. It skips a journal that has a parent or children, because
+// their depths would change.
 func (c Journals) Adopt(journal uint64, earlier *table.AgentRecord) error {
 	parent, position, from, err := c.heritageOf(earlier.Journal, earlier.Live)
 	if err != nil || parent == 0 {
@@ -46,7 +46,7 @@ func (c Journals) Adopt(journal uint64, earlier *table.AgentRecord) error {
 	return c.link(journal, j, parent, position, from)
 }
 
-// link makes j, which has that number, a child of a journal, and stores both.
+// link makes j, which has the given number, a child of parent, and stores both journals.
 func (c Journals) link(number uint64, j *journalRecord, parent, position, from uint64) error {
 	p, err := c.journal(parent)
 	if err != nil {
@@ -60,7 +60,8 @@ func (c Journals) link(number uint64, j *journalRecord, parent, position, from u
 	return nil
 }
 
-// heritage returns the journal that a fork inherits: the agent's own, or its parent if it is empty.
+// heritage returns the journal that a fork of source inherits from: the source's own journal, or
+// that journal's parent if it is empty.
 func (c Journals) heritage(source hawser.AgentID, number uint64) (parent, position, from uint64, err error) {
 	a, err := c.Agent(source)
 	if err != nil {
@@ -69,7 +70,7 @@ func (c Journals) heritage(source hawser.AgentID, number uint64) (parent, positi
 	return c.heritageOf(a.Journal, number)
 }
 
-// heritageOf is heritage for the agent that has a journal, 0 for none.
+// heritageOf is like heritage for the agent with the given journal number, which may be 0.
 func (c Journals) heritageOf(journal, number uint64) (parent, position, from uint64, err error) {
 	if journal == 0 {
 		return 0, 0, 0, nil
@@ -100,8 +101,8 @@ func (c Journals) CheckFork(source hawser.AgentID) (refusal, err error) {
 	}, nil
 }
 
-// Rewind notes a rollback that made version at, a copy of version to. It does nothing if no effect
-// has ended since version to, unless an earlier rollback left that version's line.
+// Rewind records a rollback that created version at as a copy of version to. It does nothing if no
+// effect has finished and no recorded rollback has happened since version to.
 func (c Journals) Rewind(a *table.Agent, at, to uint64) error {
 	if a.Journal == 0 {
 		return nil
@@ -126,9 +127,9 @@ func (c Journals) Rewind(a *table.Agent, at, to uint64) error {
 	return nil
 }
 
-// redate lowers since of effects to version at, which a rollback makes. An effect has a higher
-// since if it ended while a vote had staged a version and the transaction was aborted. Versions
-// after the rollback would then seem to reflect it.
+// redate lowers the since value of effects to version at, which a rollback creates. An effect has a
+// higher value if it finished while a vote had staged a version and that transaction aborted.
+// Versions after the rollback would otherwise seem to reflect it.
 func (c Journals) redate(journal uint64, j *journalRecord, at uint64) error {
 	if j.last <= at {
 		return nil
@@ -157,7 +158,7 @@ func (c Journals) redate(journal uint64, j *journalRecord, at uint64) error {
 	return nil
 }
 
-// Leave gives up the journal of an agent that is deleted. The journal stays as long as forks read
+// Leave releases the journal of a deleted agent. The journal remains as long as forks inherit from
 // it.
 func (c Journals) Leave(a *table.Agent) error {
 	number := a.Journal

@@ -16,33 +16,33 @@ import (
 const (
 	maxLongResult = 1_000_000
 	maxPiece      = 256 << 10
-	// maxStagedPieces bounds the pieces in a journal. Pieces of a caller that died stay until
-	// somebody ends the effect.
+	// maxStagedPieces limits the total size of the pieces in a journal. Pieces from a caller that
+	// crashed remain until the effect is finished.
 	maxStagedPieces = 256 << 20
 )
 
-// Piece says which part of a long result a [FinishEffect] carries. Pieces come in order, and the
-// last one ends the effect.
+// Piece describes the part of a long result that a [FinishEffect] carries. Pieces must arrive in
+// order, and the last one finishes the effect.
 type Piece struct {
 	// Offset is where the piece begins. Size and SHA256 describe the whole result.
 	Offset, Size uint64
 	SHA256       hawser.Hash
 }
 
-// holds reports whether data can be this piece.
+// holds reports whether data is valid for this piece.
 func (p *Piece) holds(data []byte) bool {
 	n := uint64(len(data))
 	return n > 0 && n <= maxPiece && p.Size <= maxLongResult && p.Offset < p.Size && n <= p.Size-p.Offset && p.SHA256 != hawser.Hash{}
 }
 
-// piecesKey is the prefix of the keys of an effect's pieces. The digest of the result follows, so
-// that two callers do not mix their pieces.
+// piecesKey returns the key prefix of an effect's pieces. The result's digest follows the prefix,
+// so that the pieces of two callers do not mix.
 func piecesKey(journal uint64, id string) []byte {
 	return append(effectKey(journal, journalPieces, id), 0)
 }
 
-// assemble adds a piece to those that came before. It returns the whole result after the last piece,
-// else nil. A piece that comes again changes nothing.
+// assemble appends a piece to the earlier ones. It returns the whole result after the last piece,
+// and otherwise nil. A repeated piece changes nothing.
 func (f *Effects) assemble(id string, p *Piece, data []byte) (whole []byte, refusal, err error) {
 	j := &f.links[0] // the effect exists, so the agent has a journal
 	key := append(piecesKey(j.number, id), p.SHA256[:]...)
@@ -68,7 +68,7 @@ func (f *Effects) assemble(id string, p *Piece, data []byte) (whole []byte, refu
 	return nil, nil, nil
 }
 
-// dropPieces removes the pieces of an effect that ends. The caller stores the journal.
+// dropPieces removes the pieces of an effect that is finishing. The caller must store the journal.
 func (c Journals) dropPieces(j *journalLink, id string) error {
 	if j.staged == 0 {
 		return nil

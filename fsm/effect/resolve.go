@@ -10,8 +10,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// ResolveEffect records by hand how an effect ended, or lets it run again. From [table.Level3] on it
-// also gives a result to an effect whose result is gone.
+// ResolveEffect manually records an effect's outcome, or allows the effect to run again. From
+// [table.Level3] on it can also supply a result that was dropped.
 type ResolveEffect struct {
 	Agent hawser.AgentID
 	ID    string
@@ -40,8 +40,8 @@ func (q *ResolveEffect) Note() *audit.Note {
 	return &audit.Note{Action: "resolve effect", Subject: q.Agent, Detail: audit.Because(q.ID+" is "+q.State.String(), q.Reason)}
 }
 
-// Apply resolves an effect by hand. It checks, in this order: form, generation, that it was begun,
-// repeat, that it is open, that nobody may be running it.
+// Apply resolves an effect. It checks, in this order: fields, generation, that the effect was
+// begun, retry, that it is open, and that no instance may be running it.
 func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 	c := Journals{claim.Claims{Tx: tx}}
 	d := end{failed: q.State == hawser.EffectFailed, reason: q.Reason, result: q.Result, resolved: true}

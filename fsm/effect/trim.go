@@ -13,19 +13,19 @@ import (
 
 // Rules frozen at [table.Level3].
 const (
-	// maxUnsavedResults takes the place of maxEffectResults for effects that ended after the newest
-	// version: a step that is repeated needs their results. No state is larger.
+	// maxUnsavedResults replaces maxEffectResults for effects that finished after the newest
+	// version, because a retried step needs their results. No state is larger than this.
 	maxUnsavedResults = 256 << 20
-	// maxTrimmed is how many effects a command looks at to drop results, and to forget. A command
-	// adds one effect, so a journal that is behind catches up.
+	// maxTrimmed limits the effects that one command visits to drop results, and separately to
+	// forget effects. A command adds only one effect, so trimming catches up with a backlog.
 	maxTrimmed = 32
-	// maxSkipped is over how many removed versions a command moves an agent's oldest number.
+	// maxSkipped limits the removed versions past which one command advances an agent's Oldest.
 	maxSkipped = 512
-	// effectWeight is the bytes that an effect without its result counts for in a quota.
+	// effectWeight is the number of bytes that an effect without its result counts toward a quota.
 	effectWeight = 256
 )
 
-// makeRoom prepares the agent's journal for a new effect, or refuses the effect.
+// makeRoom trims the agent's journal for a new effect, or rejects the effect.
 func (f *Effects) makeRoom(id string) (refusal, err error) {
 	switch {
 	case len(f.links) == 0:
@@ -43,13 +43,13 @@ func (f *Effects) makeRoom(id string) (refusal, err error) {
 	return nil, f.dropResults(j) // the new effect stores the journal
 }
 
-// excess returns the bytes that the journal holds beyond what any journal may hold.
+// excess returns the size by which the journal exceeds the allowance that needs no quota.
 func (j *journalRecord) excess() uint64 {
 	return max(j.bytes+j.staged, maxEffectResults) - maxEffectResults + (max(j.count, maxEffects)-maxEffects)*effectWeight
 }
 
-// forgetUnreachable forgets the oldest effects that every version of the agent reflects, so that no
-// rollback leads to a state from before them. The newest maxEffects always stay.
+// forgetUnreachable forgets the oldest effects that every version of the agent reflects, since no
+// rollback can return to a state before them. The newest maxEffects are always kept.
 func (f *Effects) forgetUnreachable(j *journalLink) error {
 	if j.count < maxEffects {
 		return nil
@@ -59,7 +59,7 @@ func (f *Effects) forgetUnreachable(j *journalLink) error {
 		return err
 	}
 	return f.c.walk(j, &j.forgotten, oldest, func(at place, id string) (bool, error) {
-		// An agent may come to an effect that was rolled back at any later version.
+		// An agent may reach a rolled-back effect again at any later version.
 		isRolledBack := slices.ContainsFunc(j.rewinds, func(w rewind) bool { return w.to < at.since && at.since <= w.at })
 		switch {
 		case isRolledBack || at.sequence < j.shared:
@@ -68,17 +68,17 @@ func (f *Effects) forgetUnreachable(j *journalLink) error {
 			return false, nil
 		}
 		if hidden, _, err := f.c.find(f.links[1:], id); hidden != nil || err != nil {
-			return true, err // without it the inherited effect would be open again
+			return true, err // forgetting it would expose the inherited open effect again
 		}
 		return true, f.c.forget(j, id)
 	})
 }
 
-// oldest returns at most the number of the agent's oldest version, 0 if it has none. Retention
-// leaves Oldest behind at a version that was pinned for a time, so oldest moves it on.
+// oldest returns a lower bound on the number of the agent's oldest version, or 0 if it has none.
+// Retention leaves Oldest behind at a version that was once pinned, so oldest advances it.
 func (f *Effects) oldest() (uint64, error) {
 	a := f.a
-	for _, n := range [...]uint64{1, maxSkipped} { // mostly the first one is there
+	for _, n := range [...]uint64{1, maxSkipped} { // usually the first one exists
 		if a.Oldest >= a.Live {
 			break
 		}
@@ -96,7 +96,7 @@ func (f *Effects) oldest() (uint64, error) {
 	return min(a.Oldest, a.Live), nil
 }
 
-// dropResults drops the oldest results while the journal has too many bytes of them.
+// dropResults drops the oldest results while their total size exceeds the limit.
 func (f *Effects) dropResults(j *journalLink) error {
 	if j.bytes <= maxEffectResults {
 		return nil
@@ -117,8 +117,9 @@ func (f *Effects) dropResults(j *journalLink) error {
 	})
 }
 
-// walk visits up to maxTrimmed effects that ended, from a cursor on and with a since up to last,
-// until visit returns false. It moves the cursor past each effect for which visit returned true.
+// walk visits up to maxTrimmed finished effects, starting at cursor and with a since value up to
+// last, until visit returns false. It advances the cursor past each effect for which visit returned
+// true.
 func (c Journals) walk(j *journalLink, cursor *place, last uint64, visit func(at place, id string) (bool, error)) error {
 	if cursor.since > last {
 		return nil
@@ -141,8 +142,8 @@ func (c Journals) walk(j *journalLink, cursor *place, last uint64, visit func(at
 	return nil
 }
 
-// keep returns what is stored of the result of an effect that is about to be written, and makes
-// sure that dropResults finds the result.
+// keep returns the result to store for an effect that is about to be written, and moves the cursor
+// so that dropResults will find it.
 func (c Journals) keep(j *journalRecord, e *effectRecord, result []byte) []byte {
 	switch at := (place{e.since, e.sequence}); {
 	case c.State.Level < table.Level3 || len(result) == 0:

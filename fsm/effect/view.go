@@ -14,7 +14,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// seenFrom returns the journals that an agent reads, as they are seen from a version.
+// seenFrom returns the journals that an agent reads, as viewed from a version.
 func (c Journals) seenFrom(agent hawser.AgentID, number uint64) ([]journalLink, error) {
 	switch {
 	case !table.ValidAgent(agent):
@@ -29,8 +29,8 @@ func (c Journals) seenFrom(agent hawser.AgentID, number uint64) ([]journalLink, 
 	return c.links(a.Journal, number)
 }
 
-// Unsaved reports whether an agent has effects that are open, or that ended after its newest
-// version, so that only its journal tells of them.
+// Unsaved reports whether an agent has effects that only its journal records: open effects, or
+// effects that finished after its newest version.
 func (c Journals) Unsaved(a *table.AgentRecord) (bool, error) {
 	if a.Journal == 0 {
 		return false, nil
@@ -92,8 +92,8 @@ func (c Journals) eachAsking(journal uint64, yield func(id string, e *effectReco
 	})
 }
 
-// Effect describes an effect of an agent, with its result. The error matches hawser.ErrNotFound if
-// nobody has begun it, or if it was forgotten.
+// Effect describes an agent's effect, with its result. The error matches hawser.ErrNotFound if the
+// effect was never begun or was forgotten.
 func (c Journals) Effect(agent hawser.AgentID, id string) (hawser.Effect, error) {
 	links, err := c.seenFrom(agent, 0)
 	if err != nil {
@@ -114,9 +114,8 @@ func (c Journals) Effect(agent hawser.AgentID, id string) (hawser.Effect, error)
 	return info, err
 }
 
-// Effects lists the effects of an agent in the order of their ids, without
-// results: those after one, and at most limit of them (0 for hawser.DefaultPage,
-// never more than hawser.MaxPage).
+// Effects lists up to limit effects of an agent in ID order, without results, starting after the ID
+// after. A limit of 0 means hawser.DefaultPage, and the maximum is hawser.MaxPage.
 func (c Journals) Effects(agent hawser.AgentID, after string, limit int) ([]hawser.Effect, error) {
 	links, err := c.seenFrom(agent, 0)
 	if err != nil {
@@ -151,7 +150,8 @@ func (c Journals) Effects(agent hawser.AgentID, after string, limit int) ([]haws
 	return found[:min(limit, len(found))], nil
 }
 
-// sees reports whether an agent sees an effect of a journal. Effects of nearer journals hide it.
+// sees reports whether an effect of journal l is visible to the agent. An effect with the same ID
+// in a nearer journal hides it.
 func (c Journals) sees(nearer []journalLink, l journalLink, id string, sequence uint64) (bool, error) {
 	if sequence >= l.below {
 		return false, nil
@@ -160,10 +160,10 @@ func (c Journals) sees(nearer []journalLink, l journalLink, id string, sequence 
 	return other == nil, err
 }
 
-// EffectsAt yields the effects that matter to an instance that restores a version: those that are
-// open or to be run again, and those that ended and that the version does not reflect. Results are
-// left out once they exceed hawser.MaxEffectResults together. It yields at most hawser.MaxEffects:
-// effects that were rolled back long ago are the first to be left out.
+// EffectsAt yields the effects that an instance needs when it restores a version: those that are
+// open or to be retried, and finished ones that the version does not reflect. Results are omitted
+// once their total size exceeds hawser.MaxEffectResults. It yields at most hawser.MaxEffects
+// effects, and omits those rolled back longest ago first.
 func (c Journals) EffectsAt(agent hawser.AgentID, number uint64, yield func(hawser.Effect) error) error {
 	links, err := c.seenFrom(agent, number)
 	if err != nil {
@@ -195,8 +195,8 @@ func (c Journals) EffectsAt(agent hawser.AgentID, number uint64, yield func(haws
 	return nil
 }
 
-// untold returns the ids of at most limit effects of a journal for [Journals.EffectsAt]: the open
-// effects, then those that ended, the oldest first.
+// untold returns the IDs of up to limit effects of one journal for [Journals.EffectsAt]: the open
+// effects, then the unreflected finished ones, oldest first.
 func (c Journals) untold(nearer []journalLink, l journalLink, limit int) ([]string, error) {
 	scan := func(lower, upper []byte) (ids []string, err error) {
 		err = c.Scan(lower, upper, func(key, value []byte) (bool, error) {

@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// Export yields the messages that wait for the agents of a selection, and of whole namespaces the
-// sessions of senders. Yield must not keep the items.
+// Export yields the pending messages of the selected agents and, if whole namespaces are selected,
+// the senders' sessions. yield must not retain the items.
 func (c Inboxes) Export(s table.Selection, yield func(snapshot.Item) error) error {
 	x := exporter{yield: yield}
 	err := s.Within(table.PrefixInbox, func(lower, upper []byte) error { return c.Scan(lower, upper, x.take) })
@@ -42,11 +42,11 @@ func (c Inboxes) Export(s table.Selection, yield func(snapshot.Item) error) erro
 	})
 }
 
-// exporter takes what is stored of inboxes in the order of the keys: a floor, then each inbox with
-// its messages after it. In an archive the messages come first.
+// exporter converts stored inbox records to items. In key order, a namespace's floor comes first,
+// and each inbox precedes its messages. In an archive, the messages precede their inbox.
 type exporter struct {
 	yield  func(snapshot.Item) error
-	id     hawser.AgentID // of the last inbox
+	id     hawser.AgentID // agent of the current inbox
 	box    *inboxRecord   // nil before the first
 	floors []*snapshot.Inbox
 }
@@ -79,7 +79,7 @@ func (x *exporter) message(ref hawser.VersionRef, value []byte) error {
 	if x.box == nil || x.id != ref.Agent {
 		return table.DamagedKey("inbox", ref.Agent, 0)
 	}
-	if ref.Number <= x.box.floor { // it went with its agent
+	if ref.Number <= x.box.floor { // deleted with its agent
 		return nil
 	}
 	m, err := table.Parse[messageRecord](value)
@@ -89,7 +89,7 @@ func (x *exporter) message(ref hawser.VersionRef, value []byte) error {
 	return x.yield(&snapshot.Message{Message: m.message(ref.Agent, ref.Number)})
 }
 
-// close yields the last inbox.
+// close yields the current inbox.
 func (x *exporter) close() error {
 	if x.box == nil {
 		return nil
@@ -99,7 +99,7 @@ func (x *exporter) close() error {
 
 func exportSession(key, value []byte, yield func(snapshot.Item) error) error {
 	ref, ok := splitSessionKey(key)
-	if ok && ref.Session.IsZero() { // how many there are
+	if ok && ref.Session.IsZero() { // a counter, not a session
 		return nil
 	}
 	s, err := table.Parse[sessionRecord](value)
@@ -112,7 +112,8 @@ func exportSession(key, value []byte, yield func(snapshot.Item) error) error {
 	})
 }
 
-// ImportInbox ends the messages of an agent, or of a namespace.
+// ImportInbox sets the last message number of an agent, after its messages, or the floor of a
+// namespace.
 func (c Inboxes) ImportInbox(item *snapshot.Inbox) (refusal, err error) {
 	if item.ID.Name == "" {
 		c.Put(inboxFloorKey(item.ID.Namespace), table.Encode(nil, &countRecord{item.Last}))
@@ -132,7 +133,7 @@ func (c Inboxes) ImportInbox(item *snapshot.Inbox) (refusal, err error) {
 	return nil, nil
 }
 
-// ImportMessage puts a message into an inbox, behind those that are there.
+// ImportMessage appends a message to an inbox.
 func (c Inboxes) ImportMessage(item *snapshot.Message) (refusal, err error) {
 	box, err := c.inbox(item.Agent)
 	if err != nil {
@@ -162,7 +163,7 @@ func (c Inboxes) ImportMessage(item *snapshot.Message) (refusal, err error) {
 	return nil, nil
 }
 
-// ImportSession lets a sender go on with a session. It counts as used by now.
+// ImportSession restores a session so that its sender can continue. The session counts as used now.
 func (c Inboxes) ImportSession(item *snapshot.Session) (refusal, err error) {
 	there, err := c.session(item.Namespace, item.ID)
 	if err != nil {
@@ -175,7 +176,7 @@ func (c Inboxes) ImportSession(item *snapshot.Session) (refusal, err error) {
 	}
 	most := uint64(maxSessions)
 	if s.isApart {
-		most *= 2 // the owner may also have filled the pool of the namespace, before it had its own
+		most *= 2 // the owner may also have filled the namespace's pool before it had its own
 	}
 	n, err := c.sessions(s.pool(item.Namespace))
 	switch {

@@ -11,8 +11,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table/tabletest"
 )
 
-// Claim: decoding a record, whatever the bytes, neither panics nor loses anything: what decodes
-// has one encoding.
+// Decoding a record never panics, and the result encodes to the same bytes.
 func FuzzStored(f *testing.F) {
 	f.Add(table.Encode(nil, &inboxRecord{last: 300, first: 7, count: 2, bytes: 1 << 20, floor: 5, cleared: 3}))
 	f.Add(table.Encode(nil, &messageRecord{

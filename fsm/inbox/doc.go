@@ -1,14 +1,14 @@
 // Copyright 2026 The Hawser Authors
 // SPDX-License-Identifier: Apache-2.0
 
-// Package inbox delivers messages between agents: inboxes, and the sessions of those who send.
+// Package inbox delivers messages between agents. It stores inboxes and the sessions of senders.
 //
 // A message reaches an inbox in one of two ways. [SendMessage] sends it in a session, where a
-// sequence number tells a retry from a new message. Or a save emits the message atomically with its
-// new version. A save consumes messages in the same way ([Inboxes.Move]). A consumed message is
-// removed. An operator removes a message without a save by [DropMessage].
+// sequence number distinguishes a retry from a new message. Alternatively, a save emits the message
+// atomically with its new version. A save consumes messages in the same way ([Inboxes.Move]), which
+// removes them. An operator can remove a message without a save by using [DropMessage].
 //
-// Messages of a deleted agent stay until [Inboxes.Reclaim] has removed them, a few at a time. The
-// package knows only the time of log entries. The leader lists expired sessions
+// Messages of a deleted agent remain until [Inboxes.Reclaim] has removed them, a few at a time. The
+// package has no clock except the time of log entries. The leader lists expired sessions
 // ([Inboxes.ExpiredSessions]) and proposes [ExpireSessions].
 package inbox

@@ -12,12 +12,12 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// DropMessage removes a message from an inbox without a save. It is of [table.Level3]. A message that
-// is not in the inbox is refused with hawser.ErrMessageGone.
+// DropMessage removes a message from an inbox without a save. It was added in [table.Level3]. A
+// message that is not in the inbox is rejected with hawser.ErrMessageGone.
 type DropMessage struct {
 	Agent              hawser.AgentID
 	Number, Generation uint64
-	// Reason goes into the audit trail.
+	// Reason is recorded in the audit log.
 	Reason string
 	// Force drops the message although the agent has an owner, who may be handling it.
 	Force bool

@@ -23,20 +23,20 @@ const (
 	maxMessageLabel = 64
 )
 
-// Inboxes are the messages of agents and the sessions of their senders, as a batch has left them so
-// far or as a view shows them.
+// Inboxes provides access to messages and sessions, in a batch with its pending changes or in a
+// view.
 type Inboxes struct{ *table.Tx }
 
 // inboxRecord is the stored form of an inbox, without the messages.
 type inboxRecord struct {
-	// last is the number of the newest message ever. It only grows.
+	// last is the highest message number ever assigned. It never decreases.
 	last uint64
 	// first is the number of the oldest message, last+1 for none.
 	first uint64
-	// count and bytes sum up the messages.
+	// count and bytes are the number and total size of the messages.
 	count, bytes uint64
-	// Messages up to floor were deleted with their agent; those up to cleared are removed.
-	// Invariant: cleared <= floor < first <= last+1.
+	// Messages up to floor were deleted with their agent, and those up to cleared have been
+	// reclaimed. Invariant: cleared <= floor < first <= last+1.
 	floor, cleared uint64
 }
 
@@ -56,8 +56,9 @@ func startInbox(floor uint64) inboxRecord {
 type messageRecord struct {
 	sent     int64
 	revision uint64
-	// from and version name the agent that sent the message, id its place in a session. A message
-	// that a save emits has no id. One that an agent sends between two saves has both.
+	// from and version identify the sending agent, and id is the message's ID in a session. A
+	// message emitted by a save has no id. A message that an agent sends between two saves has
+	// both.
 	from     string
 	version  uint64
 	id       hawser.MessageID
@@ -66,7 +67,7 @@ type messageRecord struct {
 	payload  []byte
 }
 
-// size returns the bytes that its sender gave.
+// size returns the size of the labels and payload.
 func (m *messageRecord) size() uint64 { return messageSize(m.labels, m.payload) }
 
 func messageSize(labels map[string]string, payload []byte) uint64 {
@@ -77,7 +78,7 @@ func messageSize(labels map[string]string, payload []byte) uint64 {
 	return uint64(n)
 }
 
-// Fields implements [table.Record]. The payload aliases what is decoded.
+// Fields implements [table.Record]. A decoded payload aliases the input.
 func (m *messageRecord) Fields(f *table.Fields) {
 	f.Grow(len(m.payload) + 128)
 	f.Format()
@@ -166,7 +167,8 @@ func (c *countRecord) Fields(f *table.Fields) {
 	f.Uint(&c.n)
 }
 
-// Sender returns the version that sent a message, which must be there; zero if no agent did.
+// Sender returns the version that sent a message, or zero if no agent sent it. The message must
+// exist.
 func (c Inboxes) Sender(id hawser.AgentID, number uint64) (hawser.VersionRef, error) {
 	m, err := c.message(id, number)
 	if err != nil || m == nil {
@@ -188,8 +190,8 @@ func (c Inboxes) message(id hawser.AgentID, number uint64) (*messageRecord, erro
 	return m, nil
 }
 
-// checkDelivery refuses to send count messages of size bytes together to an agent that is not there,
-// or whose inbox has no room. The agent may be closed to writes.
+// checkDelivery checks that an agent exists and that its inbox has capacity for count messages with
+// a total of size bytes. The agent need not be writable.
 func (c Inboxes) checkDelivery(op string, id hawser.AgentID, count, size uint64) (refusal, err error) {
 	a, err := c.Agent(id)
 	if err != nil {
@@ -211,7 +213,8 @@ func (c Inboxes) checkDelivery(op string, id hawser.AgentID, count, size uint64)
 	return nil, nil
 }
 
-// deliver puts a message into an inbox that has room. The command must have made a revision.
+// deliver appends a message to an inbox that has capacity for it. The command must have advanced
+// the revision.
 func (c Inboxes) deliver(id hawser.AgentID, m *messageRecord) (number uint64, err error) {
 	box, err := c.inbox(id)
 	if err != nil {
@@ -227,7 +230,7 @@ func (c Inboxes) deliver(id hawser.AgentID, m *messageRecord) (number uint64, er
 	return box.last, nil
 }
 
-// checkConsume refuses to consume messages, in ascending order, that are not in the inbox.
+// checkConsume checks that the given messages, in ascending order, are in the inbox.
 func (c Inboxes) checkConsume(id hawser.AgentID, numbers []uint64) (refusal, err error) {
 	if len(numbers) == 0 {
 		return nil, nil
@@ -256,7 +259,7 @@ func (c Inboxes) checkConsume(id hawser.AgentID, numbers []uint64) (refusal, err
 	return nil, nil
 }
 
-// consume removes messages, in ascending order. They must be there.
+// consume removes the given messages, which must exist and be in ascending order.
 func (c Inboxes) consume(id hawser.AgentID, numbers []uint64, token uint64) error {
 	if len(numbers) == 0 {
 		return nil
@@ -307,8 +310,8 @@ func (c Inboxes) oldest(id hawser.AgentID, box inboxRecord) (uint64, error) {
 	return found, err
 }
 
-// Empty empties the inbox of an agent that is deleted. It costs the same however many messages there
-// are: [Inboxes.Reclaim] removes them later.
+// Empty empties the inbox of a deleted agent in constant time. [Inboxes.Reclaim] removes the
+// messages later.
 func (c Inboxes) Empty(id hawser.AgentID) error {
 	box, err := c.inbox(id)
 	if err != nil || box.count == 0 {

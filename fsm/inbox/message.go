@@ -13,9 +13,8 @@ import (
 )
 
 // SendMessage appends a message to an agent's inbox. A session numbers its messages: a retry of the
-// last one changes nothing, an earlier one is refused with hawser.ErrRequestExpired, and a gap with
-// hawser.ErrInvalid. So every inbox has the messages of a session in the order of their sequence
-// numbers.
+// last one changes nothing, an earlier number is rejected with hawser.ErrRequestExpired, and a gap
+// with hawser.ErrInvalid. Every inbox therefore holds a session's messages in sequence order.
 type SendMessage struct {
 	Agent hawser.AgentID
 	// ID is in a session of the agent's namespace.
@@ -57,7 +56,7 @@ func (s *SendMessage) Traits() table.Traits {
 	return table.Traits{Bytes: len(s.Payload), Grows: true, Session: &s.ID.Session, Namespace: s.Agent.Namespace}
 }
 
-// FieldLevel implements extended.
+// FieldLevel returns the feature level of the newest field that is set.
 func (s *SendMessage) FieldLevel() uint32 {
 	if s.From == "" && s.Fence == 0 {
 		return 0
@@ -70,7 +69,7 @@ func (s *SendMessage) sender() hawser.AgentID {
 	return hawser.AgentID{Namespace: s.Agent.Namespace, Name: s.From}
 }
 
-// digest identifies the message, as [Emission] does.
+// digest returns a hash of the message, encoded as an [Emission].
 func (s *SendMessage) digest() hawser.Hash {
 	return sha256.Sum256(table.Encode(nil, &Emission{Agent: s.Agent, Labels: s.Labels, Payload: s.Payload}))
 }
@@ -99,8 +98,8 @@ func checkMessage(op string, to hawser.AgentID, labels map[string]string, payloa
 	return nil
 }
 
-// Apply sends a message. It checks, in this order: form, generation, the session, repeat, order,
-// the sender's fence, the agent, room.
+// Apply sends a message. It checks, in this order: fields, generation, the session, retry,
+// sequence, the sender's fence, the agent, and inbox capacity.
 func (s *SendMessage) Apply(tx *table.Tx) (table.Result, error) {
 	c := Inboxes{tx}
 	if err := s.check(); err != nil {
@@ -189,8 +188,8 @@ func (e *Emission) Fields(f *table.Fields) {
 	f.Bytes(&e.Payload)
 }
 
-// CheckMoves refuses numbers of messages that an agent consumes, and messages that it emits, which
-// no node proposes.
+// CheckMoves rejects malformed lists of consumed and emitted messages, which no correct node
+// proposes.
 func CheckMoves(agent hawser.AgentID, consume []uint64, emit []Emission) error {
 	if len(consume) > maxConsumed || len(emit) > maxEmitted {
 		return table.Invalid("save", fmt.Sprintf("it consumes %d messages and sends %d, %d and %d are possible", len(consume), len(emit), maxConsumed, maxEmitted))
@@ -218,8 +217,8 @@ func CheckMoves(agent hawser.AgentID, consume []uint64, emit []Emission) error {
 	return nil
 }
 
-// CheckMove refuses to let an agent consume and emit messages if one is consumed already, if there
-// is no agent to send to, or if an inbox has no room.
+// CheckMove checks that an agent can consume and emit the given messages. It fails if a message was
+// already consumed, a recipient does not exist, or an inbox is full.
 func (c Inboxes) CheckMove(agent hawser.AgentID, consume []uint64, emit []Emission) (refusal, err error) {
 	if refusal, err = c.checkConsume(agent, consume); err != nil || refusal != nil {
 		return refusal, err
@@ -232,7 +231,7 @@ func (c Inboxes) CheckMove(agent hawser.AgentID, consume []uint64, emit []Emissi
 				count, size = count+1, size+messageSize(other.Labels, other.Payload)
 			}
 		}
-		if e.Agent == agent { // which is there once it is saved
+		if e.Agent == agent { // the save itself creates the agent if needed
 			refusal, err = c.checkOwn(agent, consume, count, size)
 		} else {
 			refusal, err = c.checkDelivery("emit", e.Agent, count, size)
@@ -244,20 +243,20 @@ func (c Inboxes) CheckMove(agent hawser.AgentID, consume []uint64, emit []Emissi
 	return nil, nil
 }
 
-// checkOwn is checkDelivery for messages that an agent sends to itself. The messages that it
-// consumes make room for them.
+// checkOwn is like checkDelivery for messages that an agent sends to itself. The messages that it
+// consumes free capacity for them.
 func (c Inboxes) checkOwn(agent hawser.AgentID, consume []uint64, count, size uint64) (refusal, err error) {
 	box, err := c.inbox(agent)
 	if err != nil {
 		return nil, err
 	}
 	limit := uint64(maxInboxBytes)
-	for i := 0; i < len(consume) && box.bytes+size > limit; i++ { // mostly there is room without
+	for i := 0; i < len(consume) && box.bytes+size > limit; i++ { // usually the messages fit without this
 		m, err := c.message(agent, consume[i])
 		if err != nil {
 			return nil, err
 		}
-		limit += m.size() // it is there: see checkConsume
+		limit += m.size() // checkConsume has checked that it exists
 	}
 	if box.count+count > maxInbox+uint64(len(consume)) || box.bytes+size > limit {
 		return &hawser.Error{Code: hawser.CodeOverloaded, Op: "emit", Key: agent.String(), Msg: "its own inbox is full; consume first"}, nil

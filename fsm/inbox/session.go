@@ -17,28 +17,28 @@ const (
 	// maxSessions bounds the sessions of a pool; see [sessionRecord.pool].
 	maxSessions = 10_000
 	sessionTime = int64(24 * time.Hour)
-	// maxOpening is how far the deadline of an opening may lie ahead.
+	// maxOpening limits how far in the future the deadline of an OpenSession may be.
 	maxOpening        = int64(time.Hour)
 	maxExpireSessions = 512
 )
 
-// OpenSession opens a session, in which a sender numbers its messages. A repeat
-// changes nothing. It makes no revision.
+// OpenSession opens a session, in which a sender numbers its messages. It is idempotent and does
+// not change the revision.
 type OpenSession struct {
 	Namespace string
 	Session   hawser.SessionID
 	// Instance is the process that opens it.
 	Instance string
-	// Deadline is machine time, in unix nanoseconds. The first attempt fixes it. An attempt after
-	// the deadline is refused: else a late retry could open a session again that is over, and its
+	// Deadline is machine time in Unix nanoseconds, fixed at the first attempt. An attempt after
+	// the deadline is rejected. Otherwise a late retry could reopen a finished session, and its
 	// messages would be sent twice.
 	Deadline   int64
 	Generation uint64
-	// Owner is the identity that opens it, empty for none: nobody else can send in it.
+	// Owner is the identity that opens the session, or empty. No other identity can send in it.
 	Owner string
 }
 
-// CloseSession ends a session. It does nothing if there is no such session. It makes no revision.
+// CloseSession ends a session, if it exists. It does not change the revision.
 type CloseSession struct {
 	Namespace  string
 	Session    hawser.SessionID
@@ -51,9 +51,9 @@ type SessionRef struct {
 	Session   hawser.SessionID
 }
 
-// ExpireSessions removes sessions that are closed and past the deadline of
-// their opening, or were not used for a day of machine time; others are left
-// alone. Result.Pruned counts them. It makes no revision.
+// ExpireSessions removes the listed sessions that are closed and past their open deadline, or that
+// have been idle for a day of machine time. It ignores the others. Result.Pruned counts the removed
+// sessions. The revision does not change.
 type ExpireSessions struct {
 	Sessions []SessionRef
 }
@@ -74,7 +74,7 @@ func (o *OpenSession) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (o *OpenSession) Traits() table.Traits { return table.Traits{Grows: true} }
 
-// FieldLevel implements extended.
+// FieldLevel returns the feature level of the newest field that is set.
 func (o *OpenSession) FieldLevel() uint32 {
 	if o.Owner != "" {
 		return table.Level2
@@ -105,11 +105,11 @@ func (e *ExpireSessions) Fields(f *table.Fields) {
 // sessionRecord is the stored form of a session.
 type sessionRecord struct {
 	instance string
-	// deadline is the deadline of the opening, touched the time of the last use.
+	// deadline is the deadline of the OpenSession, and touched is the time of the last use.
 	deadline, touched int64
 	ended             bool
-	// sequence is the number of the last message, 0 for none, and digest identifies it. The rest is
-	// its result.
+	// sequence is the number of the last message, or 0, and digest identifies that message. The
+	// remaining fields are the result of sending it.
 	sequence         uint64
 	digest           hawser.Hash
 	agent            string
@@ -117,7 +117,8 @@ type sessionRecord struct {
 	sent             int64
 	// owner is the identity that opened it, empty for none.
 	owner string
-	// isApart says that it counts in the pool of its owner. It is stored from [table.Level3] on.
+	// isApart is set if the session counts in its owner's pool. It is stored from [table.Level3]
+	// on.
 	isApart bool
 }
 
@@ -167,8 +168,7 @@ func sessionKey(namespace string, id hawser.SessionID) []byte {
 	return append(append(sessionsKey(namespace), 0), id[:]...)
 }
 
-// splitSessionKey is the reverse of sessionKey, and of sessionsKey, for which the
-// session is zero.
+// splitSessionKey is the inverse of sessionKey. For a sessionsKey it returns a zero session.
 func splitSessionKey(key []byte) (ref SessionRef, ok bool) {
 	namespace, id, isSession := bytes.Cut(key[1:], []byte{0})
 	ref.Namespace = string(namespace)
@@ -218,7 +218,7 @@ func (c Inboxes) sessions(pool string) (uint64, error) {
 	if err != nil || value == nil {
 		return 0, err
 	}
-	n, err := table.Parse[countRecord](value) // a format and a number, too
+	n, err := table.Parse[countRecord](value) // counters have the same encoding
 	if err != nil {
 		err = table.Damaged(fmt.Sprintf("number of sessions of %q", pool), err)
 	}
@@ -242,7 +242,7 @@ func sessionError(code hawser.Code, op string, id hawser.SessionID, format strin
 	return &hawser.Error{Code: code, Op: op, Key: id.String(), Msg: fmt.Sprintf(format, args...)}
 }
 
-// Apply opens a session. It checks, in this order: form, generation, repeat, deadline, limits.
+// Apply opens a session. It checks, in this order: fields, generation, retry, deadline, limits.
 func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 	c := Inboxes{tx}
 	if !table.ValidPart(o.Namespace) || o.Session.IsZero() || len(o.Instance) > table.MaxKeyPart || len(o.Owner) > table.MaxKeyPart {
@@ -283,8 +283,8 @@ func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 	return c.Result(), c.countSessions(s.pool(o.Namespace), 1)
 }
 
-// Apply closes a session. Until its deadline a late retry could open it again: so long it is kept
-// as closed.
+// Apply closes a session. The record is kept, marked as closed, until the session's deadline,
+// because a late retry could otherwise reopen it.
 func (o *CloseSession) Apply(tx *table.Tx) (table.Result, error) {
 	c := Inboxes{tx}
 	if !table.ValidPart(o.Namespace) || o.Session.IsZero() {
@@ -304,7 +304,7 @@ func (o *CloseSession) Apply(tx *table.Tx) (table.Result, error) {
 	return c.Result(), nil
 }
 
-// Apply removes the sessions that are over.
+// Apply removes the expired sessions.
 func (e *ExpireSessions) Apply(tx *table.Tx) (table.Result, error) {
 	c := Inboxes{tx}
 	if len(e.Sessions) > maxExpireSessions {

@@ -17,7 +17,7 @@ type Page struct {
 	Messages []hawser.Message
 	// More is set if the inbox has messages after these.
 	More bool
-	// Count and Bytes sum up all messages of the inbox.
+	// Count and Bytes are the totals of the whole inbox.
 	Count, Bytes uint64
 }
 
@@ -54,8 +54,8 @@ func (c Inboxes) List(id hawser.AgentID, after uint64, limit, size int) (Page, e
 	return in, err
 }
 
-// ExpiredSessions lists at most limit sessions that [ExpireSessions] removes at a moment of the
-// cluster's clock. It reads all sessions.
+// ExpiredSessions lists up to limit sessions that [ExpireSessions] would remove at cluster time
+// now. It scans all sessions.
 func (c Inboxes) ExpiredSessions(now time.Time, limit int) ([]SessionRef, error) {
 	var refs []SessionRef
 	err := c.Scan([]byte{table.PrefixSession}, []byte{table.PrefixSession + 1}, func(key, value []byte) (bool, error) {
@@ -63,7 +63,7 @@ func (c Inboxes) ExpiredSessions(now time.Time, limit int) ([]SessionRef, error)
 		if !ok {
 			return false, table.Damaged("session", table.ErrMalformed)
 		}
-		if ref.Session.IsZero() { // how many there are
+		if ref.Session.IsZero() { // a counter, not a session
 			return true, nil
 		}
 		s, err := table.Parse[sessionRecord](value)
@@ -78,8 +78,8 @@ func (c Inboxes) ExpiredSessions(now time.Time, limit int) ([]SessionRef, error)
 	return refs, err
 }
 
-// SessionsOf lists at most limit sessions that an identity has open in a namespace. The empty identity has
-// those that were opened without one.
+// SessionsOf lists up to limit sessions that an identity has open in a namespace. An empty owner
+// selects the sessions opened without an identity.
 func (c Inboxes) SessionsOf(namespace, owner string, limit int) (ids []hawser.SessionID, err error) {
 	lower := append(sessionsKey(namespace), 0)
 	err = c.Scan(lower, table.KeyAfter(lower), func(key, value []byte) (bool, error) {

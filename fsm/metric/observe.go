@@ -13,26 +13,26 @@ import (
 
 // Rules frozen at [table.Level3].
 const (
-	// kept is how many sets an agent has at most, budget how many bytes a namespace has.
+	// kept limits the sets per agent, and budget limits the bytes per namespace.
 	kept   = 500
 	budget = 64 << 20
-	// seriesBytes is what an agent counts beside its sets and its name.
+	// seriesBytes is the fixed size counted for an agent, in addition to its sets and its name.
 	seriesBytes = 512
 	// maxSets, maxSetBytes and maxWhy bound a command.
 	maxSets, maxSetBytes, maxWhy = 50, 5 << 10, 256
 	hour                         = int64(time.Hour)
 )
 
-// Observe adds sets to those of an agent.
+// Observe appends sets of metrics to an agent's series.
 type Observe struct {
 	Agent hawser.AgentID
 	Sets  []Set
-	// Why says what makes the oddest set odd, and Far how odd it is: more is odder.
+	// Why explains the most anomalous set, and Far is its anomaly score; higher is more anomalous.
 	Why string
 	Far uint64
 }
 
-// minSet is the fewest bytes that a set takes.
+// minSet is the minimum encoded size of a set.
 const minSet = 3
 
 // Fields implements [table.Record].
@@ -48,7 +48,7 @@ func (o *Observe) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (o *Observe) Traits() table.Traits { return table.Traits{Grows: true} }
 
-// Apply adds the sets, and makes room for them.
+// Apply adds the sets, and evicts other agents' sets if the namespace is over its limit.
 func (o *Observe) Apply(tx *table.Tx) (table.Result, error) {
 	values := make([][]byte, len(o.Sets))
 	for i := range o.Sets {
@@ -80,7 +80,7 @@ func (o *Observe) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), err
 }
 
-// use lists the agent under the present time. It moves an agent once an hour at most.
+// use updates the agent's entry in the index by last use. It moves the entry at most once an hour.
 func (s *Series) use(tx *table.Tx, id hawser.AgentID) {
 	now := tx.State.Time
 	switch {
@@ -95,7 +95,7 @@ func (s *Series) use(tx *table.Tx, id hawser.AgentID) {
 	tx.PutListed(usedKey(id, now), []byte{table.StoredFormat})
 }
 
-// add stores a set, in the place of the oldest one if the agent has enough.
+// add stores a set, overwriting the oldest one if the agent is at its limit.
 func (s *Series) add(tx *table.Tx, id hawser.AgentID, value []byte) error {
 	key := setKey(id, s.Count)
 	s.bytes += uint64(len(key) + len(value))
@@ -121,7 +121,7 @@ func (s *Series) noteOdd(now int64, o *Observe) {
 	s.Odd, s.OddAt, s.Why = s.Odd+1, now, o.Why
 }
 
-// count notes that a part of a namespace has another size, and returns what the namespace takes.
+// count updates a namespace's total after one series changed in size, and returns the new total.
 func count(tx *table.Tx, namespace string, before, after uint64) (uint64, error) {
 	var t total
 	if err := read(tx, totalKey(namespace), &t); err != nil || before == after {
@@ -135,7 +135,8 @@ func count(tx *table.Tx, namespace string, before, after uint64) (uint64, error)
 	return t.bytes, nil
 }
 
-// makeRoom frees bytes in the namespace of an agent, by removing the sets of other agents.
+// makeRoom frees the given number of bytes in an agent's namespace by evicting the least recently
+// used other agents.
 func makeRoom(tx *table.Tx, id hawser.AgentID, bytes uint64) error {
 	var idle []hawser.AgentID
 	prefix, freed := usedPrefix(id.Namespace), uint64(0)

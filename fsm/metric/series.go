@@ -13,17 +13,17 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Set is what an agent has measured at one time.
+// Set holds the metrics that an agent measured at one time.
 type Set struct {
-	// Odd is the leader's verdict.
+	// Odd is set if the leader found the set anomalous.
 	Odd    bool
 	Values map[string]float64
 }
 
-// minValue is the fewest bytes that a value takes with its name.
+// minValue is the minimum encoded size of a value with its name.
 const minValue = 9
 
-// Fields implements [table.Record]. The values stand in ascending order of their names.
+// Fields implements [table.Record]. The values are sorted by name.
 func (s *Set) Fields(f *table.Fields) {
 	f.Format()
 	f.Bool(&s.Odd)
@@ -41,18 +41,20 @@ func (s *Set) Fields(f *table.Fields) {
 	}
 }
 
-// Series is what is known of the sets of an agent. Times are unix nanoseconds of machine time.
+// Series summarizes an agent's sets. Times are machine time in Unix nanoseconds.
 type Series struct {
 	// Count counts all sets since Begun, 0 for an agent without sets.
 	Count uint64
 	Begun int64
-	// Odd counts the odd sets from OddSince to OddAt, between which there was never an hour
-	// without one. Why says what made the last one odd, and Worst the oddest one, whose [Observe.Far] was far.
+	// Odd counts the anomalous sets from OddSince to OddAt, a period with less than an hour between
+	// them. Why explains the last one, and Worst explains the most anomalous one, whose
+	// [Observe.Far] is stored in far.
 	Odd             uint64
 	OddSince, OddAt int64
 	Why, Worst      string
 	far             uint64
-	// used is the time under which the agent is listed, bytes its part of the namespace's count.
+	// used is the agent's time in the index by last use, and bytes is its share of the namespace's
+	// total.
 	used  int64
 	bytes uint64
 }
@@ -65,10 +67,10 @@ func (s *Series) Fields(f *table.Fields) {
 	f.String(&s.Why, &s.Worst)
 }
 
-// IsOdd reports whether a set was odd within the hour before a time.
+// IsOdd reports whether a set was anomalous in the hour before now.
 func (s *Series) IsOdd(now int64) bool { return s.Odd > 0 && now-s.OddAt < hour }
 
-// total is what the sets of a namespace take.
+// total is the size of a namespace's sets.
 type total struct{ bytes uint64 }
 
 // Fields implements [table.Record].
@@ -91,7 +93,8 @@ func setPrefix(id hawser.AgentID) []byte {
 	return append(append(append(totalKey(id.Namespace), 2), id.Name...), 0)
 }
 
-// setKey is the key of the set with a number. Numbers that are kept apart share a place.
+// setKey returns the key of a set. The keys form a ring, so numbers that are equal modulo the
+// per-agent limit share a key.
 func setKey(id hawser.AgentID, number uint64) []byte {
 	return binary.BigEndian.AppendUint32(setPrefix(id), uint32(number%kept))
 }
@@ -118,7 +121,7 @@ func Of(tx *table.Tx, id hawser.AgentID) (s Series, err error) {
 	return s, err
 }
 
-// Sets returns the sets that a view has of an agent, the oldest first.
+// Sets returns an agent's sets in a view, oldest first.
 func Sets(view *table.Tx, id hawser.AgentID) (sets []Set, err error) {
 	s, err := Of(view, id)
 	if err != nil {
@@ -132,8 +135,8 @@ func Sets(view *table.Tx, id hawser.AgentID) (sets []Set, err error) {
 	return slices.Concat(sets[oldest:], sets[:oldest]), err
 }
 
-// OddAgents returns the agents below a prefix of which [Series.IsOdd] holds, limit at most, in the
-// order of their names. It looks from after one name up to another, "" for no end.
+// OddAgents returns up to limit agents under prefix for which [Series.IsOdd] is true, in name
+// order. It scans the names in (after, last]; an empty last means no bound.
 func OddAgents(view *table.Tx, namespace, prefix, after, last string, limit int, now int64) (names []string, err error) {
 	selection, err := table.Select(namespace, prefix)
 	if err != nil {

@@ -11,15 +11,15 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Growth is a version that an agent is to get.
+// Growth describes a version that is about to be added to an agent.
 type Growth struct {
 	Agent *table.Agent
-	// Bytes are those that it stores.
+	// Bytes is the version's stored size.
 	Bytes uint64
 }
 
-// Check refuses versions that exceed a limit of their namespaces together. Where nothing that is
-// stored is limited it looks at nothing.
+// Check rejects versions that together would exceed a limit of their namespace. It reads nothing if
+// no namespace has a storage limit.
 func Check(tx *table.Tx, op string, versions ...Growth) (refusal, err error) {
 	if tx.State.Counts == 0 {
 		return nil, nil
@@ -55,8 +55,8 @@ func Check(tx *table.Tx, op string, versions ...Growth) (refusal, err error) {
 	return nil, nil
 }
 
-// CheckJournal refuses a new effect if its agent's journal, which holds so many bytes more than any
-// journal may, does not fit beside the versions of the namespace.
+// CheckJournal rejects a new effect if the namespace's versions plus bytes exceed its storage
+// limit. bytes is the size by which the agent's journal exceeds the allowance that needs no quota.
 func CheckJournal(tx *table.Tx, op string, a *table.Agent, bytes uint64) (refusal, err error) {
 	if tx.State.Counts == 0 || bytes == 0 {
 		return nil, nil
@@ -82,11 +82,11 @@ func full(op string, a *table.Agent, has, most uint64, what string) error {
 	}
 }
 
-// counts matches the numbers in a refusal by full or journalFull.
+// counts matches the usage figures in the message of a quota error.
 var counts = regexp.MustCompile(`^(namespace "[^"]*") has \d+ (\w+) of [^;]* that it may have`)
 
-// WithoutCounts returns the message of a refusal without what the namespace stores, which tells of the agents
-// of others. It returns any other message as it is.
+// WithoutCounts removes the namespace's usage from the message of a quota error, because the usage
+// reveals information about other users' agents. It returns any other message unchanged.
 func WithoutCounts(msg string) string {
 	return counts.ReplaceAllString(msg, "$1 has reached its limit of $2")
 }

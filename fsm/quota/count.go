@@ -12,11 +12,11 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxCounted is how many agents one command counts. It is frozen at [table.Level2].
+// maxCounted limits the agents that one command counts. It is frozen at [table.Level2].
 const maxCounted = 1_000
 
-// Count goes on counting what is stored in a namespace that has limits for that. Result.More says
-// that there are agents left.
+// Count continues counting the usage of a namespace that has storage limits. Result.More is set if
+// agents remain.
 type Count struct{ Namespace string }
 
 // Fields implements [table.Record].
@@ -40,7 +40,7 @@ func (c *Count) Apply(tx *table.Tx) (table.Result, error) {
 	return tx.Result(), nil
 }
 
-// count notes the limits of a namespace with what is counted there, and counts.
+// count stores a namespace's limits in its usage record, and counts the next agents.
 func count(tx *table.Tx, namespace string, most hawser.Limits) (table.Result, error) {
 	u, err := table.Usages.Get(tx, namespace)
 	if err != nil {
@@ -63,13 +63,12 @@ func count(tx *table.Tx, namespace string, most hawser.Limits) (table.Result, er
 	return res, nil
 }
 
-// countMore counts the next agents by name. It takes those that the batch has looked at as they
-// are now, and the others from the store, so that it does not matter what else was delivered with
-// the command.
+// countMore counts the next agents by name. It uses the pending state of agents that the batch has
+// loaded and the stored state of the others, so that the result does not depend on batching.
 func countMore(tx *table.Tx, u *table.Usage) error {
 	var looked []*table.Agent
 	for _, a := range tx.Seen() {
-		if err := tx.Account(a); err != nil { // what it was up to here belongs to the names that are counted
+		if err := tx.Account(a); err != nil { // account for earlier changes before the counted range grows
 			return err
 		}
 		if a.ID.Namespace == u.Namespace && a.ID.Name > u.Upto {
@@ -83,7 +82,7 @@ func countMore(tx *table.Tx, u *table.Usage) error {
 		return err
 	}
 	left := maxCounted
-	// take counts an agent unless there were enough.
+	// take counts an agent unless the limit is reached.
 	take := func(name string, a *table.AgentRecord) bool {
 		if a.Live == 0 {
 			return true
@@ -108,7 +107,7 @@ func countMore(tx *table.Tx, u *table.Usage) error {
 			looked = looked[1:]
 		}
 		if !more || len(looked) > 0 && looked[0].ID.Name == id.Name {
-			continue // it is looked at in its turn
+			continue // counted from the loaded agents instead
 		}
 		var rec table.AgentRecord
 		if table.Decode(it.Value(), &rec) != nil {

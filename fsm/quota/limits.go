@@ -14,17 +14,18 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxLimited is the most identities and namespaces with limits. It is frozen at [table.Level2].
+// maxLimited limits the number of identities and namespaces with limits. It is frozen at
+// [table.Level2].
 const maxLimited = 1_000
 
 // Limited is an identity or a namespace with its limits.
 type Limited struct {
-	// One of them is set.
+	// Exactly one of Identity and Namespace is set.
 	Identity, Namespace string
 	hawser.Limits
 }
 
-// Fields implements [table.Record]. It leaves out Saves, which a record has at its end.
+// Fields implements [table.Record]. It omits Saves, which the enclosing record encodes at its end.
 func (l *Limited) Fields(f *table.Fields) {
 	f.String(&l.Identity, &l.Namespace)
 	f.Uint(&l.Bytes, &l.Agents, &l.Versions, &l.Requests, &l.Traffic, &l.Streams)
@@ -43,7 +44,7 @@ func (l *list) Fields(f *table.Fields) {
 	for i := range table.Items(f, 8, &l.limited) {
 		l.limited[i].Fields(f)
 	}
-	if f.More(l.hasSaves()) { // of table.Level3
+	if f.More(l.hasSaves()) { // added in table.Level3
 		for i := range l.limited {
 			f.Uint(&l.limited[i].Saves)
 		}
@@ -132,8 +133,8 @@ func (s *SetLimits) check() error {
 	return nil
 }
 
-// Apply changes limits, which is no change of a state, so there is no revision. It begins to
-// count what is stored in a namespace; Result.More says that [Count] has to go on.
+// Apply changes the limits, without changing the revision. For a namespace it starts counting the
+// usage, and sets Result.More if [Count] must continue.
 func (s *SetLimits) Apply(tx *table.Tx) (table.Result, error) {
 	if err := s.check(); err != nil {
 		return tx.Refuse(err)

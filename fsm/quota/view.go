@@ -7,10 +7,10 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Used is what a namespace has of what is limited there.
+// Used is the usage of a namespace that has storage limits.
 type Used struct {
 	Agents, Versions, Bytes uint64
-	// Complete is set once everything is counted, and the limits hold.
+	// Complete is set once all agents are counted and the limits are enforced.
 	Complete bool
 }
 
@@ -23,7 +23,7 @@ func All(src table.Source) ([]Limited, error) {
 	return parseList(value)
 }
 
-// Of returns what a namespace has, false if that is not limited. tx writes nothing.
+// Of returns a namespace's usage, or false if it has no storage limits. tx must be read-only.
 func Of(tx *table.Tx, namespace string) (Used, bool, error) {
 	u, err := table.Usages.Get(tx, namespace)
 	if err != nil || !u.IsThere() {

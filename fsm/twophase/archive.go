@@ -14,14 +14,16 @@ import (
 )
 
 const (
-	// reasonRestored is that of the transactions which an import aborts.
+	// reasonRestored is the reason given for transactions that an import aborts.
 	reasonRestored = "the cluster was restored from an archive that was made before the decision"
-	// restoredTime is for how long at least they can be asked about. It is frozen at [table.Level2].
+	// restoredTime is the minimum time for which those transactions can still be queried. It is
+	// frozen at [table.Level2].
 	restoredTime = int64(10 * time.Minute)
 )
 
-// Export yields the transactions of a namespace, of all for "": those that are not over, then those
-// that are remembered, in the order in which they were over. Yield must not keep the items.
+// Export yields the transactions of a namespace, or of all namespaces if it is "". It yields the
+// current transactions first, then the remembered ones in the order in which they were removed.
+// yield must not retain the items.
 func (c Txns) Export(namespace string, yield func(snapshot.Item) error) error {
 	s := table.Selection{Namespace: namespace}
 	if err := s.Within(table.PrefixTxn, func(lower, upper []byte) error {
@@ -52,7 +54,8 @@ func (c Txns) Export(namespace string, yield func(snapshot.Item) error) error {
 	})
 }
 
-// exportPast yields the transactions that are remembered, of past that ever were.
+// exportPast yields the remembered transactions. past is the number of transactions ever
+// remembered.
 func (c Txns) exportPast(namespace string, past uint64, yield func(snapshot.Item) error) error {
 	for n := past - min(past, maxPast); n < past; n++ {
 		place, err := c.Get(placeKey(namespace, uint32(n%maxPast)))
@@ -67,7 +70,7 @@ func (c Txns) exportPast(namespace string, past uint64, yield func(snapshot.Item
 		if err != nil {
 			return err
 		}
-		if !ok || rec.DecidedRev != decided { // another one of the same id has a place of its own
+		if !ok || rec.DecidedRev != decided { // a later transaction with the same ID has its own slot
 			continue
 		}
 		if err := yield(itemOf(&rec, true)); err != nil {
@@ -151,7 +154,7 @@ func (c Txns) Import(item *snapshot.Transaction, revision uint64) (refusal, err 
 	return c.importOpen(t)
 }
 
-// importOpen notes who has to acknowledge the decision.
+// importOpen records which participants must still acknowledge the decision.
 func (c Txns) importOpen(t *table.Txn) (refusal, err error) {
 	for i := range t.Participants {
 		p := &t.Participants[i]

@@ -11,16 +11,15 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// BeginTxn begins a transaction and puts it into the queue of every
-// participant. A repeat changes nothing; the same id with anything else is
-// refused with hawser.ErrRequestMismatch.
+// BeginTxn begins a transaction and adds it to the queue of every participant. It is idempotent. A
+// different transaction with the same ID is rejected with hawser.ErrRequestMismatch.
 type BeginTxn struct {
 	ID           hawser.TxnID
 	Participants []TxnTask
 	// Manual leaves the decision to [DecideTxn] once all have voted yes.
 	Manual bool
-	// Deadline is machine time, in unix nanoseconds. It is fixed at the first
-	// attempt, so that a repeat that comes later than that is refused.
+	// Deadline is machine time in Unix nanoseconds. It is fixed at the first attempt, so that a
+	// retry after the deadline is rejected.
 	Deadline   int64
 	Generation uint64
 }
@@ -31,8 +30,8 @@ type TxnTask struct {
 	Payload []byte
 }
 
-// Fields implements [table.Record]. A deadline below 0 has passed, and is no fault of the
-// entry.
+// Fields implements [table.Record]. A negative deadline has simply passed, and does not make the
+// entry malformed.
 func (b *BeginTxn) Fields(f *table.Fields) {
 	f.Txn(&b.ID)
 	f.Bool(&b.Manual)
@@ -70,13 +69,13 @@ func (b *BeginTxn) check() error {
 	return nil
 }
 
-// digest tells a repeat from the beginning of another transaction with the same id.
+// digest returns a hash that distinguishes a retry from a different transaction with the same ID.
 func (b *BeginTxn) digest() hawser.Hash {
 	return sha256.Sum256(table.Encode(nil, &BeginTxn{ID: b.ID, Participants: b.Participants, Manual: b.Manual, Deadline: b.Deadline}))
 }
 
-// Apply begins a transaction. It checks, in this order: form, generation, repeat, deadline, that
-// the participants are there, limits.
+// Apply begins a transaction. It checks, in this order: fields, generation, retry, deadline, that
+// the participants exist, and limits.
 func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if err := b.check(); err != nil {
@@ -165,7 +164,7 @@ func (c Txns) begun(b *BeginTxn, begun txn.Txn, digest hawser.Hash) (table.Resul
 	return c.txnResult(t), c.tally(b.ID.Namespace, 1, 0)
 }
 
-// txnResult is the result of a command that concerns a transaction.
+// txnResult returns a result that describes transaction t.
 func (c Txns) txnResult(t *table.Txn) table.Result {
 	res := c.Result()
 	info := txnInfo(&t.TxnRecord)

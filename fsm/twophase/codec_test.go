@@ -13,8 +13,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table/tabletest"
 )
 
-// Claim: decoding a record, whatever the bytes, neither panics nor loses anything: what decodes
-// has one encoding.
+// Decoding a record never panics, and the result encodes to the same bytes.
 func FuzzStored(f *testing.F) {
 	f.Add(table.Encode(nil, &tallyRecord{open: 300, staged: 1 << 30}))
 	f.Add([]byte{table.StoredFormat, 3, 2, 0}) // counters with a field of a later level that is not set

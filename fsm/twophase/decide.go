@@ -13,16 +13,15 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// maxSweep is the most transactions of one [SweepTxns], maxSwept the most
-// participants of all of them that it has to do with: each makes two events at
-// most. They are frozen at [table.Level1].
+// maxSweep limits the transactions in one [SweepTxns]. maxSwept limits the total participants of
+// those that it aborts, because each emits up to two events. Both are frozen at [table.Level1].
 const (
 	maxSweep = 256
 	maxSwept = 256
 )
 
-// DecideTxn is the decision of the initiator of a manual transaction, or an
-// abort by whoever has a reason, before the decision.
+// DecideTxn commits or aborts a manual transaction for its initiator, or aborts any undecided
+// transaction with a reason.
 type DecideTxn struct {
 	ID     hawser.TxnID
 	Commit bool
@@ -31,19 +30,19 @@ type DecideTxn struct {
 	Generation uint64
 }
 
-// AcknowledgeTxn says that a participant has done what the decision says.
-// Result.Released is false when that was known.
+// AcknowledgeTxn reports that a participant has carried out the decision. Result.Released is false
+// if that was already recorded.
 type AcknowledgeTxn struct {
 	ID    hawser.TxnID
 	Agent hawser.AgentID
-	// Committed says what it has done.
+	// Committed is the decision that the participant acted on.
 	Committed bool
 	// Fence is as in [history.Save].
 	Fence      uint64
 	Generation uint64
 }
 
-// ResolveTxn says that in the place of a participant that nobody owns now.
+// ResolveTxn acknowledges the decision on behalf of a participant that has no owner.
 type ResolveTxn struct {
 	ID         hawser.TxnID
 	Agent      hawser.AgentID
@@ -51,15 +50,15 @@ type ResolveTxn struct {
 	Generation uint64
 }
 
-// ForgetTxn removes a transaction that was kept for somebody to look at.
+// ForgetTxn removes a transaction that was kept for an operator to review.
 type ForgetTxn struct {
 	ID         hawser.TxnID
 	Generation uint64
 }
 
-// SweepTxns aborts transactions that are past their deadline and removes those
-// that are done and past it. Result.Pruned counts both, Result.More says that
-// it did not come to all of them.
+// SweepTxns aborts undecided transactions that are past their deadline, and removes done
+// transactions that are past it. Result.Pruned counts both. Result.More is set if the command did
+// not reach all of IDs.
 type SweepTxns struct {
 	IDs []hawser.TxnID
 }
@@ -118,8 +117,8 @@ func (s *SweepTxns) Fields(f *table.Fields) {
 	}
 }
 
-// knownTxn returns a transaction that is there, or why not. Past its deadline it
-// is decided: whatever is done to it then finds it so.
+// knownTxn returns an existing transaction, or a refusal. It first aborts an undecided transaction
+// that is past its deadline.
 func (c Txns) knownTxn(op string, id hawser.TxnID, generation uint64) (t *table.Txn, refusal, err error) {
 	if !validTxn(id) {
 		return nil, table.Invalid(op, "the transaction's id is not valid"), nil
@@ -140,8 +139,8 @@ func (c Txns) knownTxn(op string, id hawser.TxnID, generation uint64) (t *table.
 	return t, nil, err
 }
 
-// Apply decides. It checks, in this order: form, generation, that there is the transaction,
-// deadline, that it is not decided otherwise.
+// Apply decides the transaction. It checks, in this order: fields, generation, that the transaction
+// exists, deadline, and that it was not decided differently.
 func (d *DecideTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	t, refusal, err := c.knownTxn("decide", d.ID, d.Generation)
@@ -151,7 +150,7 @@ func (d *DecideTxn) Apply(tx *table.Tx) (table.Result, error) {
 	return c.answer(t, refusal, err)
 }
 
-// answer is the result of a command that may have been refused.
+// answer returns the result of a command about t, which may be nil, with an optional refusal.
 func (c Txns) answer(t *table.Txn, refusal, err error) (table.Result, error) {
 	switch {
 	case err != nil:
@@ -162,8 +161,8 @@ func (c Txns) answer(t *table.Txn, refusal, err error) (table.Result, error) {
 	return c.refuseTxn(t, refusal, nil)
 }
 
-// Apply acknowledges. It checks, in this order: form, generation, that there is the transaction,
-// deadline, repeat, fence, that there is a decision.
+// Apply records the acknowledgement. It checks, in this order: fields, generation, that the
+// transaction exists, deadline, retry, fence, and that the transaction is decided.
 func (a *AcknowledgeTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(a.Agent) {
@@ -191,9 +190,9 @@ func (a *AcknowledgeTxn) Apply(tx *table.Tx) (table.Result, error) {
 	return res, c.openDecision(a.Agent, t, -1)
 }
 
-// Apply acknowledges in the place of somebody who cannot. It checks, in this order: form,
-// generation, that there is the transaction, deadline, repeat, that nobody owns the agent, that
-// there is a decision.
+// Apply acknowledges on behalf of the participant. It checks, in this order: fields, generation,
+// that the transaction exists, deadline, retry, that the agent has no owner, and that the
+// transaction is decided.
 func (q *ResolveTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if !table.ValidAgent(q.Agent) {
@@ -226,8 +225,8 @@ func (q *ResolveTxn) Apply(tx *table.Tx) (table.Result, error) {
 	return res, c.openDecision(q.Agent, t, -1)
 }
 
-// Apply forgets. It checks, in this order: form, generation, that there is the transaction, that it
-// is done and past its deadline.
+// Apply removes the transaction. It checks, in this order: fields, generation, that the transaction
+// exists, and that it is done and past its deadline.
 func (q *ForgetTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	t, refusal, err := c.knownTxn("forget", q.ID, q.Generation)
@@ -249,7 +248,7 @@ func (q *ForgetTxn) Apply(tx *table.Tx) (table.Result, error) {
 	return res, c.remove(t)
 }
 
-// Apply does what is due. It never refuses what is not, but leaves it.
+// Apply aborts or removes the transactions that are due, and ignores the others.
 func (s *SweepTxns) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if len(s.IDs) > maxSweep {

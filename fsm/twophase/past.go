@@ -13,15 +13,15 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// maxPast is how many transactions of a namespace are remembered when they are over. It is
-// frozen at [table.Level2].
+// maxPast is the number of finished transactions remembered per namespace. It is frozen at
+// [table.Level2].
 const maxPast = 10_000
 
-// remember keeps the decision of a committed transaction that is removed, in the place of the
-// oldest one. A participant may have to ask once more, long after it has acknowledged: when its
-// database fails over to a copy that had not got the participant's commit, the change is
-// prepared there and waits. Aborted transactions are not remembered, since one that nobody knows
-// counts as aborted, nor those whose participants had nothing to do after the decision.
+// remember keeps the decision of a committed transaction that is being removed, replacing the
+// oldest remembered one. A participant may need the decision again long after acknowledging it: if
+// its database fails over to a replica that missed the commit, the change is still prepared there.
+// Aborted transactions are not remembered, because an unknown transaction counts as aborted.
+// Neither are transactions whose participants had nothing to do after the decision.
 func (c Txns) remember(t *table.Txn) error {
 	if c.State.Level < table.Level2 || t.State != hawser.TxnCommitted ||
 		!slices.ContainsFunc(t.Participants, func(p txn.Participant) bool { return !p.Quiet }) {
@@ -45,7 +45,8 @@ func (c Txns) remember(t *table.Txn) error {
 	return nil
 }
 
-// forget gives a place up. Another transaction that had the same id may have a place of its own.
+// forget removes the transaction in a slot, unless a later transaction with the same ID, which has
+// its own slot, has replaced its record.
 func (c Txns) forget(namespace string, place []byte) error {
 	decided, id, err := splitPlace(namespace, place)
 	if err != nil {
@@ -65,7 +66,7 @@ func (c Txns) forget(namespace string, place []byte) error {
 	return nil
 }
 
-// splitPlace returns what is stored in a place: when a transaction was decided, and its id.
+// splitPlace decodes a slot: the revision of the decision and the transaction's ID.
 func splitPlace(namespace string, place []byte) (decided uint64, id hawser.TxnID, err error) {
 	if len(place) < 8 {
 		return 0, id, table.Damaged("place of a transaction that is over", table.ErrMalformed)
@@ -73,9 +74,8 @@ func splitPlace(namespace string, place []byte) (decided uint64, id hawser.TxnID
 	return binary.BigEndian.Uint64(place), hawser.TxnID{Namespace: namespace, ID: string(place[8:])}, nil
 }
 
-// Past describes a transaction as [Txns.Info] does. It also finds one that is committed and over, if
-// it is among the newest 10,000 of its namespace whose participants had something to do after the
-// decision.
+// Past is like [Txns.Info], but also finds a committed transaction that was removed, if it is among
+// the newest 10,000 of its namespace whose participants had something to do after the decision.
 func (c Txns) Past(id hawser.TxnID) (hawser.TxnInfo, error) {
 	info, err := c.Info(id)
 	if hawser.CodeOf(err) != hawser.CodeNotFound {
@@ -92,7 +92,8 @@ func pastKey(id hawser.TxnID) []byte {
 	return table.AgentKey(nil, table.PrefixPast, hawser.AgentID{Namespace: id.Namespace, Name: id.ID})
 }
 
-// placeKey is none of pastKey, since an id holds no zero byte.
+// placeKey returns the key of a slot. It cannot collide with a pastKey, because an ID contains no
+// zero byte.
 func placeKey(namespace string, place uint32) []byte {
 	return binary.BigEndian.AppendUint32(append(table.AgentKey(nil, table.PrefixPast, hawser.AgentID{Namespace: namespace}), 0), place)
 }

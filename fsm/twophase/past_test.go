@@ -14,8 +14,8 @@ import (
 	"github.com/hawserdb/hawser/txn"
 )
 
-// Claim: the newest maxPast transactions of a namespace are remembered, and no more; one whose
-// id was used again since is not forgotten with the first.
+// Exactly the newest maxPast transactions of a namespace are remembered. Evicting a transaction
+// does not evict a later one with the same ID.
 func TestRemember_Bounded(t *testing.T) {
 	c := Of(table.NewTx(empty{}, &table.Recent{}, nil, table.State{Level: table.Level2}))
 	end := func(id string, decided int) {

@@ -24,14 +24,13 @@ const (
 	maxVotes      = 1 << 30
 )
 
-// Txns are the transactions, as a batch has left them so far or as a view shows them.
+// Txns provides access to transactions, in a batch with its pending changes or in a view.
 type Txns struct{ history.Histories }
 
 // Of returns the transactions that a command or a view reads.
 func Of(tx *table.Tx) Txns { return Txns{history.Of(tx)} }
 
-// Step takes an input, not a vote, into a transaction and does what follows from
-// it.
+// Step applies an input other than a vote to a transaction, and performs the resulting actions.
 func (c Txns) Step(t *table.Txn, in txn.Input) (refusal, err error) {
 	next, actions, refusal, err := c.tryStep(t, in)
 	if err != nil {
@@ -43,7 +42,7 @@ func (c Txns) Step(t *table.Txn, in txn.Input) (refusal, err error) {
 	return refusal, nil
 }
 
-// tryStep is txn.Step, whose errors are refusals but for a broken invariant.
+// tryStep calls txn.Step. It returns a broken invariant as err, and any other error as refusal.
 func (c Txns) tryStep(t *table.Txn, in txn.Input) (next txn.Txn, actions []txn.Action, refusal, err error) {
 	next, actions, refusal = txn.Step(t.Txn, in, c.State.Time)
 	if _, ok := errors.AsType[*hawser.Error](refusal); refusal != nil && !ok {
@@ -52,7 +51,8 @@ func (c Txns) tryStep(t *table.Txn, in txn.Input) (next txn.Txn, actions []txn.A
 	return next, actions, refusal, nil
 }
 
-// carryOut makes next of a transaction. A yes brings a vote, which is else nil.
+// carryOut stores next as the state of t and performs the actions. vote is the staged vote of a
+// yes, and otherwise nil.
 func (c Txns) carryOut(t *table.Txn, next txn.Txn, actions []txn.Action, vote *table.StagedVote) error {
 	changed := len(actions) > 0
 	for i := range next.Participants {
@@ -72,7 +72,7 @@ func (c Txns) carryOut(t *table.Txn, next txn.Txn, actions []txn.Action, vote *t
 			return err
 		}
 	}
-	// Due at its deadline: what is not decided, and what is over.
+	// Undecided and removable transactions are due at their deadline.
 	decided, over := t.State.Decided() && !wasDecided, t.Done() && !t.Kept()
 	switch {
 	case decided && !over:
@@ -92,8 +92,8 @@ func (c Txns) carryOut(t *table.Txn, next txn.Txn, actions []txn.Action, vote *t
 	return nil
 }
 
-// openDecision notes that an agent has to acknowledge a decision (1), or has
-// (-1).
+// openDecision records that an agent must acknowledge a decision (by is 1), or has acknowledged it
+// (by is -1).
 func (c Txns) openDecision(id hawser.AgentID, t *table.Txn, by int64) error {
 	a, err := c.Agent(id)
 	if err != nil {
@@ -126,7 +126,7 @@ func (c Txns) act(t *table.Txn, action txn.Action, vote *table.StagedVote) error
 	return nil
 }
 
-// leaveQueue makes it the next transaction's turn, if it was this one's.
+// leaveQueue removes t from an agent's queue, and advances the turn if t was first.
 func (c Txns) leaveQueue(t *table.Txn, id hawser.AgentID) error {
 	a, err := c.Agent(id)
 	if err != nil {
@@ -155,8 +155,8 @@ func (c Txns) leaveQueue(t *table.Txn, id hawser.AgentID) error {
 	return err
 }
 
-// announce tells every participant of the state, or of a state that only the
-// initiator waits for the first of them.
+// announce emits an event with the new state for every participant. For the prepared state, which
+// only the initiator waits for, it emits one event for the first participant.
 func (c Txns) announce(t *table.Txn) {
 	kind := hawser.EventTxnCommitted
 	switch t.State {
@@ -177,8 +177,7 @@ func (c Txns) announce(t *table.Txn) {
 	}
 }
 
-// turnOf returns the transaction whose turn it is at an agent that has some in
-// its queue.
+// turnOf returns the first transaction in an agent's queue, which must not be empty.
 func (c Txns) turnOf(a *table.Agent) (*table.Txn, error) {
 	value, err := c.Get(queueKey(a.ID, a.Turn))
 	if err != nil {
@@ -191,8 +190,8 @@ func (c Txns) turnOf(a *table.Agent) (*table.Txn, error) {
 	return t, err
 }
 
-// tallyRecord counts a namespace's transactions that are not done, the bytes that votes have
-// staged there, and, from [table.Level2] on, the transactions that were remembered when they were over.
+// tallyRecord counts a namespace's unfinished transactions, the bytes staged by their votes and,
+// from [table.Level2] on, the transactions ever remembered.
 type tallyRecord struct{ open, staged, past uint64 }
 
 // Fields implements [table.Record].
@@ -205,7 +204,7 @@ func (t *tallyRecord) Fields(f *table.Fields) {
 	}
 }
 
-// tally is the counters of a namespace while a batch is applied.
+// tally is the row of a namespace's counters during a batch.
 type tally struct {
 	table.Row
 	namespace string
@@ -221,8 +220,8 @@ func (t *tally) AppendKey(dst []byte) []byte {
 	return append(append(dst, table.PrefixTally), t.namespace...)
 }
 
-// IsThere implements [table.Keyed]. Counters stay when they are zero: a key that is deleted and set
-// by turns is slow to read, since the engine passes over all that it was.
+// IsThere implements [table.Keyed]. The record is kept even if all counters are zero: a key that is
+// repeatedly deleted and set is slow to read, because the engine skips over all its old versions.
 func (t *tally) IsThere() bool { return true }
 
 func (c Txns) tallied(namespace string) (*tally, error) { return tallies.Get(c.Tx, namespace) }
@@ -237,7 +236,7 @@ func (c Txns) tally(namespace string, open, staged int64) error {
 	return nil
 }
 
-// remove removes a transaction that is over.
+// remove removes a finished transaction.
 func (c Txns) remove(t *table.Txn) error {
 	if err := c.remember(t); err != nil {
 		return err
@@ -265,16 +264,16 @@ func dueKey(at int64, id hawser.TxnID) []byte {
 	return append(append(append(dst, id.Namespace...), 0), id.ID...)
 }
 
-// splitDueKey is the reverse of dueKey.
+// splitDueKey is the inverse of dueKey.
 func splitDueKey(key []byte) (id hawser.TxnID, ok bool) {
 	if len(key) < 9 {
 		return id, false
 	}
-	return table.SplitTxnKey(key[8:]) // the last byte of the time stands where a prefix would
+	return table.SplitTxnKey(key[8:]) // the last byte of the time serves as the prefix byte
 }
 
-// openKey is unique: of what is decided at one revision an agent has promised
-// something in one transaction at most.
+// openKey returns the key of an unacknowledged decision. It is unique, because among the
+// transactions decided at one revision an agent has voted yes in at most one.
 func openKey(agent hawser.AgentID, decided uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(table.AgentKey(nil, table.PrefixOpen, agent), 0), decided)
 }
@@ -283,10 +282,10 @@ func validTxn(id hawser.TxnID) bool {
 	return table.ValidPart(id.Namespace) && table.ValidPart(id.ID) && len(id.ID) <= maxTxnID
 }
 
-// Unknown is the answer to a question about a transaction that is not there.
+// Unknown returns the error for a query about a transaction that does not exist.
 func Unknown(id hawser.TxnID) error { return unknownTxn("transaction", id) }
 
-// IsUnknown reports whether a refusal of any call says that its transaction is not there.
+// IsUnknown reports whether an error from any call means that its transaction does not exist.
 func IsUnknown(refusal *hawser.Error) bool { return refusal.Msg == noSuchTxn }
 
 const noSuchTxn = "there is no such transaction, or not any more: it was never begun, or is over"

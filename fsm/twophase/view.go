@@ -30,7 +30,7 @@ func txnInfo(t *table.TxnRecord) hawser.TxnInfo {
 	return info
 }
 
-// asked returns a transaction for a caller that may ask for anything.
+// asked returns a transaction for a read request, after validating the untrusted ID.
 func (c Txns) asked(id hawser.TxnID) (*table.Txn, error) {
 	switch {
 	case !validTxn(id):
@@ -45,8 +45,8 @@ func (c Txns) asked(id hawser.TxnID) (*table.Txn, error) {
 	return t, err
 }
 
-// Info describes a transaction. The error matches hawser.ErrNotFound if it was never begun, or is
-// over.
+// Info describes a transaction. The error matches hawser.ErrNotFound if it was never begun or has
+// been removed.
 func (c Txns) Info(id hawser.TxnID) (hawser.TxnInfo, error) {
 	t, err := c.asked(id)
 	if err != nil {
@@ -55,7 +55,7 @@ func (c Txns) Info(id hawser.TxnID) (hawser.TxnInfo, error) {
 	return c.explain(&t.TxnRecord)
 }
 
-// Begun describes the transaction of a beginning that was applied before. The error matches
+// Begun describes the transaction that an earlier attempt of b began. The error matches
 // hawser.ErrNotFound if there is none.
 func (c Txns) Begun(b *BeginTxn) (hawser.TxnInfo, error) {
 	t, err := c.asked(b.ID)
@@ -68,7 +68,7 @@ func (c Txns) Begun(b *BeginTxn) (hawser.TxnInfo, error) {
 	return txnInfo(&t.TxnRecord), nil
 }
 
-// explain adds whom the participants wait for.
+// explain describes a transaction, including the transactions that its participants wait for.
 func (c Txns) explain(rec *table.TxnRecord) (hawser.TxnInfo, error) {
 	info := txnInfo(rec)
 	for i := range info.Participants {
@@ -92,9 +92,8 @@ func (c Txns) explain(rec *table.TxnRecord) (hawser.TxnInfo, error) {
 	return info, nil
 }
 
-// List lists the transactions of a namespace in the order of their ids: those
-// after one, and at most limit of them (0 for hawser.DefaultPage, never more than
-// hawser.MaxPage).
+// List lists up to limit transactions of a namespace in ID order, starting after the ID after. A
+// limit of 0 means hawser.DefaultPage, and the maximum is hawser.MaxPage.
 func (c Txns) List(namespace, after string, limit int) ([]hawser.TxnInfo, error) {
 	if !table.ValidPart(namespace) || after != "" && !table.ValidPart(after) {
 		return nil, table.Invalid("transactions", "a name is not valid")
@@ -119,10 +118,9 @@ func (c Txns) List(namespace, after string, limit int) ([]hawser.TxnInfo, error)
 	return infos, err
 }
 
-// Due lists transactions that [SweepTxns] has to do with at a moment of the
-// cluster's clock, at most 256, of those whose deadline is not before from. One that its
-// deadline has aborted stays a while: whoever began it may have lost the connection, and asks
-// again what became of it.
+// Due lists up to 256 transactions that [SweepTxns] must handle at cluster time now, skipping those
+// with a deadline before from. A transaction aborted by its deadline is omitted for a few seconds,
+// because its initiator may have lost the connection and will ask for the outcome again.
 func (c Txns) Due(from, now time.Time) ([]hawser.TxnID, error) {
 	const askedAgain = 5 * time.Second
 	var ids []hawser.TxnID
@@ -149,11 +147,10 @@ func (c Txns) Due(from, now time.Time) ([]hawser.TxnID, error) {
 
 // Work lists the tasks of an agent's owner in transactions.
 type Work struct {
-	// Open are decisions that it has not acknowledged, in the order in which
-	// they were made, 100 at most.
+	// Open lists up to 100 unacknowledged decisions, in the order in which they were made.
 	Open []hawser.TxnInfo
-	// Turn is the undecided transaction whose turn it is at the agent, nil for
-	// none, and Payload what it asks for. The agent may have voted.
+	// Turn is the first undecided transaction in the agent's queue, or nil, and Payload is its task
+	// for the agent. The agent may already have voted.
 	Turn    *hawser.TxnInfo
 	Payload []byte
 	// Head is the agent's newest version, nil for none.
@@ -191,7 +188,7 @@ func (c Txns) Work(agent hawser.AgentID) (Work, error) {
 	return work, err
 }
 
-// Voted reports whether a vote was taken.
+// Voted reports whether a vote was accepted.
 func (c Txns) Voted(vote *VoteTxn) (bool, error) {
 	t, err := c.asked(vote.ID)
 	if errors.Is(err, hawser.ErrNotFound) {
@@ -200,7 +197,7 @@ func (c Txns) Voted(vote *VoteTxn) (bool, error) {
 	return err == nil && t.Repeats(vote.ballot()), err
 }
 
-// openDecisions are the first that an agent has not acknowledged.
+// openDecisions returns an agent's oldest unacknowledged decisions.
 func (c Txns) openDecisions(agent hawser.AgentID) (open []hawser.TxnInfo, err error) {
 	lower := append(table.AgentKey(nil, table.PrefixOpen, agent), 0)
 	err = c.Scan(lower, table.KeyAfter(lower), func(_, value []byte) (bool, error) {

@@ -23,12 +23,12 @@ type VoteTxn struct {
 	Fence uint64
 	// Reason explains a no.
 	Reason string
-	// Quiet: it has nothing to do after the decision, and acknowledges it with
-	// the vote.
+	// Quiet indicates that the participant has nothing to do after the decision, so its vote also
+	// counts as its acknowledgement.
 	Quiet bool
-	// State becomes the agent's next version if the transaction commits; nil
-	// leaves the agent as it is. Agent, Fence, Force and most of Request mean
-	// nothing in it; Expect is the head that it was made from.
+	// State becomes the agent's next version if the transaction commits; nil leaves the agent
+	// unchanged. Its Fence, Force and most of its Request are ignored. Its Expect is the head that
+	// the state is based on.
 	State      *history.Save
 	Generation uint64
 }
@@ -50,7 +50,7 @@ func (v *VoteTxn) Fields(f *table.Fields) {
 // Traits implements fsm.Treated.
 func (v *VoteTxn) Traits() table.Traits {
 	t := table.Traits{Write: "vote", Joins: &v.ID}
-	if v.State != nil { // a no, and a yes that stages nothing, help to decide
+	if v.State != nil { // votes that stage nothing are accepted even if the disks are full
 		t.Bytes, t.Grows = len(v.State.Content.Data), true
 	}
 	return t
@@ -83,8 +83,9 @@ func (v *VoteTxn) ballot() txn.Ballot {
 	return b
 }
 
-// Apply takes a vote. It checks, in this order: form, generation, that there is the transaction,
-// deadline, repeat, fence, turn, condition, that it is still open, limits, parts, base and chain.
+// Apply records a vote. It checks, in this order: fields, generation, that the transaction exists,
+// deadline, retry, fence, turn, condition, that the transaction is pending, limits, parts, base and
+// chain.
 func (v *VoteTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	if err := v.check(); err != nil {
@@ -107,7 +108,7 @@ func (v *VoteTxn) Apply(tx *table.Tx) (table.Result, error) {
 	if refusal, err := c.checkVote(v, t, a); err != nil || refusal != nil {
 		return c.refuseTxn(t, refusal, err)
 	}
-	// The deadline was looked at above, so a refusal comes without actions.
+	// The deadline was checked above, so a refusal has no actions.
 	next, actions, refusal, err := c.tryStep(t, ballot)
 	if err != nil || refusal != nil {
 		return c.refuseTxn(t, refusal, err)
@@ -128,7 +129,7 @@ func (v *VoteTxn) Apply(tx *table.Tx) (table.Result, error) {
 	return res, err
 }
 
-// refuseTxn is a refusal that says how the transaction stands.
+// refuseTxn returns a refusal together with the state of t.
 func (c Txns) refuseTxn(t *table.Txn, refusal, err error) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
@@ -138,7 +139,7 @@ func (c Txns) refuseTxn(t *table.Txn, refusal, err error) (table.Result, error) 
 	return res, nil
 }
 
-// checkVote refuses a vote: it checks the claim, then whose turn it is, then the head.
+// checkVote checks a vote's fence, then the transaction's turn, then the head.
 func (c Txns) checkVote(v *VoteTxn, t *table.Txn, a *table.Agent) (refusal, err error) {
 	if t.Participant(v.Agent) < 0 {
 		return txnError(hawser.CodeInvalid, "vote", v.ID, "agent %q takes no part", v.Agent), nil
@@ -147,10 +148,10 @@ func (c Txns) checkVote(v *VoteTxn, t *table.Txn, a *table.Agent) (refusal, err 
 		return refusal, err
 	}
 	if t.State != hawser.TxnPending {
-		return nil, nil // Step says so
+		return nil, nil // txn.Step rejects the vote
 	}
 	switch {
-	case a.Turn != t.BegunRev && v.Yes: // a no waits for nobody
+	case a.Turn != t.BegunRev && v.Yes: // a no vote need not wait for its turn
 		first, err := c.turnOf(a)
 		if err != nil {
 			return nil, err
@@ -163,8 +164,7 @@ func (c Txns) checkVote(v *VoteTxn, t *table.Txn, a *table.Agent) (refusal, err 
 	return nil, nil
 }
 
-// stage stores the state that came with a vote. Nothing refers to it but the
-// vote.
+// stage stores a vote's state. Only the vote refers to the content.
 func (c Txns) stage(a *table.Agent, v *VoteTxn, epoch uint64) (rec *table.VersionRecord, refusal, err error) {
 	tally, err := c.tallied(v.ID.Namespace)
 	if err != nil {
@@ -185,7 +185,7 @@ func (c Txns) stage(a *table.Agent, v *VoteTxn, epoch uint64) (rec *table.Versio
 	return rec, nil, nil
 }
 
-// lock keeps what came with a yes and closes the agent.
+// lock stores a yes vote and blocks other writes to the agent.
 func (c Txns) lock(t *table.Txn, id hawser.AgentID, vote *table.StagedVote) error {
 	a, err := c.Agent(id)
 	if err != nil {
@@ -202,7 +202,7 @@ func (c Txns) lock(t *table.Txn, id hawser.AgentID, vote *table.StagedVote) erro
 	return c.tally(t.ID.Namespace, 0, int64(vote.Version.Stored))
 }
 
-// unlock opens an agent and returns what it had staged.
+// unlock unlocks an agent and returns its staged version.
 func (c Txns) unlock(t *table.Txn, id hawser.AgentID) (*table.Agent, *table.VersionRecord, error) {
 	a, err := c.Agent(id)
 	if err != nil {
@@ -223,7 +223,7 @@ func (c Txns) unlock(t *table.Txn, id hawser.AgentID) (*table.Agent, *table.Vers
 	return a, staged.Version, err
 }
 
-// publish makes what an agent has staged its next version.
+// publish makes an agent's staged version its head.
 func (c Txns) publish(t *table.Txn, id hawser.AgentID) error {
 	a, rec, err := c.unlock(t, id)
 	if err != nil || rec == nil {
@@ -238,7 +238,7 @@ func (c Txns) publish(t *table.Txn, id hawser.AgentID) error {
 	return err
 }
 
-// discard forgets what an agent has staged.
+// discard drops an agent's staged version.
 func (c Txns) discard(t *table.Txn, id hawser.AgentID) error {
 	_, rec, err := c.unlock(t, id)
 	if err != nil || rec == nil {
