@@ -488,7 +488,7 @@ func parse[T any, P interface {
 // The records below are decoded as packages table and history document them, independently of the
 // code under test.
 
-// recordWindow is how many of the newest numbers of a chain keep their record.
+// recordWindow is the size of the deduplication window.
 const recordWindow = 64
 
 type storedSegment struct {

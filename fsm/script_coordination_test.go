@@ -21,7 +21,7 @@ func leaseID(word string) (id hawser.LeaseID) {
 
 func leaseName(id hawser.LeaseID) string { return strings.TrimRight(string(id[:]), "\x00") }
 
-// resource is what a word such as claim:a or lock:m names.
+// resource parses a word such as claim:a or lock:m.
 func resource(word string) hawser.Resource {
 	kind, name, _ := strings.Cut(word, ":")
 	if kind == "lock" {

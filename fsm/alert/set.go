@@ -108,7 +108,7 @@ func (c *Counts) begin(tx *table.Tx, s Signal) error {
 		return nil // advancing the revision would prevent restoring an archive into an unused cluster
 	}
 	event := hawser.Event{Kind: hawser.EventSignal, Name: s.Agent, Reason: s.reason()}
-	if s.Kind <= NoWorker { // the number is that of a version or a message
+	if s.Kind <= NoWorker { // these kinds are keyed by a version or message number
 		event.Number = s.Number
 	}
 	tx.Revise()

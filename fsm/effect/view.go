@@ -39,7 +39,7 @@ func (c Journals) Unsaved(a *table.AgentRecord) (bool, error) {
 	return err == nil && (j.open > 0 || j.last > a.Live), err
 }
 
-// mayRun is how long an effect that began without a claim counts as in flight.
+// mayRun is the time for which an effect that began without a claim counts as in flight.
 const mayRun = time.Minute
 
 // Unknown returns the oldest limit effects of an agent's own journal that a person must resolve: they

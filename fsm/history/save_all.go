@@ -114,8 +114,8 @@ func (s *SaveAll) Apply(tx *table.Tx) (table.Result, error) {
 	return s.execute(c, agents, results)
 }
 
-// halfDone returns the error for saves of which only some were already executed, which means that
-// they were not sent together before.
+// halfDone returns the error for a SaveAll in which only some saves are retries, which means that
+// the saves were not sent together before.
 func (s *SaveAll) halfDone(results []table.Result) error {
 	for i, res := range results {
 		if res.Repeated {

@@ -112,9 +112,9 @@ func recordOf(item *snapshot.Transaction) table.TxnRecord {
 	return t
 }
 
-// Import restores a transaction from an archive; revision is that of the archive. It aborts an
-// undecided transaction, because archives have no staged states. Participants that have voted yes
-// learn of the abort as they learn of any decision.
+// Import restores a transaction from an archive of the given revision. It aborts an undecided
+// transaction, because archives have no staged states. Participants that voted yes learn of the
+// abort as they would of any decision.
 func (c Txns) Import(item *snapshot.Transaction, revision uint64) (refusal, err error) {
 	rec := recordOf(item)
 	if !validTxn(rec.ID) || rec.Check() != nil || rec.State.Decided() && rec.DecidedRev <= rec.BegunRev {
