@@ -72,7 +72,7 @@ func (m *Machine) apply(s *store, entries []Entry) ([]Applied, error) {
 		s.db.SeparateLongValues()
 	}
 	batch := s.db.NewBatch()
-	tx := table.NewTx(s.db, m.recent, batch, p.state)
+	tx := table.NewTx(s.db, m.cache, batch, p.state)
 	tx.MaxLevel = m.opts.MaxLevel
 	for i, e := range entries {
 		out[i] = Applied{Index: e.Index, Term: e.Term}
@@ -93,7 +93,7 @@ func (m *Machine) apply(s *store, entries []Entry) ([]Applied, error) {
 	if err := batch.Commit(); err != nil {
 		return nil, err
 	}
-	m.recent = tx.Keep()
+	m.cache = tx.Keep()
 	m.publish(&p)
 	return out, nil
 }

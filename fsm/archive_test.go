@@ -26,8 +26,8 @@ import (
 	"github.com/hawserdb/hawser/snapshot"
 )
 
-// working returns the encoded work items that a machine exports.
-func working(t *testing.T, m *fsm.Machine, namespace, prefix string) (items [][]byte) {
+// exportedWork returns the encoded work items that a machine exports.
+func exportedWork(t *testing.T, m *fsm.Machine, namespace, prefix string) (items [][]byte) {
 	t.Helper()
 	v, err := m.View()
 	if err != nil {
@@ -131,7 +131,7 @@ func TestArchive_Work(t *testing.T) {
 	i.must(next)
 	// An archive of a prefix has the work of its agents, and what they inherit.
 	var kinds []string
-	for _, encoded := range working(t, m, "default", "fork") {
+	for _, encoded := range exportedWork(t, m, "default", "fork") {
 		item, err := snapshot.ParseItem(encoded)
 		if err != nil {
 			t.Fatal(err)
@@ -146,7 +146,7 @@ func TestArchive_Work(t *testing.T) {
 // restore returns a new machine that has imported everything that m exports.
 func restore(t *testing.T, m *fsm.Machine) *importer {
 	t.Helper()
-	return restoreItems(t, m, append(archived(t, m, "", ""), working(t, m, "", "")...))
+	return restoreItems(t, m, append(archived(t, m, "", ""), exportedWork(t, m, "", "")...))
 }
 
 // restoreItems returns a new machine that has imported the given items of m.
@@ -171,7 +171,7 @@ func checkArchive(t *testing.T, m *fsm.Machine) {
 	checkWithout(t, m)
 	i := restore(t, m)
 	fsm.CheckStore(t, i.m)
-	before, after := comparableItems(t, working(t, m, "", "")), comparableItems(t, working(t, i.m, "", ""))
+	before, after := comparableItems(t, exportedWork(t, m, "", "")), comparableItems(t, exportedWork(t, i.m, "", ""))
 	for n := range max(len(before), len(after)) {
 		if n >= len(before) || n >= len(after) || !reflect.DeepEqual(before[n], after[n]) {
 			t.Fatalf("%d items of work, restored %d; the first that differs is\n%+v, was\n%+v", len(before), len(after), after[n:min(n+1, len(after))], before[n:min(n+1, len(before))])

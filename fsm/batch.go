@@ -87,7 +87,7 @@ func DecodeBatch(data []byte) (Batch, error) {
 	switch f.Byte(&format); {
 	case f.Bad() || format == batchFormat:
 	case format < batchFormat:
-		return Batch{}, earlierBuild("a log entry")
+		return Batch{}, errUnreleasedFormat("a log entry")
 	default:
 		return Batch{}, levelError(fmt.Errorf("a log entry has format %d, this binary knows %d", format, batchFormat))
 	}
@@ -111,7 +111,7 @@ func DecodeBatch(data []byte) (Batch, error) {
 		}
 	}
 	if err := f.End(); err != nil {
-		return Batch{}, senseless(err)
+		return Batch{}, malformedEntry(err)
 	}
 	return b, nil
 }
@@ -125,7 +125,7 @@ func parseCommand(f *table.Fields) (Command, *audit.Note, error) {
 	f.Fixed32(&length)
 	body := f.Take(uint64(length))
 	if f.Bad() {
-		return nil, nil, senseless(table.ErrMalformed)
+		return nil, nil, malformedEntry(table.ErrMalformed)
 	}
 	if commandKind(kind) == kindNoted && level <= MaxLevel {
 		return parseNoted(body, level)
@@ -138,7 +138,7 @@ func parseCommand(f *table.Fields) (Command, *audit.Note, error) {
 	}
 	c := commandTypes[kind].make()
 	if err := table.Decode(body, c); err != nil {
-		return nil, nil, senseless(fmt.Errorf("command %d: %w", kind, err))
+		return nil, nil, malformedEntry(fmt.Errorf("command %d: %w", kind, err))
 	}
 	if known := LevelOf(c); level != known {
 		return nil, nil, levelError(fmt.Errorf("a log entry has command %d of feature level %d, this binary knows it of level %d", kind, level, known))
@@ -156,13 +156,13 @@ func parseNoted(body []byte, level uint32) (Command, *audit.Note, error) {
 		return nil, nil, err
 	}
 	if another != nil || f.End() != nil || level != max(table.Level2, LevelOf(c)) {
-		return nil, nil, senseless(table.ErrMalformed)
+		return nil, nil, malformedEntry(table.ErrMalformed)
 	}
 	return c, note, nil
 }
 
-// senseless returns the error for an entry that no version of Hawser can have written.
-func senseless(err error) error {
+// malformedEntry returns the error for an entry that no version of Hawser can have written.
+func malformedEntry(err error) error {
 	return &halt.Error{
 		Reason: halt.Entry, Where: "log entry", Err: err,
 		Hint: "all replicas meet it; keep the data directories and report it",
@@ -173,8 +173,8 @@ func levelError(err error) error {
 	return &halt.Error{Reason: halt.Level, Err: err, Hint: "run a newer hawser on this node"}
 }
 
-// earlierBuild returns the error for data in an unreleased format, which is not supported.
-func earlierBuild(what string) error {
+// errUnreleasedFormat returns the error for data in an unreleased format, which is not supported.
+func errUnreleasedFormat(what string) error {
 	return &halt.Error{
 		Reason: halt.Level, Err: errors.New(what + " was made by an earlier development build of Hawser"),
 		Hint: "start with an empty data directory",

@@ -67,7 +67,7 @@ func (k *checker) checkRecent(m *Machine) {
 	k.t.Helper()
 	m.applying.Lock()
 	defer m.applying.Unlock()
-	tx := table.NewTx(m.store.db, m.recent, nil, m.published.Load().state)
+	tx := table.NewTx(m.store.db, m.cache, nil, m.published.Load().state)
 	for id, stored := range k.agents {
 		a, err := tx.Agent(id)
 		if err != nil {
@@ -159,7 +159,7 @@ func (k *checker) value(key, value []byte) (err error) {
 		k.agents[id], err = parse[table.AgentRecord](value)
 	case key[0] == table.PrefixGrave:
 		id, _ := table.SplitAgentKey(key)
-		k.graves[id], err = parseGrave(value)
+		k.graves[id], err = parseTrash(value)
 	case key[0] == table.PrefixPurge && len(key) > 1:
 		k.purges++
 	case key[0] == table.PrefixPurge:
@@ -546,8 +546,8 @@ func derivedIndex(source, version hawser.VersionRef) string {
 	return string(key) + version.Agent.Namespace + "\x00" + version.Agent.Name + "\x00" + string(binary.BigEndian.AppendUint64(nil, version.Number))
 }
 
-// parseGrave returns the deleted agents of a name, the oldest first.
-func parseGrave(value []byte) ([]table.AgentRecord, error) {
+// parseTrash returns the deleted agents of a name, the oldest first.
+func parseTrash(value []byte) ([]table.AgentRecord, error) {
 	f, lives := table.Decoder(value), make([]table.AgentRecord, 1)
 	if lives[0].Fields(&f); f.More(false) {
 		for range f.Count(1) {

@@ -4,10 +4,12 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/audit"
+	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
@@ -37,7 +39,7 @@ func (l *LeaderStart) Fields(f *table.Fields) {
 // Traits implements [Treated].
 func (l *LeaderStart) Traits() table.Traits { return table.Traits{DuringImport: true} }
 
-// FieldLevel implements extended.
+// FieldLevel implements [fieldLeveler].
 func (l *LeaderStart) FieldLevel() uint32 {
 	if l.Reason != "" {
 		return table.Level2
@@ -92,4 +94,79 @@ func (l *RaiseLevel) Apply(tx *table.Tx) (table.Result, error) {
 		return tx.Result(), nil
 	}
 	return tx.Result(), audit.Tell(tx, audit.Fact{Kind: hawser.MomentLevelRaised, Number: uint64(l.Level)})
+}
+
+// Continue declares that a cluster restored from an archive replaces another cluster. Responses
+// then name the replaced cluster, and its clients switch to this one. The command is idempotent. It
+// cannot be undone, because clients may already have switched.
+type Continue struct {
+	Cluster [16]byte
+}
+
+// Fields implements [table.Record].
+func (t *Continue) Fields(f *table.Fields) { f.Raw(t.Cluster[:]) }
+
+// Note implements [audit.Noted].
+func (t *Continue) Note() *audit.Note {
+	return &audit.Note{Action: "continue cluster", Detail: fmt.Sprintf("%x", t.Cluster)}
+}
+
+// Apply implements [Command].
+func (t *Continue) Apply(tx *table.Tx) (table.Result, error) {
+	c := history.Of(tx)
+	refuse := func(code hawser.Code, format string, args ...any) (table.Result, error) {
+		return c.Refuse(&hawser.Error{Code: code, Op: "continue", Key: fmt.Sprintf("%x", t.Cluster), Msg: fmt.Sprintf(format, args...)})
+	}
+	imported, err := c.Imported()
+	if err != nil {
+		return table.Result{}, err
+	}
+	none := [16]byte{}
+	switch {
+	case t.Cluster == none:
+		return refuse(hawser.CodeInvalid, "it names no cluster")
+	case t.Cluster == c.State.Cluster, t.Cluster == c.State.Continues:
+		return c.Result(), nil
+	case c.State.Continues != none:
+		return refuse(hawser.CodeRefused, "this cluster continues cluster %x already", c.State.Continues)
+	case !imported:
+		return refuse(hawser.CodeRefused, "only a cluster into which an archive was restored can continue another one")
+	}
+	c.State.Continues = t.Cluster
+	return c.Result(), nil
+}
+
+// Succeed assigns the state to a new cluster that replaces the old one, so that clients switch as
+// they do after [Continue]. All data is kept, but anything bound to a generation, such as a claim,
+// ends. Succeed writes directly, without a log entry, and is only for a copy of the state on which
+// Raft is not running.
+func (m *Machine) Succeed(cluster [16]byte, generation uint64) error {
+	m.applying.Lock()
+	defer m.applying.Unlock()
+	none := [16]byte{}
+	before := m.published.Load()
+	p := *before
+	next := &p.state
+	switch {
+	case next.Cluster == none:
+		return errors.New("the state is of no cluster: no node has led yet")
+	case next.Importing:
+		return errors.New("an archive was being restored into the cluster, and the state is incomplete: restore the archive into a new cluster")
+	case cluster == none || cluster == next.Cluster || generation <= next.Generation:
+		return errors.New("the new cluster needs an id of its own and a newer generation")
+	}
+	next.Continues, next.Cluster, next.Generation = next.Cluster, cluster, generation
+	next.Level = max(next.Level, table.Level2) // Continues needs level 2, which all nodes of the new cluster support
+	s, err := m.acquire()
+	if err != nil {
+		return err
+	}
+	defer m.releaseOrLog(s)
+	batch := s.db.NewBatch()
+	p.put(batch, before)
+	if err := batch.Commit(); err != nil {
+		return m.stop(err)
+	}
+	m.publish(&p)
+	return s.db.Flush()
 }

@@ -216,7 +216,7 @@ func TestFormats_OfEarlierBuilds(t *testing.T) {
 }
 
 // A truncated or extended batch is rejected.
-func TestDecodeBatch_RefusesCutAndLonger(t *testing.T) {
+func TestDecodeBatch_RejectsWrongLength(t *testing.T) {
 	data := encodeBatch(sampleCommands...)
 	for n := range data {
 		if b, err := DecodeBatch(data[:n]); err == nil {

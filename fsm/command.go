@@ -22,7 +22,7 @@ import (
 
 // Command is an operation of the state machine: a pointer to one of the types in commandTypes.
 // Commands returned by [DecodeBatch] alias its argument. Optional methods describe everything else
-// about a command; see [Treated], [audit.Noted] and [extended].
+// about a command; see [Treated], [audit.Noted] and [fieldLeveler].
 type Command interface {
 	// Fields encodes or decodes the command.
 	table.Record

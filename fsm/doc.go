@@ -29,7 +29,7 @@
 // A new feature is gated by the newest level:
 //   - A new command is a type with its methods (see [Command]) and a line with [table.Level4] in
 //     commandTypes.
-//   - A new field of an older command uses the [extended] interface.
+//   - A new field of an older command uses the [fieldLeveler] interface.
 //   - A new rule, or a new field of a stored record, applies only if tx.State.Level >=
 //     [table.Level4].
 //   - The leader checks [Info].Level >= [table.Level4] before it proposes any of these, and

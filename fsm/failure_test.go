@@ -80,14 +80,14 @@ func TestMachine_DiskError(t *testing.T) {
 // untilStopped is like applyAndFlush, but gives up on a machine that has reported a fatal error and
 // does not return. An in-flight read may block forever on a store lock held by the goroutine that
 // hit the error. A real node's process exits regardless.
-func untilStopped(log []fsm.Entry, opts fsm.Options, told <-chan error) (uint64, error) {
+func untilStopped(log []fsm.Entry, opts fsm.Options, halted <-chan error) (uint64, error) {
 	var durable atomic.Uint64
 	done := make(chan error, 1)
 	go func() { done <- applyAndFlush(log, opts, &durable) }()
 	select {
 	case err := <-done:
 		return durable.Load(), err
-	case err := <-told:
+	case err := <-halted:
 		select {
 		case err := <-done:
 			return durable.Load(), err

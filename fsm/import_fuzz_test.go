@@ -88,7 +88,7 @@ func tryImport(t *testing.T, items [][]byte) bool {
 	if res.Err == nil {
 		res = i.apply(end)[0]
 	}
-	if rehearsed := rehearse(items, end); (rehearsed == nil) != (res.Err == nil) {
+	if rehearsed := dryRun(items, end); (rehearsed == nil) != (res.Err == nil) {
 		t.Fatalf("a rehearsal says %v, the import %v", rehearsed, res.Err)
 	}
 	if res.Err != nil {
@@ -109,7 +109,7 @@ func tryImport(t *testing.T, items [][]byte) bool {
 	return true
 }
 
-func rehearse(items [][]byte, end *history.ImportEnd) error {
+func dryRun(items [][]byte, end *history.ImportEnd) error {
 	r, err := history.Rehearse(&history.ImportStart{Archive: end.Archive, Generation: 77, Revision: 1 << 40}, table.Level1, 1e18)
 	for _, item := range items {
 		if err == nil {
@@ -184,7 +184,7 @@ func FuzzImportWork(f *testing.F) {
 	f.Add([]byte{2, 9, 10, 0, 4, 12, 0, 0})
 	f.Fuzz(func(t *testing.T, edits []byte) {
 		m := busy(t)
-		agents, work := archived(t, m, "", ""), working(t, m, "", "")
+		agents, work := archived(t, m, "", ""), exportedWork(t, m, "", "")
 		if len(edits) > 0 {
 			work = mangle(work, edits)
 		}

@@ -140,7 +140,7 @@ func (i *importer) end(items [][]byte) *history.ImportEnd {
 // Claim: a machine restored from another's export has the same agents, versions and contents, the
 // same export and consistent counters. It handles later deltas, forks, prunes and deletes as the
 // original would. Method: random histories, compared with the model.
-func TestImport_IsWhatWasExported(t *testing.T) {
+func TestImport_MatchesExport(t *testing.T) {
 	seed := testutil.Seed(t)
 	for round := range uint64(3) {
 		rng := rand.New(rand.NewPCG(seed, round))
@@ -174,7 +174,7 @@ func TestImport_IsWhatWasExported(t *testing.T) {
 			}
 		}
 		for _, a := range g.model.agents {
-			a.grave = nil      // archives have no deleted agents
+			a.trash = nil      // archives have no deleted agents
 			if a.head() == 0 { // only ever claimed
 				a.epoch = 0
 			}
@@ -194,7 +194,7 @@ func TestImport_IsWhatWasExported(t *testing.T) {
 
 // An imported version deduplicates a retry of its request, even if everything arrives in one Apply
 // call and another request is looked up in between.
-func TestImport_KnowsRequests(t *testing.T) {
+func TestImport_DeduplicatesRetries(t *testing.T) {
 	source, id := open(t, "state", smallEngine(vfs.NewMem())), agentID("a")
 	save := func(number uint64) *history.Save {
 		s := newSave(id, fmt.Sprint("state ", number), fmt.Sprint(number))
@@ -400,7 +400,7 @@ func TestExport_Stops(t *testing.T) {
 // Claim: an import, its abort and later commands have the same results however entries are grouped
 // into Apply calls. Method: apply the same entries singly and in random groups, and compare results
 // and digests.
-func TestImport_AbortWithinADelivery(t *testing.T) {
+func TestImport_AbortWithinOneApply(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 5))
 	g := newGenerator(t, rng)

@@ -14,12 +14,12 @@ import (
 // introduced at or below it.
 const MaxLevel = table.Level4
 
-// extended is implemented by commands with fields that are newer than the command itself. Those
+// fieldLeveler is implemented by commands with fields that are newer than the command itself. Those
 // fields come at the end of the body and are encoded only if one of them is set (see
 // [table.Fields.More]), so a command without them has the same bytes at every level. The body of a
 // [history.Save] ends with its content, so its newer fields precede the content and are signaled by
 // a bit in the Force byte.
-type extended interface {
+type fieldLeveler interface {
 	// FieldLevel returns the level of the newest field that is set, or 0. A command that contains
 	// other commands includes their fields.
 	FieldLevel() uint32
@@ -29,7 +29,7 @@ type extended interface {
 // higher of the command's level and the level of its newest set field.
 func LevelOf(c Command) uint32 {
 	level := commandTypes[kindOf(c)].level
-	if e, ok := c.(extended); ok {
+	if e, ok := c.(fieldLeveler); ok {
 		level = max(level, e.FieldLevel())
 	}
 	return level

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hawserdb/hawser"
+	"github.com/hawserdb/hawser/fsm/claim"
 	"github.com/hawserdb/hawser/fsm/history"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/codec/record"
@@ -89,5 +91,17 @@ func TestLevelOf_NewFieldOfAnOldCommand(t *testing.T) {
 	var stop *halt.Error
 	if !errors.As(err, &stop) || stop.Reason != halt.Level || !strings.Contains(err.Error(), "feature level 2, the machine is at level 1") {
 		t.Errorf("a machine at level 1 took it: %v", err)
+	}
+}
+
+// A name with a zero-width joiner can be stored only once every member accepts calls for it.
+func TestLevelOf_NamesWithJoiners(t *testing.T) {
+	for name, level := range map[string]uint32{"crew/a": table.Level1, "\u0646\u200c\u0646": table.Level2, "\U0001f469\u200d\U0001f4bb": table.Level2} {
+		id := hawser.AgentID{Namespace: "n", Name: name}
+		for _, c := range []Command{&history.Save{Agent: id}, &history.SaveAll{Saves: []*history.Save{{}, {Agent: id}}}, &history.Fork{Agent: id}, &claim.Acquire{Resource: hawser.Resource{Name: id}}} {
+			if got := LevelOf(c); got != level {
+				t.Errorf("%T of %+q has level %d", c, name, got)
+			}
+		}
 	}
 }

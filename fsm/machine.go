@@ -47,7 +47,7 @@ type Machine struct {
 
 	// applying serialises Apply, Swap and Close; it guards recent and home.
 	applying sync.Mutex
-	recent   *table.Recent
+	cache    *table.Recent
 
 	// mu guards the store pointer. The store has its own reference count.
 	mu    sync.RWMutex
@@ -85,14 +85,14 @@ func Open(dir string, opts Options) (*Machine, error) {
 	if p.state.Level >= table.Level3 {
 		db.SeparateLongValues()
 	}
-	m := &Machine{opts: opts, home: home, recent: table.NewRecent(opts.AgentBytes), store: newStore(db)}
+	m := &Machine{opts: opts, home: home, cache: table.NewRecent(opts.AgentBytes), store: newStore(db)}
 	m.publish(&p)
 	return m, nil
 }
 
 func (m *Machine) publish(p *progress) {
 	m.published.Store(p)
-	m.waiters.reached(p.Index)
+	m.waiters.notify(p.Index)
 }
 
 // Applied returns the index and term of the last applied entry, which may not be durable yet.
@@ -127,7 +127,7 @@ func (m *Machine) Durable() (Meta, error) {
 	if err != nil {
 		return Meta{}, err
 	}
-	defer m.done(s)
+	defer m.releaseOrLog(s)
 	values, err := s.db.Durable([]byte(appliedKey), []byte(configurationKey))
 	if err != nil {
 		return Meta{}, err
@@ -146,7 +146,7 @@ func (m *Machine) Flush() error {
 	if err != nil {
 		return err
 	}
-	defer m.done(s)
+	defer m.releaseOrLog(s)
 	return s.db.Flush()
 }
 
@@ -169,7 +169,7 @@ func (m *Machine) preload(records int) (more bool, err error) {
 	defer m.applying.Unlock()
 	err = m.withStore(func(db *engine.DB) error {
 		if state := m.published.Load().state; !state.Importing {
-			more, err = table.NewTx(db, m.recent, nil, state).Preload(records)
+			more, err = table.NewTx(db, m.cache, nil, state).Preload(records)
 		}
 		return err
 	})
@@ -182,7 +182,7 @@ func (m *Machine) Metrics() (engine.Metrics, error) {
 	if err != nil {
 		return engine.Metrics{}, err
 	}
-	defer m.done(s)
+	defer m.releaseOrLog(s)
 	return s.db.Metrics(), nil
 }
 
@@ -233,4 +233,61 @@ func (m *Machine) stop(err error) error {
 func (m *Machine) String() string {
 	index, term := m.Applied()
 	return fmt.Sprintf("machine at index %d of term %d", index, term)
+}
+
+// store is a reference-counted engine. The machine holds one reference to its current store, and
+// each view holds one.
+type store struct {
+	db   *engine.DB
+	refs atomic.Int64
+	// retired is set when another store replaces this one, before the machine releases its
+	// reference. The files are then no longer needed.
+	retired atomic.Bool
+}
+
+func newStore(db *engine.DB) *store {
+	s := &store{db: db}
+	s.refs.Store(1)
+	return s
+}
+
+// acquire returns the current store, which the caller must release.
+func (m *Machine) acquire() (*store, error) {
+	if err := m.stopped(); err != nil {
+		return nil, err
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if m.store == nil {
+		return nil, errClosed
+	}
+	m.store.refs.Add(1) // already positive, because the machine holds a reference
+	return m.store, nil
+}
+
+// release drops a reference. Dropping the last one closes the store, and deletes its files if it is
+// retired.
+func (m *Machine) release(s *store) error {
+	if s.refs.Add(-1) > 0 {
+		return nil
+	}
+	dir := s.db.Dir()
+	if err := s.db.Discard(); err != nil { // callers that need durability have flushed
+		return err
+	}
+	if !s.retired.Load() {
+		return nil
+	}
+	if err := m.home.Remove(dir); err != nil {
+		// The next start removes it.
+		m.opts.Logger.Warn("cannot remove a replaced store", "dir", dir, "error", err)
+	}
+	return nil
+}
+
+// releaseOrLog calls release and logs its error.
+func (m *Machine) releaseOrLog(s *store) {
+	if err := m.release(s); err != nil {
+		m.opts.Logger.Warn("cannot close a store", "dir", s.db.Dir(), "error", err)
+	}
 }

@@ -92,7 +92,7 @@ func TestMachine_WaitDeadline(t *testing.T) {
 
 // Readers that run concurrently with Apply and Swap see only consistent states: a view's version
 // count, head and revision agree.
-func TestMachine_ReadersBesideApply(t *testing.T) {
+func TestMachine_ReadersConcurrentWithApply(t *testing.T) {
 	fs := vfs.NewMem()
 	m := open(t, "state", smallEngine(fs))
 	stop := make(chan struct{})
@@ -157,7 +157,7 @@ func TestMachine_ReadersBesideApply(t *testing.T) {
 
 // An entry that this binary does not understand stops the machine, and no
 // part of the batch that it came in is applied.
-func TestMachine_StopsAtWhatItDoesNotKnow(t *testing.T) {
+func TestMachine_StopsAtUnknownEntry(t *testing.T) {
 	good := command(1, 1, newSave(agentID("a"), "x", "1"))
 	later := command(2, 1, &fsm.RaiseLevel{Level: 1})
 	later.Data[27]++ // the level of the command
@@ -294,6 +294,87 @@ func TestDependencies(t *testing.T) {
 		switch strings.TrimSpace(imported) {
 		case "math/rand", "math/rand/v2", "crypto/rand", "net", "os", "github.com/cockroachdb/pebble/v2":
 			t.Errorf("fsm imports %s", imported)
+		}
+	}
+}
+
+// Discard keeps only flushed changes, and Close keeps all.
+func TestMachine_Discard(t *testing.T) {
+	for name, tt := range map[string]struct {
+		end  func(*fsm.Machine) error
+		want uint64
+	}{
+		"discarded": {(*fsm.Machine).Discard, 2},
+		"closed":    {(*fsm.Machine).Close, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			m, err := fsm.Open(dir, fsm.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for index := uint64(1); index <= 3; index++ {
+				if _, err := m.Apply([]fsm.Entry{command(index, 1, newSave(agentID("a"), "x", "state"))}); err != nil {
+					t.Fatal(err)
+				}
+				if index == 2 {
+					if err := m.Flush(); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			if err := tt.end(m); err != nil {
+				t.Fatal(err)
+			}
+			m, err = fsm.Open(dir, fsm.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, _ := m.Applied(); got != tt.want {
+				t.Errorf("applied %d, want %d", got, tt.want)
+			}
+			if err := m.Close(); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+}
+
+// Claim: after a start and a preload, a save of a new client reads nothing from the engine, and a
+// repeat is still recognised.
+func TestMachine_Preload(t *testing.T) {
+	const agents = 10_000
+	fs := vfs.NewMem()
+	i := &importer{t: t, m: open(t, "state", fsm.Options{FS: fs}), stamp: 1}
+	saves := firstSaves(0, agents)
+	i.apply(saves...)
+	if err := i.m.Close(); err != nil {
+		t.Fatal(err)
+	}
+	i.m = open(t, "state", fsm.Options{FS: fs})
+	blocks := func(from int) int64 {
+		before, _ := i.m.Metrics()
+		for n := from; n < agents; n += 100 {
+			i.must(newSave(saves[n].(*history.Save).Agent, "next", fmt.Sprint("next ", n)))
+		}
+		after, _ := i.m.Metrics()
+		return after.CacheHits + after.CacheMisses - before.CacheHits - before.CacheMisses
+	}
+	if cold := blocks(0); cold < 200 {
+		t.Fatalf("100 saves read only %d blocks without a preload", cold)
+	}
+	for more := true; more; {
+		var err error
+		if more, err = i.m.Preload(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if warm := blocks(99); warm > 10 { // two nonces may have the same 16 bits
+		t.Errorf("100 saves read %d blocks", warm)
+	}
+	for _, n := range []int{0, 99, 5555} {
+		if res := i.must(saves[n]); !res.Repeated || res.Number != 1 {
+			t.Errorf("the repeat of save %d: %+v", n, res)
 		}
 	}
 }

@@ -73,7 +73,7 @@ func TestMetrics_NewestAreKept(t *testing.T) {
 
 // Claim: the metrics of a namespace take 64 MiB at most. The agent that was idle for longest loses its
 // sets, and other namespaces lose none.
-func TestMetrics_MakeRoom(t *testing.T) {
+func TestMetrics_EvictsIdleAgents(t *testing.T) {
 	testutil.Medium(t)
 	d, apart := newDriver(t), hawser.AgentID{Namespace: "other", Name: "a"}
 	d.now = int64(1e18)

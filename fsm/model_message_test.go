@@ -260,7 +260,7 @@ func messageSave(rng *rand.Rand, model *messageModel, name string, names []strin
 
 // An agent that has voted in a transaction gets messages, and consumes none; a
 // vote does not either. What a save sends counts against the inbox as a whole.
-func TestMessages_BesideATransaction(t *testing.T) {
+func TestMessages_DuringTransaction(t *testing.T) {
 	testutil.Long(t)
 	m := open(t, "state", smallEngine(vfs.NewMem()))
 	index := uint64(0)

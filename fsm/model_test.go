@@ -45,8 +45,8 @@ type model struct {
 
 type modelAgent struct {
 	live, floor uint64
-	// grave holds the agent's state before each delete that can be undone, oldest first.
-	grave []modelGrave
+	// trash holds the agent's state before each delete that can be undone, oldest first.
+	trash []modelTrash
 	// numbers holds the use of each number; number n is at index n-1.
 	numbers []*modelNumber
 	// epoch and fenced are of its claims.
@@ -54,7 +54,7 @@ type modelAgent struct {
 	fenced bool
 }
 
-type modelGrave struct {
+type modelTrash struct {
 	live, floor, head uint64
 	level             uint32 // at the delete
 }
@@ -175,13 +175,13 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 		a := m.agent(c.Agent)
 		code, number, repeated = m.answered(c.Agent, hawser.RequestDelete, c.Request, m.fence(c.Agent, c.Fence, c.Fence == 0), &c.Request.Seen, nil)
 		if code == hawser.CodeNotFound && c.Purge && c.Fence == 0 { // it was deleted before
-			code, number, repeated, a.grave = hawser.CodeOK, a.head(), false, nil
+			code, number, repeated, a.trash = hawser.CodeOK, a.head(), false, nil
 		} else if !repeated {
-			if !c.Keep || len(a.grave) > 0 && a.grave[0].level < table.Level3 {
-				a.grave = nil
+			if !c.Keep || len(a.trash) > 0 && a.trash[0].level < table.Level3 {
+				a.trash = nil
 			}
 			if c.Keep {
-				a.grave = append(a.grave[max(0, len(a.grave)-7):], modelGrave{a.live, a.floor, a.head(), m.level})
+				a.trash = append(a.trash[max(0, len(a.trash)-7):], modelTrash{a.live, a.floor, a.head(), m.level})
 			}
 			number = m.add(a, modelNumber{kind: hawser.RequestDelete, nonce: c.Request.Nonce, expect: &c.Request.Seen, gone: true})
 			a.live, a.floor = 0, number
@@ -191,7 +191,7 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 		code, number = m.undelete(c.Agent)
 	case *history.Bury:
 		for _, id := range c.Agents {
-			m.agent(id).grave = nil
+			m.agent(id).trash = nil
 		}
 	case *history.Pin:
 		var v *modelNumber
@@ -236,7 +236,7 @@ func (m *model) step(c fsm.Command, res table.Result, states map[hawser.Hash][]b
 
 func (m *model) undelete(id hawser.AgentID) (hawser.Code, uint64) {
 	a := m.agent(id)
-	switch was := a.grave; {
+	switch was := a.trash; {
 	case was == nil && a.live == 0:
 		return hawser.CodeNotFound, 0
 	case was == nil:
@@ -249,7 +249,7 @@ func (m *model) undelete(id hawser.AgentID) (hawser.Code, uint64) {
 		if a.live != 0 || len(was) > 1 {
 			m.outcomes["undeleted before other versions"]++
 		}
-		a.live, a.floor, a.grave = max(a.live, was[len(was)-1].live), was[0].floor, nil
+		a.live, a.floor, a.trash = max(a.live, was[len(was)-1].live), was[0].floor, nil
 		m.revision++
 		return hawser.CodeOK, a.live
 	}

@@ -4,6 +4,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"go/types"
 	"path/filepath"
@@ -49,6 +50,7 @@ func TestReleased_Rules(t *testing.T) {
 			if !ok || slices.Contains(notRules, name) {
 				continue
 			}
+			name = recordedName(name)
 			if slices.Contains(below, dir) {
 				lines = append(lines, fmt.Sprintf("rule fsm.%s = %s", strings.ToLower(name[:1])+name[1:], c.Val().ExactString()))
 				if !compat.Writing() {
@@ -65,13 +67,36 @@ func TestReleased_Rules(t *testing.T) {
 	compat.Keep(t, "rules.txt", lines)
 }
 
-// releasedName returns the name of a command's type in the recordings. The log holds only its number.
-func releasedName(command reflect.Type) string {
-	if command == reflect.TypeFor[CheckDigest]() {
-		return "Audit"
-	}
-	return command.Name()
+// oldNames maps renamed commands and constants to their names in the recordings. Only their
+// numbers and values are stored or replicated.
+var oldNames = map[string]string{
+	"CheckDigest":     "Audit",
+	"EmptyTrash":      "Bury",
+	"PruneTombstones": "PruneTombs",
+	"SetSettings":     "SetTrail",
+
+	"PrefixTombstone":    "PrefixTomb",
+	"PrefixTrash":        "PrefixGrave",
+	"agentQueue":         "ofAgents",
+	"changeQueue":        "changes",
+	"coalesceWindow":     "gathered",
+	"dedupWindow":        "window",
+	"maxEmptyTrash":      "maxBury",
+	"maxNamespaceBytes":  "budget",
+	"maxSetsPerAgent":    "kept",
+	"maxTombstones":      "maxTombs",
+	"maxTrashedPerName":  "maxLives",
+	"maxVersionsBetween": "mostBetween",
+	"nodeQueue":          "ofNodes",
+	"queueCount":         "shelfCount",
+	"secondaryQueue":     "aside",
 }
+
+// recordedName returns the name of a command or a constant in the recordings.
+func recordedName(name string) string { return cmp.Or(oldNames[name], name) }
+
+// releasedName returns the name of a command's type in the recordings.
+func releasedName(command reflect.Type) string { return recordedName(command.Name()) }
 
 // inFSM matches subpackages of fsm in a type name. The recordings name their types as part of fsm.
 var inFSM = regexp.MustCompile(`\b(claim|cut|effect|history|inbox|table|twophase)\.`)
@@ -124,7 +149,7 @@ func TestReleased_Commands(t *testing.T) {
 }
 
 // eachField visits the path to each field of a struct, including nested fields.
-func eachField(t reflect.Type, path []reflect.StructField, tell func([]reflect.StructField)) {
+func eachField(t reflect.Type, path []reflect.StructField, visit func([]reflect.StructField)) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
 	}
@@ -133,8 +158,8 @@ func eachField(t reflect.Type, path []reflect.StructField, tell func([]reflect.S
 	}
 	for f := range t.Fields() {
 		way := append(slices.Clip(path), f)
-		tell(way)
-		eachField(f.Type, way, tell)
+		visit(way)
+		eachField(f.Type, way, visit)
 	}
 }
 

@@ -104,7 +104,7 @@ func inDefault(name string) hawser.AgentID {
 // Claim: a scan finds exactly the versions that the rules do not keep, whichever strategy it uses,
 // and nothing is due after pruning them. Method: random histories with pins, bad versions, gaps and
 // saves after a delete, compared with a naive implementation of the rules.
-func TestView_PrunableIsWhatRulesDoNotKeep(t *testing.T) {
+func TestView_PrunableMatchesRules(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 2))
 	due := 0
@@ -130,7 +130,7 @@ func TestView_PrunableIsWhatRulesDoNotKeep(t *testing.T) {
 			}
 			rules := someRules(rng, time.Duration(40*step))
 			d.must(&history.SetRetention{Namespace: "default", Prefix: "crew", Rules: &rules})
-			due += d.pruneAsTheRulesSay(id, rules)
+			due += d.pruneByRules(id, rules)
 		}
 	}
 	if due == 0 {
@@ -138,8 +138,8 @@ func TestView_PrunableIsWhatRulesDoNotKeep(t *testing.T) {
 	}
 }
 
-// pruneAsTheRulesSay checks and prunes the due versions, and returns their number.
-func (d *driver) pruneAsTheRulesSay(id hawser.AgentID, rules hawser.Retention) int {
+// pruneByRules checks and prunes the due versions, and returns their number.
+func (d *driver) pruneByRules(id hawser.AgentID, rules hawser.Retention) int {
 	d.tb.Helper()
 	now := time.Unix(0, d.now)
 	var item history.Prunable

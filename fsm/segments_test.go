@@ -20,8 +20,8 @@ import (
 	"github.com/hawserdb/hawser/internal/codec/record"
 )
 
-// historian saves states of one agent, which grow by a byte a version.
-type historian struct {
+// chainWriter saves states of one agent, which grow by a byte a version.
+type chainWriter struct {
 	t      *testing.T
 	m      *fsm.Machine
 	id     hawser.AgentID
@@ -29,16 +29,16 @@ type historian struct {
 	states [][]byte // of version n at n-1
 }
 
-func newHistorian(t *testing.T, size int) *historian {
+func newChainWriter(t *testing.T, size int) *chainWriter {
 	t.Helper()
-	h := &historian{t: t, m: open(t, "state", smallEngine(vfs.NewMem())), id: agentID("a")}
+	h := &chainWriter{t: t, m: open(t, "state", smallEngine(vfs.NewMem())), id: agentID("a")}
 	first := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(first) // never fails
 	h.save(first, nil)
 	return h
 }
 
-func (h *historian) apply(c fsm.Command) table.Result {
+func (h *chainWriter) apply(c fsm.Command) table.Result {
 	h.t.Helper()
 	h.index++
 	out, err := h.m.Apply([]fsm.Entry{command(h.index, 1, c)})
@@ -48,19 +48,19 @@ func (h *historian) apply(c fsm.Command) table.Result {
 	return out[0].Results[0]
 }
 
-func (h *historian) must(c fsm.Command) {
+func (h *chainWriter) must(c fsm.Command) {
 	h.t.Helper()
 	if res := h.apply(c); res.Err != nil {
 		h.t.Fatal(res.Err)
 	}
 }
 
-func (h *historian) request() history.Request {
+func (h *chainWriter) request() history.Request {
 	return history.Request{Nonce: nonce(fmt.Sprint(h.index)), Seen: uint64(len(h.states))}
 }
 
 // save appends a version, by delta when there is a base.
-func (h *historian) save(state, base []byte) error {
+func (h *chainWriter) save(state, base []byte) error {
 	h.t.Helper()
 	s := newSave(h.id, string(state), "")
 	s.Request = h.request()
@@ -79,20 +79,20 @@ func (h *historian) save(state, base []byte) error {
 }
 
 // step appends a version by delta.
-func (h *historian) step() error {
+func (h *chainWriter) step() error {
 	h.t.Helper()
 	base := h.states[len(h.states)-1]
 	return h.save(append(bytes.Clone(base), byte(len(h.states))), base)
 }
 
-func (h *historian) rollback(number uint64) {
+func (h *chainWriter) rollback(number uint64) {
 	h.t.Helper()
 	h.must(&history.Rollback{Agent: h.id, Request: h.request(), Number: number})
 	h.states = append(h.states, h.states[number-1])
 }
 
 // check rebuilds every version from number on.
-func (h *historian) check(from uint64) {
+func (h *chainWriter) check(from uint64) {
 	h.t.Helper()
 	fsm.CheckStore(h.t, h.m)
 	v, err := h.m.View()
@@ -110,9 +110,9 @@ func (h *historian) check(from uint64) {
 // A chain takes 64 deltas, in one segment or in ever deeper ones; then the
 // machine wants a keyframe. When all is gone nothing is left of it.
 func TestSave_ChainRule(t *testing.T) {
-	for name, step := range map[string]func(*historian) error{
-		"one segment": (*historian).step,
-		"a segment a delta": func(h *historian) error {
+	for name, step := range map[string]func(*chainWriter) error{
+		"one segment": (*chainWriter).step,
+		"a segment a delta": func(h *chainWriter) error {
 			// Give the head's content a successor first.
 			n := uint64(len(h.states))
 			if err := h.step(); err != nil {
@@ -123,7 +123,7 @@ func TestSave_ChainRule(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := newHistorian(t, 20<<10)
+			h := newChainWriter(t, 20<<10)
 			deltas := 0
 			var err error
 			for ; err == nil && deltas < 100; deltas++ {
@@ -148,8 +148,8 @@ func TestSave_ChainRule(t *testing.T) {
 
 // A keyframe is required for a delta that is too long, for deltas that together outweigh their
 // keyframe, and after an empty state.
-func TestSave_DeltasThatDoNotPay(t *testing.T) {
-	h := newHistorian(t, 1000)
+func TestSave_OversizedDeltasNeedKeyframe(t *testing.T) {
+	h := newChainWriter(t, 1000)
 	random := rand.NewChaCha8([32]byte{2})
 	more := func(n int) []byte {
 		b := make([]byte, n)
@@ -186,7 +186,7 @@ func TestSave_DeltasThatDoNotPay(t *testing.T) {
 }
 
 // Invalid saves, which no node proposes, are rejected and change nothing.
-func TestSave_RefusesForms(t *testing.T) {
+func TestSave_RejectsMalformed(t *testing.T) {
 	delta, ok := record.EncodeDelta([]byte("a"), []byte("b"))
 	if !ok {
 		t.Fatal("no delta")
@@ -239,7 +239,7 @@ func TestView_Corrupt(t *testing.T) {
 		"checksum of all parts": {change: func(s *history.Save) { s.Content.CRC32C++; staged(s) }, load: true},
 		"checksum of a part":    {change: staged, part: 1, load: true},
 	} {
-		h := &historian{t: t, m: open(t, "state", smallEngine(vfs.NewMem()))}
+		h := &chainWriter{t: t, m: open(t, "state", smallEngine(vfs.NewMem()))}
 		p := *part
 		p.CRC32C += tc.part
 		h.must(&p)
@@ -274,7 +274,7 @@ func TestView_Corrupt(t *testing.T) {
 // The total size of uploaded parts that belong to no content is limited. At the limit, a part is
 // accepted only if another is removed or the part already exists.
 func TestPart_Bound(t *testing.T) {
-	h := &historian{t: t, m: open(t, "state", smallEngine(vfs.NewMem()))}
+	h := &chainWriter{t: t, m: open(t, "state", smallEngine(vfs.NewMem()))}
 	part := func(upload byte, index uint32) error {
 		data := make([]byte, record.PartSize)
 		return h.apply(&history.Part{Upload: [16]byte{upload}, Index: index, CRC32C: record.Checksum(data), Data: data}).Err

@@ -31,7 +31,7 @@ func checkFormat(state []byte, maxLevel uint32) error {
 	case level > maxLevel:
 		return levelError(fmt.Errorf("the state is of feature level %d, this binary knows levels up to %d", level, maxLevel))
 	case format > 0 && format < table.StoredFormat:
-		return earlierBuild("the state")
+		return errUnreleasedFormat("the state")
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (m *Machine) Checkpoint(dir string) (Meta, error) {
 	if err != nil {
 		return Meta{}, err
 	}
-	defer m.done(s)
+	defer m.releaseOrLog(s)
 	if err := s.db.Checkpoint(dir); err != nil {
 		return Meta{}, fmt.Errorf("checkpoint: %w", err)
 	}
@@ -74,7 +74,7 @@ func (m *Machine) Swap(dir string, meta Meta) error {
 	if err != nil {
 		return fmt.Errorf("swap: %w", err)
 	}
-	p, err := m.adopt(db, meta)
+	p, err := m.prepareSwap(db, meta)
 	if err != nil {
 		return errors.Join(fmt.Errorf("swap: %w", err), db.Discard(), m.home.Unstage())
 	}
@@ -82,13 +82,13 @@ func (m *Machine) Swap(dir string, meta Meta) error {
 		// The switch may or may not be durable. Only a restart resolves that.
 		return m.stop(halt.Wrap(halt.Engine, "state directory", err))
 	}
-	m.use(newStore(db), p)
+	m.install(newStore(db), p)
 	return nil
 }
 
-// adopt validates a staged state and durably writes meta into it. The state keeps its replica
+// prepareSwap validates a staged state and durably writes meta into it. The state keeps its replica
 // digests.
-func (m *Machine) adopt(db *engine.DB, meta Meta) (*progress, error) {
+func (m *Machine) prepareSwap(db *engine.DB, meta Meta) (*progress, error) {
 	p, err := load(db, m.opts.MaxLevel)
 	if err != nil {
 		return nil, err
@@ -107,14 +107,14 @@ func (m *Machine) adopt(db *engine.DB, meta Meta) (*progress, error) {
 	return &p, db.Flush()
 }
 
-// use makes next the current store and retires the previous one.
-func (m *Machine) use(next *store, p *progress) {
-	m.recent = table.NewRecent(m.opts.AgentBytes)
+// install makes next the current store and retires the previous one.
+func (m *Machine) install(next *store, p *progress) {
+	m.cache = table.NewRecent(m.opts.AgentBytes)
 	m.mu.Lock()
 	old := m.store
 	m.store = next
 	m.mu.Unlock()
 	m.publish(p)
 	old.retired.Store(true)
-	m.done(old)
+	m.releaseOrLog(old)
 }

@@ -226,7 +226,7 @@ func TestView_Voted(t *testing.T) {
 
 // An archive taken while transactions are in flight holds nothing of them, nor of an agent that has
 // only been claimed. After a restore, no agent is locked or queued.
-func TestExport_BesideTransactions(t *testing.T) {
+func TestExport_DuringTransactions(t *testing.T) {
 	m := newMachine(t)
 	m.at(1, newSave(agentID("a"), "a1", "a"), newSave(agentID("b"), "b1", "b"), newTxn("done", 10, "a", "b"))
 	m.at(1, newVote("done", "a", "a2", 1), newVote("done", "b", "b2", 1))

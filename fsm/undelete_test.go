@@ -18,30 +18,30 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// lives drives one name whose agent is repeatedly deleted and recreated.
-type lives struct {
+// recreator drives one name whose agent is repeatedly deleted and recreated.
+type recreator struct {
 	*importer
 	id         hawser.AgentID
 	head, live uint64
 }
 
-func newLives(t *testing.T, level uint32) *lives {
+func newRecreator(t *testing.T, level uint32) *recreator {
 	t.Helper()
-	l := &lives{importer: newImporter(t, 1e18), id: agentID("a")}
+	l := &recreator{importer: newImporter(t, 1e18), id: agentID("a")}
 	l.must(&fsm.LeaderStart{Term: 1, Node: "n1-aaaaaaaa", ClusterID: [16]byte{8}, Generation: 77})
 	l.must(&fsm.RaiseLevel{Level: level})
 	return l
 }
 
 // save saves the given number of versions. Each state contains its version number.
-func (l *lives) save(versions int) {
+func (l *recreator) save(versions int) {
 	for range versions {
 		l.head = l.must(newSaveAt(l.id, int(l.head+1), history.Request{Nonce: hawser.NewNonce(), Seen: l.head})).Number
 		l.live = l.head
 	}
 }
 
-func (l *lives) delete() {
+func (l *recreator) delete() {
 	l.head = l.must(&history.Delete{Agent: l.id, Request: history.Request{Nonce: hawser.NewNonce(), Seen: l.live}, Keep: true}).Number
 	l.must(&history.Reclaim{Agent: l.id})
 	l.stamp++
@@ -49,7 +49,7 @@ func (l *lives) delete() {
 
 // undelete restores the agent, and fails unless it then has the given number of versions, all
 // intact.
-func (l *lives) undelete(versions int) {
+func (l *recreator) undelete(versions int) {
 	l.t.Helper()
 	l.must(&history.Reclaim{Agent: l.id})
 	fsm.CheckStore(l.t, l.m)
@@ -78,14 +78,14 @@ func (l *lives) undelete(versions int) {
 // if that agent was deleted too. Each delete expires separately, and a name keeps eight of them.
 func TestUndelete_BeforeANewAgent(t *testing.T) {
 	t.Run("more saves than the window", func(t *testing.T) {
-		l := newLives(t, table.Level3)
+		l := newRecreator(t, table.Level3)
 		l.save(70)
 		l.delete()
 		l.save(70)
 		l.undelete(140)
 	})
 	t.Run("deleted twice", func(t *testing.T) {
-		l := newLives(t, table.Level3)
+		l := newRecreator(t, table.Level3)
 		l.save(5)
 		l.delete()
 		l.save(2)
@@ -93,7 +93,7 @@ func TestUndelete_BeforeANewAgent(t *testing.T) {
 		l.undelete(7)
 	})
 	t.Run("the first delete has expired", func(t *testing.T) {
-		l := newLives(t, table.Level3)
+		l := newRecreator(t, table.Level3)
 		l.save(5)
 		l.delete()
 		l.save(2)
@@ -102,7 +102,7 @@ func TestUndelete_BeforeANewAgent(t *testing.T) {
 		l.undelete(2)
 	})
 	t.Run("deleted ten times", func(t *testing.T) {
-		l := newLives(t, table.Level3)
+		l := newRecreator(t, table.Level3)
 		for range 10 {
 			l.save(1)
 			l.delete()
@@ -113,7 +113,7 @@ func TestUndelete_BeforeANewAgent(t *testing.T) {
 
 // Claim: no effect that one of the agents of a name has done runs again after an undelete.
 func TestUndelete_KeepsEffects(t *testing.T) {
-	l := newLives(t, table.Level3)
+	l := newRecreator(t, table.Level3)
 	calls := []string{"first", "second", "third"}
 	for i, call := range calls {
 		if i > 0 {
@@ -135,8 +135,8 @@ func TestUndelete_KeepsEffects(t *testing.T) {
 
 // Claim: below level 3 a new agent drops versions of the deleted one. That one is not brought back
 // with gaps, and a cut that has lost its version can be deleted.
-func TestUndelete_GraveOfLevel2(t *testing.T) {
-	l := newLives(t, table.Level2)
+func TestUndelete_TrashOfLevel2(t *testing.T) {
+	l := newRecreator(t, table.Level2)
 	l.save(1)
 	made := l.must(&cut.MakeCut{Name: agentID("cut"), Agents: []string{"a"}})
 	l.delete()

@@ -40,16 +40,16 @@ type waiters struct {
 
 // waiter is one caller of Wait. done receives one value.
 type waiter struct {
-	index uint64
-	at    int // index in the heap, or -1
-	done  chan error
+	index     uint64
+	heapIndex int // index in the heap, or -1
+	done      chan error
 }
 
 func (w *waiters) add(x *waiter) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.err != nil {
-		x.at = -1
+		x.heapIndex = -1
 		x.done <- w.err
 		return
 	}
@@ -59,12 +59,12 @@ func (w *waiters) add(x *waiter) {
 func (w *waiters) drop(x *waiter) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if x.at >= 0 {
-		heap.Remove(&w.heap, x.at)
+	if x.heapIndex >= 0 {
+		heap.Remove(&w.heap, x.heapIndex)
 	}
 }
 
-func (w *waiters) reached(index uint64) {
+func (w *waiters) notify(index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.heap) > 0 && w.heap[0].index <= index {
@@ -91,12 +91,12 @@ func (h waiterHeap) Less(i, j int) bool { return h[i].index < h[j].index }
 
 func (h waiterHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].at, h[j].at = i, j
+	h[i].heapIndex, h[j].heapIndex = i, j
 }
 
 func (h *waiterHeap) Push(x any) {
 	w := x.(*waiter)
-	w.at = len(*h)
+	w.heapIndex = len(*h)
 	*h = append(*h, w)
 }
 
@@ -105,6 +105,6 @@ func (h *waiterHeap) Pop() any {
 	w := old[len(old)-1]
 	old[len(old)-1] = nil
 	*h = old[:len(old)-1]
-	w.at = -1
+	w.heapIndex = -1
 	return w
 }

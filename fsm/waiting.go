@@ -37,10 +37,10 @@ func (v *View) Waiting(namespace, prefix, after string, limit int) (found []haws
 	if err != nil {
 		return nil, "", err
 	}
-	w := newWaits(v)
+	w := newWaitingScanner(v)
 	scanned := 0
 	err = v.eachName(s, after, func(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool) (bool, error) {
-		more, err := w.of(id, rec, isSupervised)
+		more, err := w.itemsOf(id, rec, isSupervised)
 		found = append(found, more...)
 		if scanned++; scanned == scanWaiting || len(found) >= limit || w.messages <= 0 {
 			last = id.Name
@@ -53,47 +53,47 @@ func (v *View) Waiting(namespace, prefix, after string, limit int) (found []haws
 	return found, last, nil
 }
 
-// waits collects the waiting items of a view's agents, which must be visited in name order.
-type waits struct {
-	v        *View
-	tx       *table.Tx
-	key      []byte
-	versions forward
-	boxes    forward // reads inbox records
-	claims   claim.Claims
-	journals effect.Journals
-	inboxes  inbox.Inboxes
-	txns     twophase.Txns
+// waitingScanner collects the waiting items of a view's agents, which must be visited in name order.
+type waitingScanner struct {
+	v         *View
+	tx        *table.Tx
+	key       []byte
+	versions  forwardReader
+	inboxRows forwardReader // reads inbox records
+	claims    claim.Claims
+	journals  effect.Journals
+	inboxes   inbox.Inboxes
+	txns      twophase.Txns
 	// messages is the remaining budget of messages to read.
 	messages int
 }
 
-func newWaits(v *View) *waits {
+func newWaitingScanner(v *View) *waitingScanner {
 	tx := v.Tx()
 	claims := claim.Claims{Tx: tx}
-	reads := forward{Snapshot: v.Snap}
-	return &waits{
-		v: v, tx: tx, versions: reads, boxes: reads,
+	reads := forwardReader{Snapshot: v.Snap}
+	return &waitingScanner{
+		v: v, tx: tx, versions: reads, inboxRows: reads,
 		claims: claims, journals: effect.Journals{Claims: claims}, inboxes: inbox.Inboxes{Tx: tx}, txns: twophase.Of(tx),
 		messages: allMessages,
 	}
 }
 
 // close returns the first error of the reads.
-func (w *waits) close() error {
-	return errors.Join(w.versions.Close(), w.boxes.Close())
+func (w *waitingScanner) close() error {
+	return errors.Join(w.versions.Close(), w.inboxRows.Close())
 }
 
-// forward reads keys of one family in ascending order. Its iterator stays at the next existing key,
+// forwardReader reads keys of one family in ascending order. Its iterator stays at the next existing key,
 // so a lookup before that key costs no read, and any other lookup costs a short seek.
-type forward struct {
+type forwardReader struct {
 	*engine.Snapshot
 	it   *engine.Iterator
 	more bool
 }
 
 // Get returns the value of key. The value is valid until the next call.
-func (f *forward) Get(key []byte) (value []byte, ok bool, err error) {
+func (f *forwardReader) Get(key []byte) (value []byte, ok bool, err error) {
 	switch {
 	case f.it == nil:
 		if f.it, err = f.Iter(key, []byte{key[0] + 1}); err != nil {
@@ -110,15 +110,15 @@ func (f *forward) Get(key []byte) (value []byte, ok bool, err error) {
 }
 
 // Close returns the first error of all reads.
-func (f *forward) Close() error {
+func (f *forwardReader) Close() error {
 	if f.it == nil {
 		return nil
 	}
 	return f.it.Close()
 }
 
-// of returns the waiting items of one agent.
-func (w *waits) of(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool) (found []hawser.Waiting, err error) {
+// itemsOf returns the waiting items of one agent.
+func (w *waitingScanner) itemsOf(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool) (found []hawser.Waiting, err error) {
 	owner, err := w.claims.Owner(&table.Agent{ID: id, AgentRecord: *rec})
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (w *waits) of(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool)
 			return nil, err
 		}
 	}
-	asks, err := w.asks(id, rec.Live)
+	asks, err := w.labelQuestion(id, rec.Live)
 	if err != nil {
 		return nil, err
 	}
@@ -154,12 +154,12 @@ func (w *waits) of(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool)
 			})
 		}
 	}
-	questions, err := w.questions(id)
+	questions, err := w.inboxQuestions(id)
 	return append(found, questions...), err
 }
 
 // effects returns the effects with an unknown outcome.
-func (w *waits) effects(id hawser.AgentID, owner *claim.Holder) (found []hawser.Waiting, err error) {
+func (w *waitingScanner) effects(id hawser.AgentID, owner *claim.Holder) (found []hawser.Waiting, err error) {
 	unknown, _, err := w.journals.Unknown(id, owner, table.Unix(w.tx.State.Time), waitingEach)
 	for _, e := range unknown {
 		found = append(found, hawser.Waiting{
@@ -169,8 +169,8 @@ func (w *waits) effects(id hawser.AgentID, owner *claim.Holder) (found []hawser.
 	return found, err
 }
 
-// asks returns the question in the labels of the agent's head version, if any.
-func (w *waits) asks(id hawser.AgentID, number uint64) ([]hawser.Waiting, error) {
+// labelQuestion returns the question in the labels of the agent's head version, if any.
+func (w *waitingScanner) labelQuestion(id hawser.AgentID, number uint64) ([]hawser.Waiting, error) {
 	if number == 0 {
 		return nil, nil
 	}
@@ -191,7 +191,7 @@ func (w *waits) asks(id hawser.AgentID, number uint64) ([]hawser.Waiting, error)
 }
 
 // quarantine returns an item if the supervisor has quarantined the agent.
-func (w *waits) quarantine(id hawser.AgentID) ([]hawser.Waiting, error) {
+func (w *waitingScanner) quarantine(id hawser.AgentID) ([]hawser.Waiting, error) {
 	record := hawser.AgentID{Namespace: id.Namespace, Name: alert.Records + id.Name}
 	version, err := w.v.Version(record, 0)
 	if err != nil || !alert.Labels(version.Labels).IsQuarantine() {
@@ -200,11 +200,11 @@ func (w *waits) quarantine(id hawser.AgentID) ([]hawser.Waiting, error) {
 	return []hawser.Waiting{{Kind: hawser.WaitingQuarantine, Agent: id, Since: version.CreatedAt, Instance: version.Instance}}, nil
 }
 
-// questions returns the inbox messages that expect an answer. The caller has checked that the agent
+// inboxQuestions returns the inbox messages that expect an answer. The caller has checked that the agent
 // has no owner.
-func (w *waits) questions(id hawser.AgentID) (found []hawser.Waiting, err error) {
+func (w *waitingScanner) inboxQuestions(id hawser.AgentID) (found []hawser.Waiting, err error) {
 	w.key = table.AgentKey(w.key[:0], table.PrefixInbox, id)
-	if _, known, err := w.boxes.Get(w.key); err != nil || !known {
+	if _, known, err := w.inboxRows.Get(w.key); err != nil || !known {
 		return nil, err
 	}
 	page, err := w.inboxes.List(id, 0, inboxMessages, inboxBytes)
@@ -218,4 +218,89 @@ func (w *waits) questions(id hawser.AgentID) (found []hawser.Waiting, err error)
 		})
 	}
 	return found, err
+}
+
+// visitName receives an agent and reports whether to continue. rec is zero for an agent that only a
+// supervisor's record names, and isSupervised reports whether such a record exists.
+type visitName func(id hawser.AgentID, rec *table.AgentRecord, isSupervised bool) (bool, error)
+
+// eachName visits the selected agents after a name, in name order. It combines the agents with a
+// version, the agents without a version, and the agents that have a supervisor's record.
+func (v *View) eachName(s table.Selection, after string, visit visitName) error {
+	more := true
+	key := func(name string) []byte { return append([]byte{0}, name...) }
+	return s.Each(after, key, func(lower, upper []byte) (err error) {
+		if !more {
+			return nil
+		}
+		var live, tombs, records nameCursor
+		defer func() { err = errors.Join(err, live.close(), tombs.close(), records.close()) }()
+		root, recordRoot := hawser.AgentID{Namespace: s.Namespace}, hawser.AgentID{Namespace: s.Namespace, Name: alert.Records}
+		err = errors.Join(
+			live.open(v.Snap, table.AgentKey(nil, table.PrefixAgent, root), lower, upper),
+			tombs.open(v.Snap, table.AgentKey(nil, table.PrefixTomb, root), lower, upper),
+			records.open(v.Snap, table.AgentKey(nil, table.PrefixAgent, recordRoot), lower, upper))
+		for err == nil && more && (live.ok || tombs.ok || records.ok) {
+			id := hawser.AgentID{Namespace: s.Namespace, Name: firstName(&live, &tombs, &records)}
+			var rec table.AgentRecord
+			for _, c := range []*nameCursor{&live, &tombs} {
+				if c.isAt(id.Name) && table.Decode(c.it.Value(), &rec) != nil {
+					return table.DamagedKey("agent", id, 0)
+				}
+			}
+			more, err = visit(id, &rec, records.isAt(id.Name))
+			live.skip(id.Name)
+			tombs.skip(id.Name)
+			records.skip(id.Name)
+		}
+		return err
+	})
+}
+
+// nameCursor iterates over the names that follow a key prefix.
+type nameCursor struct {
+	it     *engine.Iterator
+	prefix int
+	ok     bool
+}
+
+// open positions the cursor at the first name. A bound is a zero byte followed by a name. An upper
+// bound that starts with another byte includes all names.
+func (c *nameCursor) open(snap *engine.Snapshot, prefix, lower, upper []byte) (err error) {
+	end := table.KeyAfter(prefix)
+	if upper[0] == 0 {
+		end = append(bytes.Clone(prefix), upper[1:]...)
+	}
+	if c.it, err = snap.Iter(append(bytes.Clone(prefix), lower[1:]...), end); err == nil {
+		c.prefix, c.ok = len(prefix), c.it.Next()
+	}
+	return err
+}
+
+func (c *nameCursor) name() []byte { return c.it.Key()[c.prefix:] }
+
+func (c *nameCursor) isAt(name string) bool { return c.ok && string(c.name()) == name }
+
+func (c *nameCursor) skip(name string) {
+	if c.isAt(name) {
+		c.ok = c.it.Next()
+	}
+}
+
+func (c *nameCursor) close() error {
+	if c.it == nil {
+		return nil
+	}
+	return c.it.Close()
+}
+
+// firstName returns the lowest name at which a cursor is positioned.
+func firstName(cursors ...*nameCursor) string {
+	var first []byte
+	for _, c := range cursors {
+		if c.ok && (first == nil || bytes.Compare(c.name(), first) < 0) {
+			first = c.name()
+		}
+	}
+	return string(first)
 }

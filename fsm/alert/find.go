@@ -21,8 +21,8 @@ const (
 	// Poll is the interval between checks of an agent whose signals can change without the leader
 	// being notified.
 	Poll = 30 * time.Second
-	// mostBetween limits the versions read to distinguish a new question from the previous one.
-	mostBetween = 100
+	// maxVersionsBetween limits the versions read to distinguish a new question from the previous one.
+	maxVersionsBetween = 100
 	// The search for questions reads at most inboxMessages messages and inboxBytes bytes of an
 	// inbox.
 	inboxMessages, inboxBytes = 1000, 1 << 20
@@ -59,8 +59,8 @@ func Find(tx *table.Tx, id hawser.AgentID, now time.Time) (found Found, err erro
 		return Found{}, err
 	}
 	f.Owner = owner
-	for _, look := range []func(*table.VersionRecord, *claim.Holder) error{f.question, f.messages, f.run, f.quarantine, f.effects} {
-		if err := look(head, owner); err != nil {
+	for _, check := range []func(*table.VersionRecord, *claim.Holder) error{f.question, f.messages, f.run, f.quarantine, f.effects} {
+		if err := check(head, owner); err != nil {
 			return Found{}, err
 		}
 	}
@@ -91,7 +91,7 @@ func (f *finder) add(kind Kind, number uint64, text string) {
 	f.Due = append(f.Due, Signal{Key: Key{f.id, kind, number}, Text: clip(text)})
 }
 
-func (f *finder) lookAgain(at time.Time) {
+func (f *finder) recheckAt(at time.Time) {
 	if f.Again.IsZero() || at.Before(f.Again) {
 		f.Again = at
 	}
@@ -117,7 +117,7 @@ func (f *finder) lasting(kind Kind, id hawser.AgentID, head *table.VersionRecord
 	if open := f.open(kind); open != nil && open.Text == due {
 		number = open.Number
 	}
-	for n := max(number, head.Number-min(head.Number, mostBetween)) + 1; n < head.Number; n++ {
+	for n := max(number, head.Number-min(head.Number, maxVersionsBetween)) + 1; n < head.Number; n++ {
 		v, err := f.claims.Record(id, n)
 		if err != nil {
 			return err
@@ -132,7 +132,7 @@ func (f *finder) lasting(kind Kind, id hawser.AgentID, head *table.VersionRecord
 
 func (f *finder) question(head *table.VersionRecord, _ *claim.Holder) error {
 	if _, asks := head.Labels[hawser.LabelAsks]; asks {
-		f.lookAgain(f.now.Add(Poll)) // the answer is an ordinary save
+		f.recheckAt(f.now.Add(Poll)) // the answer is an ordinary save
 	}
 	return f.lasting(Question, f.id, head, func(l Labels) string {
 		if text, asks := l.Question(f.id.Name); asks {
@@ -168,7 +168,7 @@ func (f *finder) messages(_ *table.VersionRecord, owner *claim.Holder) error {
 		if asker == "" {
 			continue
 		}
-		f.lookAgain(f.now.Add(Poll))
+		f.recheckAt(f.now.Add(Poll))
 		if owner == nil || slices.ContainsFunc(f.Open, func(s Signal) bool { return s.Kind == Message && s.Number == m.Number }) {
 			f.add(Message, m.Number, strings.TrimSuffix(asker+" asks: "+FirstLine(m.Payload), ": "))
 		}
@@ -183,10 +183,10 @@ func (f *finder) effects(_ *table.VersionRecord, owner *claim.Holder) error {
 	}
 	unknown, next, err := effect.Journals{Claims: f.claims}.Unknown(f.id, owner, f.now, maxUnknownEffects)
 	if !next.IsZero() {
-		f.lookAgain(next)
+		f.recheckAt(next)
 	}
 	for _, e := range unknown {
-		f.lookAgain(f.now.Add(Poll)) // the leader does not follow the commands that finish effects
+		f.recheckAt(f.now.Add(Poll)) // the leader does not follow the commands that finish effects
 		f.add(UnknownEffect, uint64(e.Revision), fmt.Sprintf("effect %q has an unknown outcome, and must be resolved", e.ID))
 	}
 	return err
@@ -203,9 +203,9 @@ func (f *finder) run(head *table.VersionRecord, owner *claim.Holder) error {
 			f.hang(head, owner)
 		}
 	case f.now.Before(due):
-		f.lookAgain(due)
+		f.recheckAt(due)
 	case labels.WorkersLock() != "":
-		f.lookAgain(f.now.Add(Poll))
+		f.recheckAt(f.now.Add(Poll))
 		lock := hawser.AgentID{Namespace: f.id.Namespace, Name: labels.WorkersLock()}
 		if _, isHeld, err := f.claims.Holding(hawser.Resource{Kind: hawser.ResourceLock, Name: lock}); err != nil || isHeld {
 			return err
@@ -218,7 +218,7 @@ func (f *finder) run(head *table.VersionRecord, owner *claim.Holder) error {
 
 func (f *finder) hang(head *table.VersionRecord, owner *claim.Holder) {
 	if at := table.Unix(max(head.Created, owner.Since)).Add(HangAfter); f.now.Before(at) {
-		f.lookAgain(at)
+		f.recheckAt(at)
 		return
 	}
 	text := fmt.Sprintf("its worker %s has recorded nothing for %.0f minutes", owner.Instance, HangAfter.Minutes())

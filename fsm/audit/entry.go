@@ -70,7 +70,7 @@ func Because(what, reason string) string {
 // Entry is a note together with its outcome.
 type Entry struct {
 	Note
-	stamp
+	header
 	// Number is the version that the command created, or 0.
 	Number uint64
 }

@@ -35,7 +35,7 @@ func (m *members) fields(f *table.Fields) {
 // compare stores m and returns the changes since the previous list. The first call returns no
 // changes.
 func (m members) compare(tx *table.Tx) (facts []Fact, err error) {
-	key := append(bookKey(), 'm')
+	key := append(metadataKey(), 'm')
 	value, err := tx.Get(key)
 	if err != nil {
 		return nil, err

@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// gathered is the period over which an instance's rejected writes to an agent are combined into one
+// coalesceWindow is the period over which an instance's rejected writes to an agent are combined into one
 // moment. It is frozen at [table.Level2].
-const gathered = time.Hour
+const coalesceWindow = time.Hour
 
 // Fact is an event in the cluster history that no caller requested. Its Kind determines which
 // fields are set.
@@ -62,7 +62,7 @@ func (x *Fact) Fields(f *table.Fields) {
 
 // Moment is a fact with its time.
 type Moment struct {
-	stamp
+	header
 	Fact
 }
 
@@ -87,7 +87,7 @@ func (x *Fact) openKey() []byte {
 	default:
 		return nil
 	}
-	key := append(table.AgentKey(append(bookKey(), 'o'), what, x.Agent), 0)
+	key := append(table.AgentKey(append(metadataKey(), 'o'), what, x.Agent), 0)
 	return append(key, instance...)
 }
 
@@ -101,7 +101,7 @@ func (x *Fact) ends() bool { return x.Kind == hawser.MomentTakenOver || x.Kind =
 
 // open returns the moment that began the period stored under key, and its number. The moment is nil
 // if there is none.
-func (r read) open(key []byte) (*Moment, uint64, error) {
+func (r getter) open(key []byte) (*Moment, uint64, error) {
 	value, err := r(key)
 	if err != nil || value == nil {
 		return nil, 0, err
@@ -110,7 +110,7 @@ func (r read) open(key []byte) (*Moment, uint64, error) {
 		return nil, 0, table.Damaged("history of the cluster", table.ErrMalformed)
 	}
 	number := binary.BigEndian.Uint64(value)
-	if value, err = r(entryKey(ofAgents, number)); err != nil {
+	if value, err = r(entryKey(agentQueue, number)); err != nil {
 		return nil, 0, err
 	}
 	m, err := table.Parse[Moment](value)
@@ -124,50 +124,50 @@ func (r read) open(key []byte) (*Moment, uint64, error) {
 // no unhealthy period. For an hour after an instance's first rejected write, further rejections
 // only increase that moment's count.
 func Tell(tx *table.Tx, facts ...Fact) error {
-	var news []*Moment
+	var added []*Moment
 	for i := range facts {
 		m := &Moment{Fact: facts[i]}
-		is, err := m.isNews(tx)
+		is, err := m.shouldStore(tx)
 		if err != nil {
 			return err
 		}
 		if is {
-			news = append(news, m)
+			added = append(added, m)
 		}
 	}
-	if news == nil {
+	if added == nil {
 		return nil
 	}
-	b, err := read(tx.Get).book()
+	b, err := getter(tx.Get).metadata()
 	if err != nil {
 		return err
 	}
-	for _, m := range news {
-		shelf := ofNodes
+	for _, m := range added {
+		queue := nodeQueue
 		if m.Kind.IsOfAgent() {
-			shelf = ofAgents
+			queue = agentQueue
 		}
-		m.stamp = b.next(tx)
-		if number := b.add(tx, shelf, m); m.begins() {
+		m.header = b.next(tx)
+		if number := b.add(tx, queue, m); m.begins() {
 			tx.Put(m.openKey(), binary.BigEndian.AppendUint64(nil, number))
 		}
 	}
-	if _, err := b.trim(tx, maxTrimmed+2*len(news)); err != nil {
+	if _, err := b.trim(tx, maxTrimmed+2*len(added)); err != nil {
 		return err
 	}
-	tx.Put(bookKey(), table.Encode(nil, b))
+	tx.Put(metadataKey(), table.Encode(nil, b))
 	return nil
 }
 
-// isNews reports whether m must be stored. It fills in a moment that ends a period, and adds a
+// shouldStore reports whether m must be stored. It fills in a moment that ends a period, and adds a
 // rejected write to an existing moment if there is one.
-func (m *Moment) isNews(tx *table.Tx) (bool, error) {
+func (m *Moment) shouldStore(tx *table.Tx) (bool, error) {
 	counts := m.Kind == hawser.MomentWriteRefused
 	if !m.ends() && !counts {
 		return true, nil
 	}
 	key := m.openKey()
-	begun, number, err := read(tx.Get).open(key)
+	begun, number, err := getter(tx.Get).open(key)
 	switch {
 	case err != nil:
 		return false, err
@@ -176,10 +176,10 @@ func (m *Moment) isNews(tx *table.Tx) (bool, error) {
 	case m.ends():
 		tx.Drop(key)
 		m.Other, m.Since = begun.Instance, begun.Time
-	case begun != nil && tx.State.Time-begun.Time < int64(gathered):
+	case begun != nil && tx.State.Time-begun.Time < int64(coalesceWindow):
 		begun.Count++
 		begun.Until = tx.State.Time
-		tx.Put(entryKey(ofAgents, number), table.Encode(nil, begun))
+		tx.Put(entryKey(agentQueue, number), table.Encode(nil, begun))
 		return false, nil
 	default:
 		m.Count, m.Until = 1, tx.State.Time
@@ -187,8 +187,8 @@ func (m *Moment) isNews(tx *table.Tx) (bool, error) {
 	return true, nil
 }
 
-// forget removes the open period of a moment that is being evicted from the agent queue.
-func forget(tx *table.Tx, number uint64, value []byte) error {
+// closePeriod removes the open period of a moment that is being evicted from the agent queue.
+func closePeriod(tx *table.Tx, number uint64, value []byte) error {
 	m, err := table.Parse[Moment](value)
 	if err != nil {
 		return table.Damaged("history of the cluster", err)

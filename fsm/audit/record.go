@@ -82,7 +82,7 @@ func (r *Record) Apply(tx *table.Tx) (table.Result, error) {
 }
 
 func (r *Record) trim(tx *table.Tx) (table.Result, error) {
-	b, err := read(tx.Get).book()
+	b, err := getter(tx.Get).metadata()
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -90,7 +90,7 @@ func (r *Record) trim(tx *table.Tx) (table.Result, error) {
 	if res.More, err = b.trim(tx, maxTrimmed); err != nil {
 		return table.Result{}, err
 	}
-	tx.Put(bookKey(), table.Encode(nil, b))
+	tx.Put(metadataKey(), table.Encode(nil, b))
 	return res, nil
 }
 
@@ -103,12 +103,12 @@ func (s *SetTrail) Apply(tx *table.Tx) (table.Result, error) {
 	if s.MaxAge < time.Hour || s.MaxBytes < minBytes {
 		return tx.Refuse(table.Invalid("audit", "keep entries for an hour or more, in 1 MiB or more"))
 	}
-	b, err := read(tx.Get).book()
+	b, err := getter(tx.Get).metadata()
 	if err != nil {
 		return table.Result{}, err
 	}
 	b.Settings = s.Settings
-	tx.Put(bookKey(), table.Encode(nil, b))
+	tx.Put(metadataKey(), table.Encode(nil, b))
 	return tx.Result(), nil
 }
 

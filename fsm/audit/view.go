@@ -16,30 +16,30 @@ const maxScan = 10_000
 
 // Log reads the audit log of one snapshot.
 type Log struct {
-	from read
-	book *book
+	from getter
+	meta *metadata
 }
 
 // Of returns the audit log stored in src. An error must stop the node.
 func Of(src table.Source) (*Log, error) {
-	from := read(func(key []byte) ([]byte, error) {
+	from := getter(func(key []byte) ([]byte, error) {
 		value, _, err := src.Get(key)
 		return value, err
 	})
-	b, err := from.book()
-	return &Log{from: from, book: b}, err
+	b, err := from.metadata()
+	return &Log{from: from, meta: b}, err
 }
 
 // Settings returns the log's settings.
-func (l *Log) Settings() Settings { return l.book.Settings }
+func (l *Log) Settings() Settings { return l.meta.Settings }
 
 // Stale reports whether any entry or moment is expired at cluster time now.
 func (l *Log) Stale(now int64) (bool, error) {
-	for i, s := range l.book.shelves {
+	for i, s := range l.meta.queues {
 		if s.first == s.next {
 			continue
 		}
-		if _, at, err := l.from.stamped(i, s.first); err != nil || l.book.expired(at, now) {
+		if _, at, err := l.from.valueAndHeader(i, s.first); err != nil || l.meta.expired(at, now) {
 			return err == nil, err
 		}
 	}
@@ -62,7 +62,7 @@ type Query struct {
 	Refused bool
 }
 
-func (q *Query) wants(e *Entry) bool {
+func (q *Query) matches(e *Entry) bool {
 	switch {
 	case q.Identity != "" && e.Identity != q.Identity,
 		q.Refused && e.Code == hawser.CodeOK,
@@ -87,9 +87,9 @@ func concerns(wanted, id hawser.AgentID) bool {
 // Read returns up to limit matching entries in order. It scans at most 10,000 entries. If more is
 // true, pass last as q.After to continue.
 func (l *Log) Read(q Query, limit int) (entries []*Entry, last uint64, more bool, err error) {
-	last, more, err = l.merge(changes, span{q.After, q.Since, q.Before}, limit, func(value []byte) (bool, error) {
+	last, more, err = l.scanQueues(changeQueue, span{q.After, q.Since, q.Before}, limit, func(value []byte) (bool, error) {
 		e, err := table.Parse[Entry](value)
-		if err != nil || !q.wants(e) {
+		if err != nil || !q.matches(e) {
 			return false, err
 		}
 		entries = append(entries, e)
@@ -111,7 +111,7 @@ type MomentQuery struct {
 	Sees func(hawser.AgentID) bool
 }
 
-func (q *MomentQuery) wants(m *Moment) bool {
+func (q *MomentQuery) matches(m *Moment) bool {
 	if q.Agent.Namespace != "" && !concerns(q.Agent, m.Agent) {
 		return false
 	}
@@ -121,9 +121,9 @@ func (q *MomentQuery) wants(m *Moment) bool {
 
 // Moments is like [Log.Read] for moments.
 func (l *Log) Moments(q MomentQuery, limit int) (moments []*Moment, last uint64, more bool, err error) {
-	last, more, err = l.merge(ofNodes, span{q.After, q.Since, q.Before}, limit, func(value []byte) (bool, error) {
+	last, more, err = l.scanQueues(nodeQueue, span{q.After, q.Since, q.Before}, limit, func(value []byte) (bool, error) {
 		m, err := table.Parse[Moment](value)
-		if err != nil || !q.wants(m) {
+		if err != nil || !q.matches(m) {
 			return false, err
 		}
 		moments = append(moments, m)
@@ -138,23 +138,23 @@ type span struct {
 	since, before int64
 }
 
-// merge calls take with the values of the given queue and the next one, in sequence order, until
+// scanQueues calls take with the values of the given queue and the next one, in sequence order, until
 // take has accepted limit values.
-func (l *Log) merge(shelf int, in span, limit int, take func(value []byte) (bool, error)) (last uint64, more bool, err error) {
+func (l *Log) scanQueues(queue int, in span, limit int, take func(value []byte) (bool, error)) (last uint64, more bool, err error) {
 	last = in.after
 	var at [2]uint64
 	var values [2][]byte
-	var stamps [2]stamp
+	var stamps [2]header
 	step := func(i int) (err error) {
 		values[i] = nil
-		if at[i] < l.book.shelves[shelf+i].next {
-			values[i], stamps[i], err = l.from.stamped(shelf+i, at[i])
+		if at[i] < l.meta.queues[queue+i].next {
+			values[i], stamps[i], err = l.from.valueAndHeader(queue+i, at[i])
 		}
 		at[i]++
 		return err
 	}
 	for i := range at {
-		if at[i], err = l.find(shelf+i, in); err == nil {
+		if at[i], err = l.find(queue+i, in); err == nil {
 			err = step(i)
 		}
 		if err != nil {
@@ -188,11 +188,11 @@ func (l *Log) merge(shelf int, in span, limit int, take func(value []byte) (bool
 }
 
 // find returns the number of the first value in a queue that satisfies the lower bounds of in.
-func (l *Log) find(shelf int, in span) (uint64, error) {
-	s := l.book.shelves[shelf]
+func (l *Log) find(queue int, in span) (uint64, error) {
+	s := l.meta.queues[queue]
 	var failed error
 	n := sort.Search(int(s.next-s.first), func(n int) bool {
-		_, at, err := l.from.stamped(shelf, s.first+uint64(n))
+		_, at, err := l.from.valueAndHeader(queue, s.first+uint64(n))
 		if err != nil {
 			failed = err
 			return true

@@ -74,12 +74,12 @@ func (q *Acquire) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	has, err := c.has(q.Lease, q.Resource)
+	hold, err := c.holdRecord(q.Lease, q.Resource)
 	if err != nil {
 		return table.Result{}, err
 	}
-	if has != nil {
-		return c.acquireAgain(q, r, l, has)
+	if hold != nil {
+		return c.acquireAgain(q, r, l, hold)
 	}
 	if refusal := c.refusal(q, r, l); refusal != nil {
 		return c.Refuse(refusal)
@@ -90,31 +90,31 @@ func (q *Acquire) Apply(tx *table.Tx) (table.Result, error) {
 		if err := c.grant(r, l); err != nil {
 			return table.Result{}, err
 		}
-		return c.granted(r, l, c.settle(r))
+		return c.grantResult(r, l, c.finishChange(r))
 	}
 	t := c.enqueue(r, l, q.Priority)
-	return c.queued(r, t, c.settle(r))
+	return c.queuedResult(r, t, c.finishChange(r))
 }
 
 // acquireAgain handles a lease that already holds the resource or waits for it.
-func (c Claims) acquireAgain(q *Acquire, r *resource, l *lease, has *HoldRecord) (table.Result, error) {
-	if !has.Queued {
+func (c Claims) acquireAgain(q *Acquire, r *resource, l *lease, hold *HoldRecord) (table.Result, error) {
+	if !hold.Queued {
 		if i := r.holder(l.id); i >= 0 && r.Holders[i].Ended != "" {
 			return c.Refuse(&hawser.Error{
 				Code: hawser.CodeOwnershipLost, Op: "acquire", Key: q.Resource.String(), Msg: r.Holders[i].Ended + "; give it back first (release)",
 			})
 		}
-		res, err := c.granted(r, l, nil)
+		res, err := c.grantResult(r, l, nil)
 		res.Repeated = true
 		return res, err
 	}
-	if q.Priority == has.Turn.Priority {
-		res, err := c.queued(r, has.Turn, nil)
+	if q.Priority == hold.Turn.Priority {
+		res, err := c.queuedResult(r, hold.Turn, nil)
 		res.Repeated = true
 		return res, err
 	}
 	c.Revise()
-	return c.queued(r, c.reorder(r, l, has.Turn, q.Priority), nil)
+	return c.queuedResult(r, c.reorder(r, l, hold.Turn, q.Priority), nil)
 }
 
 // refusal returns an error if a lease can be neither granted the resource nor queued.
@@ -159,10 +159,10 @@ func (c Claims) grant(r *resource, l *lease) error {
 	return nil
 }
 
-// serve grants a resource to waiters while it is free. It prefers the first lease in ranking that
+// grantWaiters grants a resource to waiters while it is free. It prefers the first lease in ranking that
 // still waits, and otherwise takes the head of the queue. A lease that has ended is dequeued and
 // skipped.
-func (c Claims) serve(r *resource, ranking []hawser.LeaseID) error {
+func (c Claims) grantWaiters(r *resource, ranking []hawser.LeaseID) error {
 	for r.isFree() && r.Waiting > 0 {
 		l, t, err := c.next(r, ranking)
 		if err != nil {
@@ -184,13 +184,13 @@ func (c Claims) serve(r *resource, ranking []hawser.LeaseID) error {
 
 func (c Claims) next(r *resource, ranking []hawser.LeaseID) (*lease, Turn, error) {
 	for _, id := range ranking {
-		has, err := c.has(id, r.name)
+		hold, err := c.holdRecord(id, r.name)
 		if err != nil {
 			return nil, Turn{}, err
 		}
-		if has != nil && has.Queued {
+		if hold != nil && hold.Queued {
 			l, err := c.lease(id)
-			return l, has.Turn, err
+			return l, hold.Turn, err
 		}
 	}
 	var first *WaiterRecord
@@ -202,8 +202,8 @@ func (c Claims) next(r *resource, ranking []hawser.LeaseID) (*lease, Turn, error
 	return l, first.Turn, err
 }
 
-// granted returns the result for a lease that holds the resource.
-func (c Claims) granted(r *resource, l *lease, err error) (table.Result, error) {
+// grantResult returns the result for a lease that holds the resource.
+func (c Claims) grantResult(r *resource, l *lease, err error) (table.Result, error) {
 	i := r.holder(l.id)
 	if err != nil || i < 0 {
 		return table.Result{}, err
@@ -232,7 +232,7 @@ func (c Claims) grantOf(r *resource, h *Holder) (grant table.Grant, err error) {
 	return grant, err
 }
 
-func (c Claims) queued(r *resource, t Turn, err error) (table.Result, error) {
+func (c Claims) queuedResult(r *resource, t Turn, err error) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}

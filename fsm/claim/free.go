@@ -105,11 +105,11 @@ func (c Claims) claimFree(id hawser.AgentID, l *lease) (*table.Grant, error) {
 		if err := c.grant(r, l); err != nil {
 			return nil, err
 		}
-		if err := c.settle(r); err != nil {
+		if err := c.finishChange(r); err != nil {
 			return nil, err
 		}
 	}
-	res, err := c.granted(r, l, nil)
+	res, err := c.grantResult(r, l, nil)
 	return res.Grant, err
 }
 

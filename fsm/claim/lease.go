@@ -154,15 +154,15 @@ func (e *EndLease) Apply(tx *table.Tx) (table.Result, error) {
 	if l.Ended == ReasonExpired {
 		silent = time.Duration(l.TTL)
 	}
-	more, err := c.leaveAll(l, e.Rankings)
+	more, err := c.releaseAll(l, e.Rankings)
 	res := c.Result()
 	res.Released, res.More, res.Silent = true, more, silent
 	return res, err
 }
 
-// leaveAll releases up to maxEnds of a lease's holds and queue positions, and removes the lease
+// releaseAll releases up to maxEnds of a lease's holds and queue positions, and removes the lease
 // when none remain.
-func (c Claims) leaveAll(l *lease, rankings []Ranking) (more bool, err error) {
+func (c Claims) releaseAll(l *lease, rankings []Ranking) (more bool, err error) {
 	resources, err := c.HoldsOf(l.id, maxEnds+1)
 	if err != nil {
 		return false, err
@@ -179,7 +179,7 @@ func (c Claims) leaveAll(l *lease, rankings []Ranking) (more bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if _, err := c.leave(r, l, l.Ended, ranked[name]); err != nil {
+		if _, err := c.release(r, l, l.Ended, ranked[name]); err != nil {
 			return false, err
 		}
 	}
@@ -207,10 +207,10 @@ var leases = table.Family[hawser.LeaseID, *lease]{
 	Prefix: table.PrefixLease, What: "lease", New: func(id hawser.LeaseID) *lease { return &lease{id: id} }, Recent: true,
 }
 
-// AppendKey implements [Keyed].
+// AppendKey implements [table.Keyed].
 func (l *lease) AppendKey(dst []byte) []byte { return leaseKey(dst, l.id) }
 
-// IsThere implements [Keyed].
+// IsThere implements [table.Keyed].
 func (l *lease) IsThere() bool { return l.TTL != 0 }
 
 // LeaseRecord is the stored form of a lease. A lease that has ended and holds nothing has no

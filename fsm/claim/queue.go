@@ -71,8 +71,8 @@ func ParseWaiter(key, value []byte) (w WaiterRecord, err error) {
 	return w, err
 }
 
-// has returns a lease's hold or queue position for a resource, or nil.
-func (c Claims) has(lease hawser.LeaseID, name hawser.Resource) (*HoldRecord, error) {
+// holdRecord returns a lease's hold or queue position for a resource, or nil.
+func (c Claims) holdRecord(lease hawser.LeaseID, name hawser.Resource) (*HoldRecord, error) {
 	value, err := c.Get(heldKey(lease, name))
 	if err != nil || value == nil {
 		return nil, err

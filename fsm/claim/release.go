@@ -112,7 +112,7 @@ func (q *Release) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	left, err := c.leave(r, l, ReasonReleased, q.Ranking)
+	left, err := c.release(r, l, ReasonReleased, q.Ranking)
 	if left {
 		c.Revise()
 	}
@@ -121,21 +121,21 @@ func (q *Release) Apply(tx *table.Tx) (table.Result, error) {
 	return res, err
 }
 
-// leave removes a lease's hold or queue position, and reports whether it had either.
-func (c Claims) leave(r *resource, l *lease, reason string, ranking []hawser.LeaseID) (bool, error) {
-	has, err := c.has(l.id, r.name)
-	if err != nil || has == nil {
+// release removes a lease's hold or queue position, and reports whether it had either.
+func (c Claims) release(r *resource, l *lease, reason string, ranking []hawser.LeaseID) (bool, error) {
+	hold, err := c.holdRecord(l.id, r.name)
+	if err != nil || hold == nil {
 		return false, err
 	}
-	if has.Queued {
-		c.dequeue(r, l, has.Turn)
-		return true, c.settle(r)
+	if hold.Queued {
+		c.dequeue(r, l, hold.Turn)
+		return true, c.finishChange(r)
 	}
-	return true, c.vacate(r, l, reason, ranking)
+	return true, c.removeHolder(r, l, reason, ranking)
 }
 
-// vacate removes a holder and grants the resource to the next waiters.
-func (c Claims) vacate(r *resource, l *lease, reason string, ranking []hawser.LeaseID) error {
+// removeHolder removes a holder and grants the resource to the next waiters.
+func (c Claims) removeHolder(r *resource, l *lease, reason string, ranking []hawser.LeaseID) error {
 	i := r.holder(l.id)
 	if i < 0 {
 		return table.Damaged("holders of "+r.name.String(), table.ErrMalformed)
@@ -149,10 +149,10 @@ func (c Claims) vacate(r *resource, l *lease, reason string, ranking []hawser.Le
 	r.Holders, r.health = slices.Delete(r.Holders, i, i+1), hawser.HealthUnknown
 	c.Drop(heldKey(l.id, r.name))
 	l.Held, l.Changed = l.Held-1, true
-	if err := c.serve(r, ranking); err != nil {
+	if err := c.grantWaiters(r, ranking); err != nil {
 		return err
 	}
-	return c.settle(r)
+	return c.finishChange(r)
 }
 
 // end invalidates a holder's fence, unless it is already invalid.
@@ -235,7 +235,7 @@ func (c Claims) unclaim(q *EndClaim, a *table.Agent, r *resource) (table.Result,
 func (c Claims) handOver(q *EndClaim, a *table.Agent, r *resource) (table.Result, error) {
 	live := r.Live()
 	switch {
-	case live == nil && len(r.Holders) == 1 && r.Holders[0].Number == q.Epoch && c.isNext(r.Holders[0].Successor, q.To),
+	case live == nil && len(r.Holders) == 1 && r.Holders[0].Number == q.Epoch && c.isLeaseOf(r.Holders[0].Successor, q.To),
 		live != nil && live.Number == q.Epoch+2 && live.Instance == q.To:
 		res := c.Result()
 		res.Repeated = true
@@ -267,8 +267,8 @@ func reason(what, why string) string {
 	return what + ": " + why
 }
 
-// isNext reports whether lease id belongs to the given instance.
-func (c Claims) isNext(id hawser.LeaseID, instance string) bool {
+// isLeaseOf reports whether lease id belongs to the given instance.
+func (c Claims) isLeaseOf(id hawser.LeaseID, instance string) bool {
 	if id.IsZero() {
 		return false
 	}
@@ -319,7 +319,7 @@ func (q *Succeed) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	c.Revise()
-	err = c.vacate(r, l, r.Holders[i].Ended, q.Ranking)
+	err = c.removeHolder(r, l, r.Holders[i].Ended, q.Ranking)
 	res := c.Result()
 	res.Released = true
 	return res, err

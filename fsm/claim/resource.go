@@ -10,6 +10,10 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
+// Claims provides access to leases, holders and waiters, in a batch with its pending changes or in
+// a view.
+type Claims struct{ *table.Tx }
+
 // resource is the row of a claim or lock during a batch. A resource without holders or waiters has
 // capacity 0.
 type resource struct {
@@ -22,12 +26,12 @@ var resources = table.Family[hawser.Resource, *resource]{
 	Prefix: table.PrefixResource, New: func(name hawser.Resource) *resource { return &resource{name: name} }, Recent: true,
 }
 
-// AppendKey implements [Keyed].
+// AppendKey implements [table.Keyed].
 func (r *resource) AppendKey(dst []byte) []byte {
 	return resourceKey(dst, table.PrefixResource, r.name)
 }
 
-// IsThere implements [Keyed].
+// IsThere implements [table.Keyed].
 func (r *resource) IsThere() bool { return r.Capacity != 0 }
 
 // ResourceRecord is the stored form of a resource. It exists as long as the resource has a holder
@@ -103,9 +107,9 @@ const minHolder = 16 + 5 + 16
 
 func (c Claims) resource(name hawser.Resource) (*resource, error) { return resources.Get(c.Tx, name) }
 
-// settle must be called after every change to a resource. It removes a resource without holders or
+// finishChange must be called after every change to a resource. It removes a resource without holders or
 // waiters, and updates the agent's Busy flag.
-func (c Claims) settle(r *resource) error {
+func (c Claims) finishChange(r *resource) error {
 	r.Changed = true
 	busy := len(r.Holders) > 0 || r.Waiting > 0
 	if !busy {

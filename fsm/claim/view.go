@@ -131,8 +131,8 @@ func parseResource(key, value []byte) (hawser.Resource, *ResourceRecord, error) 
 	return name, rec, err
 }
 
-// asked returns a resource for a read request, after validating the untrusted name.
-func (c Claims) asked(name hawser.Resource) (*resource, error) {
+// checkedResource returns a resource for a read request, after validating the untrusted name.
+func (c Claims) checkedResource(name hawser.Resource) (*resource, error) {
 	if !validResource(name) {
 		return nil, table.Invalid("resource", "its kind or name is not valid")
 	}
@@ -145,7 +145,7 @@ func (c Claims) asked(name hawser.Resource) (*resource, error) {
 // Hold returns a lease's relation to a resource. The error matches hawser.ErrLeaseExpired if the
 // lease is not open.
 func (c Claims) Hold(name hawser.Resource, lease hawser.LeaseID) (Hold, error) {
-	r, err := c.asked(name)
+	r, err := c.checkedResource(name)
 	if err != nil {
 		return Hold{}, err
 	}
@@ -164,8 +164,8 @@ func (c Claims) Hold(name hawser.Resource, lease hawser.LeaseID) (Hold, error) {
 		grant, err := c.grantOf(r, h)
 		return Hold{State: HoldGranted, Token: grant.Token, Head: grant.Head, Seen: grant.Seen}, err
 	}
-	has, err := c.has(lease, name)
-	if err != nil || has == nil {
+	hold, err := c.holdRecord(lease, name)
+	if err != nil || hold == nil {
 		return Hold{}, err
 	}
 	return Hold{State: HoldQueued}, nil
@@ -195,7 +195,7 @@ const maxListedWaiters = 100
 
 // Holding describes a resource. ok is false if it has no holder and no waiter.
 func (c Claims) Holding(name hawser.Resource) (holding hawser.Holding, ok bool, err error) {
-	r, err := c.asked(name)
+	r, err := c.checkedResource(name)
 	if err != nil {
 		return hawser.Holding{}, false, err
 	}

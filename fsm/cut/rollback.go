@@ -18,11 +18,11 @@ import (
 // cutPlan lists the steps of a rollback to a cut.
 type cutPlan struct {
 	steps []cutStep
-	// txns lists the agents' undecided transactions, each once, and tellings counts the abort
+	// txns lists the agents' undecided transactions, each once, and abortEvents counts the
 	// events for their participants. Collection stops once that count exceeds the limit of one
 	// command.
-	txns     []*table.Txn
-	tellings int
+	txns        []*table.Txn
+	abortEvents int
 }
 
 // cutStep is the rollback of one agent. It does nothing if there is a problem.
@@ -85,7 +85,7 @@ func (c Cuts) cutProblem(a *table.Agent, number uint64) (string, error) {
 
 // planTxns adds the undecided transactions of an agent.
 func (c Cuts) planTxns(p *cutPlan, s *cutStep, seen map[hawser.TxnID]bool) error {
-	if s.a.Queued == 0 || p.tellings > maxCommandEvents {
+	if s.a.Queued == 0 || p.abortEvents > maxCommandEvents {
 		return nil
 	}
 	lower := append(table.AgentKey(nil, table.PrefixQueue, s.a.ID), 0)
@@ -104,8 +104,8 @@ func (c Cuts) planTxns(p *cutPlan, s *cutStep, seen map[hawser.TxnID]bool) error
 			return false, err
 		}
 		p.txns = append(p.txns, t)
-		p.tellings += len(t.Participants)
-		return p.tellings <= maxCommandEvents, nil
+		p.abortEvents += len(t.Participants)
+		return p.abortEvents <= maxCommandEvents, nil
 	})
 }
 
@@ -141,9 +141,9 @@ func (p *cutPlan) check(name hawser.AgentID, leaveOut bool) error {
 // two, for its new version and the end of its claim. Each transaction emits one per participant,
 // and the rollback itself emits one.
 func (p *cutPlan) checkSize(name hawser.AgentID) error {
-	if most := maxCommandEvents - 1 - 2*p.size(); p.tellings > most {
+	if limit := maxCommandEvents - 1 - 2*p.size(); p.abortEvents > limit {
 		return cutError(hawser.CodeRefused, "rollback", name,
-			"its agents take part in undecided transactions with more than %d participants, which is what one rollback can abort; abort some first (hawser txn abort)", most)
+			"its agents take part in undecided transactions with more than %d participants, which is what one rollback can abort; abort some first (hawser txn abort)", limit)
 	}
 	return nil
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// asked returns a cut for a read request, after validating the untrusted name.
-func (c Cuts) asked(name hawser.AgentID) (*cutRecord, error) {
+// checkedCut returns a cut for a read request, after validating the untrusted name.
+func (c Cuts) checkedCut(name hawser.AgentID) (*cutRecord, error) {
 	switch {
 	case !table.ValidAgent(name):
 		return nil, table.Invalid("cut", "its name is not valid")
@@ -25,7 +25,7 @@ func (c Cuts) asked(name hawser.AgentID) (*cutRecord, error) {
 
 // Info describes a cut with its agents, and reports which of them can no longer be rolled back.
 func (c Cuts) Info(name hawser.AgentID) (hawser.Cut, error) {
-	k, err := c.asked(name)
+	k, err := c.checkedCut(name)
 	if err != nil {
 		return hawser.Cut{}, err
 	}
@@ -78,7 +78,7 @@ func (c Cuts) List(namespace, after string, limit int) ([]hawser.Cut, error) {
 // Plan reports what a rollback to a cut would do. Problem is set if the rollback would be rejected
 // for a reason other than the problems of individual agents.
 func (c Cuts) Plan(name hawser.AgentID) (hawser.RollbackReport, error) {
-	k, err := c.asked(name)
+	k, err := c.checkedCut(name)
 	if err != nil {
 		return hawser.RollbackReport{}, err
 	}

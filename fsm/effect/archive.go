@@ -22,7 +22,7 @@ import (
 // selected forks inherit it. yield must not retain the items. Export holds in memory one entry for
 // each journal that forks inherit from.
 func (c Journals) Export(s table.Selection, yield func(snapshot.Item) error) error {
-	x := exporter{c: c, yield: yield, read: map[uint64]*readJournal{}}
+	x := exporter{c: c, yield: yield, read: map[uint64]*inheritedJournal{}}
 	if err := c.each(s, x.note); err != nil {
 		return err
 	}
@@ -51,8 +51,8 @@ func (c Journals) each(s table.Selection, f func(id hawser.AgentID, journal uint
 	return nil
 }
 
-// readJournal tracks a journal that forks inherit from.
-type readJournal struct {
+// inheritedJournal tracks a journal that forks inherit from.
+type inheritedJournal struct {
 	// owner is zero if the journal's agent is not selected. Only effects with a sequence less than
 	// below are then needed.
 	owner hawser.AgentID
@@ -63,12 +63,12 @@ type readJournal struct {
 type exporter struct {
 	c     Journals
 	yield func(snapshot.Item) error
-	read  map[uint64]*readJournal
+	read  map[uint64]*inheritedJournal
 }
 
-func (x *exporter) of(journal uint64) *readJournal {
+func (x *exporter) of(journal uint64) *inheritedJournal {
 	if x.read[journal] == nil {
-		x.read[journal] = &readJournal{}
+		x.read[journal] = &inheritedJournal{}
 	}
 	return x.read[journal]
 }
@@ -294,12 +294,12 @@ func (c Journals) ImportEffect(item *snapshot.Effect) (refusal, err error) {
 		finished: stamp(item.FinishedAt), reason: item.Reason, resolved: item.Resolved, revision: uint64(item.Revision),
 	}
 	if e.state.Finished() {
-		e.digest = (&end{failed: e.state == hawser.EffectFailed, result: item.Result}).digest()
+		e.digest = (&outcome{failed: e.state == hawser.EffectFailed, result: item.Result}).digest()
 		j.last = max(j.last, e.since)
 	} else {
 		j.open++
 	}
-	e.size = uint64(len(c.keep(j, e, item.Result)))
+	e.size = uint64(len(c.storedResult(j, e, item.Result)))
 	j.count, j.bytes, j.next = j.count+1, j.bytes+e.size, item.Sequence+1
 	if e.size > 0 {
 		c.Put(effectKey(item.Journal, journalResult, item.ID), item.Result)

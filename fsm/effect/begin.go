@@ -56,7 +56,7 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 	case !b.Policy.Valid() || len(b.Description) > maxEffectDescription:
 		return c.Refuse(table.Invalid("begin effect", "the policy is unknown, or the description too long"))
 	}
-	f, epoch, refusal, err := c.under("begin effect", b.Agent, claim.Authority{Fence: b.Fence}, b.Generation)
+	f, epoch, refusal, err := c.authorized("begin effect", b.Agent, claim.Authority{Fence: b.Fence}, b.Generation)
 	if err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
@@ -70,7 +70,7 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 	none := hawser.Hash{}
 	switch {
 	case e == nil:
-		if refusal, err := f.makeRoom(b.ID); refusal != nil || err != nil {
+		if refusal, err := f.trim(b.ID); refusal != nil || err != nil {
 			return c.RefuseOr(refusal, err)
 		}
 		e = &effectRecord{key: c.effectKeyOf(b.Agent, b.ID)}
@@ -78,7 +78,7 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 	case b.Input != none && e.input != none && b.Input != e.input:
 		return c.Refuse(effectError(hawser.CodeRequestMismatch, "begin effect", b.Agent, b.ID, "it was begun with another input; another call needs another id"))
 	case e.state == hawser.EffectOpen && e.nonce == b.Nonce:
-		res, err := f.answer(b.ID)
+		res, err := f.effectResult(b.ID)
 		res.Begun, res.Repeated = true, true
 		return res, err
 	case e.state == hawser.EffectRetry, e.state == hawser.EffectOpen && b.Policy == hawser.OnUnknownRetry:
@@ -86,7 +86,7 @@ func (b *BeginEffect) Apply(tx *table.Tx) (table.Result, error) {
 	case e.isGone(): // at every level, or old clients would accept an empty result; neither response changes the state
 		return c.Refuse(hawser.EffectResultGoneError(b.Agent, b.ID))
 	}
-	return f.answer(b.ID)
+	return f.effectResult(b.ID)
 }
 
 // run records a new attempt and allows the caller to run the effect.
@@ -108,7 +108,7 @@ func (b *BeginEffect) run(f *Effects, before, e *effectRecord, epoch uint64) (ta
 		return table.Result{}, err
 	}
 	f.event(hawser.EventEffectBegun, b.ID, 0, b.Instance, "", epoch)
-	res, err := f.answer(b.ID)
+	res, err := f.effectResult(b.ID)
 	res.Begun = true
 	return res, err
 }

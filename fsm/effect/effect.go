@@ -80,7 +80,7 @@ func (f *Effects) put(id string, before *effectRecord, e effectRecord, result []
 		}
 	}
 	e.revision = f.c.State.Revision
-	result = f.c.keep(j.journalRecord, &e, result)
+	result = f.c.storedResult(j.journalRecord, &e, result)
 	if e.state.Finished() {
 		if err := f.c.dropPieces(j, id); err != nil {
 			return err
@@ -109,8 +109,8 @@ func before(e *effectRecord, inherited bool) *effectRecord {
 	return e
 }
 
-// checkRoom returns an error if the journal is full. It applies only below [table.Level3].
-func (f *Effects) checkRoom(id string) error {
+// checkCapacity returns an error if the journal is full. It applies only below [table.Level3].
+func (f *Effects) checkCapacity(id string) error {
 	const advice = "journals make room by themselves once all nodes run the new version: finish the upgrade"
 	j := f.links[0]
 	full := hawser.CodeRefused
@@ -140,8 +140,8 @@ func (c Journals) effectKeyOf(agent hawser.AgentID, id string) string {
 	return "hawser-" + hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// end describes the outcome of an effect.
-type end struct {
+// outcome describes the outcome of an effect.
+type outcome struct {
 	failed bool
 	reason string
 	result []byte
@@ -153,7 +153,7 @@ type end struct {
 	resolved bool
 }
 
-func (d *end) state() hawser.EffectState {
+func (d *outcome) state() hawser.EffectState {
 	if d.failed {
 		return hawser.EffectFailed
 	}
@@ -161,7 +161,7 @@ func (d *end) state() hawser.EffectState {
 }
 
 // digest identifies the result.
-func (d *end) digest() hawser.Hash {
+func (d *outcome) digest() hawser.Hash {
 	if d.failed || d.whole != (hawser.Hash{}) {
 		return d.whole
 	}
@@ -169,16 +169,16 @@ func (d *end) digest() hawser.Hash {
 }
 
 // is reports whether e finished with this outcome.
-func (d *end) is(e *effectRecord) bool { return e.state == d.state() && e.digest == d.digest() }
+func (d *outcome) is(e *effectRecord) bool { return e.state == d.state() && e.digest == d.digest() }
 
 // repeats reports whether d is the outcome already recorded for e. A dropped result cannot be
 // compared, so it matches any result.
-func (c Journals) repeats(d end, e *effectRecord) bool {
+func (c Journals) repeats(d outcome, e *effectRecord) bool {
 	return d.is(e) || c.State.Level >= table.Level3 && e.isGone() && !d.failed
 }
 
 // finish records the outcome of an effect.
-func (f *Effects) finish(id string, e *effectRecord, inherited bool, d end) error {
+func (f *Effects) finish(id string, e *effectRecord, inherited bool, d outcome) error {
 	next := *e
 	next.state, next.version, next.finished = d.state(), d.version, f.c.State.Time
 	next.reason, next.resolved, next.digest = d.reason, d.resolved, d.digest()
@@ -216,7 +216,7 @@ func (f *Effects) event(kind hawser.EventKind, id string, number uint64, instanc
 }
 
 // ended emits the event for a finished effect.
-func (f *Effects) ended(id string, d end, epoch uint64) {
+func (f *Effects) ended(id string, d outcome, epoch uint64) {
 	reason := ""
 	if d.failed {
 		reason = "failed"
@@ -224,8 +224,8 @@ func (f *Effects) ended(id string, d end, epoch uint64) {
 	f.event(hawser.EventEffectDone, id, d.version, "", reason, epoch)
 }
 
-// answer returns the result of a command about an effect that exists.
-func (f *Effects) answer(id string) (table.Result, error) {
+// effectResult returns the result of a command about an effect that exists.
+func (f *Effects) effectResult(id string) (table.Result, error) {
 	e, depth, err := f.c.find(f.links, id)
 	if err != nil {
 		return table.Result{}, err
@@ -252,8 +252,8 @@ func unknownEffect(op string, agent hawser.AgentID, id string) error {
 	return effectError(hawser.CodeNotFound, op, agent, id, "nobody has begun it, or it was forgotten")
 }
 
-// otherEnd returns the error for an effect that already finished with a different outcome.
-func otherEnd(op string, agent hawser.AgentID, id string, e *effectRecord) error {
+// otherOutcomeError returns the error for an effect that already finished with a different outcome.
+func otherOutcomeError(op string, agent hawser.AgentID, id string, e *effectRecord) error {
 	return effectError(hawser.CodeRequestMismatch, op, agent, id, "it is %s already, with another result", e.state)
 }
 
@@ -274,8 +274,8 @@ func (c Journals) of(a *table.Agent) (*Effects, error) {
 	return &Effects{c: c, a: a, links: links}, err
 }
 
-// under returns an agent's effects after checking the generation and then the caller's fence.
-func (c Journals) under(op string, id hawser.AgentID, by claim.Authority, generation uint64) (f *Effects, epoch uint64, refusal, err error) {
+// authorized returns an agent's effects after checking the generation and then the caller's fence.
+func (c Journals) authorized(op string, id hawser.AgentID, by claim.Authority, generation uint64) (f *Effects, epoch uint64, refusal, err error) {
 	if generation != 0 && generation != c.State.Generation {
 		return nil, 0, table.WrongGeneration(op, id, generation, c.State.Generation), nil
 	}

@@ -101,7 +101,7 @@ func (q *FinishEffect) Apply(tx *table.Tx) (table.Result, error) {
 		d.whole = q.Piece.SHA256
 	}
 	if e != nil && c.repeats(d, e) {
-		res, err := of.answer(q.End.ID)
+		res, err := of.effectResult(q.End.ID)
 		res.Repeated = true
 		return res, err
 	}
@@ -114,7 +114,7 @@ func (q *FinishEffect) Apply(tx *table.Tx) (table.Result, error) {
 	case e == nil:
 		return c.Refuse(unknownEffect("finish effect", q.Agent, q.End.ID))
 	case e.state.Finished():
-		return c.Refuse(otherEnd("finish effect", q.Agent, q.End.ID, e))
+		return c.Refuse(otherOutcomeError("finish effect", q.Agent, q.End.ID, e))
 	}
 	return q.record(of, e, inherited, d, epoch)
 }
@@ -144,14 +144,14 @@ func (q *FinishEffect) isLate(c Journals, a *table.Agent, e *effectRecord) bool 
 }
 
 // record finishes the effect, unless more pieces of its result are still to come.
-func (q *FinishEffect) record(f *Effects, e *effectRecord, inherited bool, d end, epoch uint64) (table.Result, error) {
+func (q *FinishEffect) record(f *Effects, e *effectRecord, inherited bool, d outcome, epoch uint64) (table.Result, error) {
 	if q.Piece != nil {
 		whole, refusal, err := f.assemble(q.End.ID, q.Piece, d.result)
 		if refusal != nil || err != nil {
 			return f.c.RefuseOr(refusal, err)
 		}
 		if d.result = whole; whole == nil {
-			return f.answer(q.End.ID)
+			return f.effectResult(q.End.ID)
 		}
 	}
 	f.c.Revise()
@@ -159,11 +159,11 @@ func (q *FinishEffect) record(f *Effects, e *effectRecord, inherited bool, d end
 		return table.Result{}, err
 	}
 	f.ended(q.End.ID, d, epoch)
-	return f.answer(q.End.ID)
+	return f.effectResult(q.End.ID)
 }
 
-func (e *EffectEnd) end(version uint64) end {
-	return end{failed: e.Failed, reason: e.Reason, result: e.Result, version: version}
+func (e *EffectEnd) end(version uint64) outcome {
+	return outcome{failed: e.Failed, reason: e.Reason, result: e.Result, version: version}
 }
 
 // CheckEnds rejects malformed outcomes, which no correct node proposes.
@@ -243,7 +243,7 @@ func (f *Effects) check(ends []EffectEnd) (refusal, err error) {
 			return unknownEffect("save", f.a.ID, ends[i].ID), nil
 		}
 		if e.state.Finished() && !f.c.repeats(d, e) {
-			return otherEnd("save", f.a.ID, ends[i].ID, e), nil
+			return otherOutcomeError("save", f.a.ID, ends[i].ID, e), nil
 		}
 	}
 	return nil, nil

@@ -32,7 +32,7 @@ func (q *ForgetEffects) Apply(tx *table.Tx) (table.Result, error) {
 		return c.Refuse(table.Invalid("forget effects", "the agent's name is not valid, or no version is named"))
 	}
 	by := claim.Authority{Fence: q.Fence, Force: c.State.Level >= table.Level3}
-	f, _, refusal, err := c.under("forget effects", q.Agent, by, q.Generation)
+	f, _, refusal, err := c.authorized("forget effects", q.Agent, by, q.Generation)
 	if err != nil || refusal != nil {
 		return c.RefuseOr(refusal, err)
 	}
@@ -43,7 +43,7 @@ func (q *ForgetEffects) Apply(tx *table.Tx) (table.Result, error) {
 	var ids []string
 	more := false
 	err = c.Scan(endedKey(j.number, 0), endedKey(j.number, min(q.Version, f.a.Live)+1), func(key, value []byte) (bool, error) {
-		if at := placeOf(key); at.sequence < j.shared || !j.reflects(f.a.Live, at.since) {
+		if at := indexPosOf(key); at.sequence < j.shared || !j.reflects(f.a.Live, at.since) {
 			return true, nil
 		}
 		if more = len(ids) == maxForget; !more {

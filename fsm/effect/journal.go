@@ -59,25 +59,25 @@ type journalRecord struct {
 	// dropped and forgotten are trimming cursors. No effect before dropped has a result. All
 	// effects before forgotten have been removed, except those that were rolled back or are shared
 	// with another journal.
-	dropped, forgotten place
+	dropped, forgotten indexPos
 	// staged is the total size of the pieces of incomplete results.
 	staged uint64
 }
 
-// place is a position in the index of finished effects.
-type place struct{ since, sequence uint64 }
+// indexPos is a position in the index of finished effects.
+type indexPos struct{ since, sequence uint64 }
 
-func (p place) key(journal uint64) []byte {
+func (p indexPos) key(journal uint64) []byte {
 	return binary.BigEndian.AppendUint64(endedKey(journal, p.since), p.sequence)
 }
 
-func (p place) before(q place) bool {
+func (p indexPos) before(q indexPos) bool {
 	return p.since < q.since || p.since == q.since && p.sequence < q.sequence
 }
 
-// placeOf returns the position that an index key encodes.
-func placeOf(key []byte) place {
-	return place{binary.BigEndian.Uint64(key[len(key)-16:]), binary.BigEndian.Uint64(key[len(key)-8:])}
+// indexPosOf returns the position that an index key encodes.
+func indexPosOf(key []byte) indexPos {
+	return indexPos{binary.BigEndian.Uint64(key[len(key)-16:]), binary.BigEndian.Uint64(key[len(key)-8:])}
 }
 
 // rewind is a rollback: version at is a copy of version to. It may summarize several rollbacks,
@@ -94,7 +94,7 @@ func (j *journalRecord) Fields(f *table.Fields) {
 		w := &j.rewinds[i]
 		f.Uint(&w.start, &w.at, &w.to)
 	}
-	isTrimmed := func() bool { return j.dropped != place{} || j.forgotten != place{} || j.staged != 0 }
+	isTrimmed := func() bool { return j.dropped != indexPos{} || j.forgotten != indexPos{} || j.staged != 0 }
 	if f.More(isTrimmed()) {
 		f.Uint(&j.dropped.since, &j.dropped.sequence, &j.forgotten.since, &j.forgotten.sequence, &j.staged)
 		f.Check(isTrimmed())
@@ -233,7 +233,7 @@ func effectKey(journal uint64, kind byte, id string) []byte {
 // indexKey returns the effect's key in the index of open or of finished effects.
 func (e *effectRecord) indexKey(journal uint64) []byte {
 	if e.state.Finished() {
-		return place{e.since, e.sequence}.key(journal)
+		return indexPos{e.since, e.sequence}.key(journal)
 	}
 	return binary.BigEndian.AppendUint64(append(journalKey(journal), journalOpen), e.sequence)
 }

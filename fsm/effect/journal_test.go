@@ -60,7 +60,7 @@ func FuzzStored(f *testing.F) {
 		owned: true, children: 300, parent: 2, position: 301, depth: 3, from: 302, inherited: 303, inheritedBytes: 1 << 20,
 		next: 304, shared: 300, count: 305, open: 4, bytes: 1 << 19, last: 306, rewinds: []rewind{{200, 300, 2}, {400, 400, 300}},
 	}))
-	f.Add(table.Encode(nil, &journalRecord{owned: true, next: 304, dropped: place{300, 301}, forgotten: place{200, 201}, staged: 1 << 18}))
+	f.Add(table.Encode(nil, &journalRecord{owned: true, next: 304, dropped: indexPos{300, 301}, forgotten: indexPos{200, 201}, staged: 1 << 18}))
 	f.Add(table.Encode(nil, &effectRecord{
 		sequence: 300, state: hawser.EffectDone, policy: hawser.OnUnknownAsk, nonce: hawser.Nonce{3}, key: "k", description: "d", input: hawser.Hash{4},
 		attempts: 2, instance: "i", epoch: 3, head: 301, begun: 1e18, version: 302, since: 302, finished: 1e18 + 1, reason: "r", resolved: true,

@@ -12,7 +12,7 @@ import (
 
 // Inherit makes a fork inherit the current effects of its source.
 func (c Journals) Inherit(a *table.Agent, source hawser.AgentID, from uint64) error {
-	parent, position, from, err := c.heritage(source, from)
+	parent, position, from, err := c.forkParent(source, from)
 	if err != nil || parent == 0 {
 		return err
 	}
@@ -32,7 +32,7 @@ func (c Journals) Inherit(a *table.Agent, source hawser.AgentID, from uint64) er
 // name, as a fork of that agent would. It skips a journal that has a parent or children, because
 // their depths would change.
 func (c Journals) Adopt(journal uint64, earlier *table.AgentRecord) error {
-	parent, position, from, err := c.heritageOf(earlier.Journal, earlier.Live)
+	parent, position, from, err := c.forkParentOf(earlier.Journal, earlier.Live)
 	if err != nil || parent == 0 {
 		return err
 	}
@@ -60,18 +60,18 @@ func (c Journals) link(number uint64, j *journalRecord, parent, position, from u
 	return nil
 }
 
-// heritage returns the journal that a fork of source inherits from: the source's own journal, or
+// forkParent returns the journal that a fork of source inherits from: the source's own journal, or
 // that journal's parent if it is empty.
-func (c Journals) heritage(source hawser.AgentID, number uint64) (parent, position, from uint64, err error) {
+func (c Journals) forkParent(source hawser.AgentID, number uint64) (parent, position, from uint64, err error) {
 	a, err := c.Agent(source)
 	if err != nil {
 		return 0, 0, 0, err
 	}
-	return c.heritageOf(a.Journal, number)
+	return c.forkParentOf(a.Journal, number)
 }
 
-// heritageOf is like heritage for the agent with the given journal number, which may be 0.
-func (c Journals) heritageOf(journal, number uint64) (parent, position, from uint64, err error) {
+// forkParentOf is like heritage for the agent with the given journal number, which may be 0.
+func (c Journals) forkParentOf(journal, number uint64) (parent, position, from uint64, err error) {
 	if journal == 0 {
 		return 0, 0, 0, nil
 	}
@@ -87,7 +87,7 @@ func (c Journals) heritageOf(journal, number uint64) (parent, position, from uin
 
 // CheckFork refuses to fork an agent that inherits from too many journals already.
 func (c Journals) CheckFork(source hawser.AgentID) (refusal, err error) {
-	parent, _, _, err := c.heritage(source, 0)
+	parent, _, _, err := c.forkParent(source, 0)
 	if err != nil || parent == 0 {
 		return nil, err
 	}
@@ -153,7 +153,7 @@ func (c Journals) redate(journal uint64, j *journalRecord, at uint64) error {
 		c.PutListed(e.indexKey(journal), []byte(id))
 	}
 	if j.last = at; j.dropped.since >= at {
-		j.dropped = place{since: at}
+		j.dropped = indexPos{since: at}
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (c Journals) Leave(a *table.Agent) error {
 		if owner {
 			j.owned = false
 		} else if j.children--; j.children == 0 {
-			j.shared, j.forgotten = 0, place{}
+			j.shared, j.forgotten = 0, indexPos{}
 		}
 		if j.owned || j.children > 0 {
 			c.putJournal(number, j)

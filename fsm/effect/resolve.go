@@ -44,7 +44,7 @@ func (q *ResolveEffect) Note() *audit.Note {
 // begun, retry, that it is open, and that no instance may be running it.
 func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 	c := Journals{claim.Claims{Tx: tx}}
-	d := end{failed: q.State == hawser.EffectFailed, reason: q.Reason, result: q.Result, resolved: true}
+	d := outcome{failed: q.State == hawser.EffectFailed, reason: q.Reason, result: q.Result, resolved: true}
 	switch {
 	case !table.ValidAgent(q.Agent) || !validEffect(q.ID):
 		return c.Refuse(table.Invalid("resolve effect", "the agent's name or the effect's id is not valid"))
@@ -71,7 +71,7 @@ func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 	case e == nil:
 		return c.Refuse(unknownEffect("resolve effect", q.Agent, q.ID))
 	case e.state == hawser.EffectRetry && q.State == hawser.EffectRetry, e.state.Finished() && d.is(e) && q.State != hawser.EffectRetry:
-		res, err := f.answer(q.ID)
+		res, err := f.effectResult(q.ID)
 		res.Repeated = true
 		return res, err
 	case e.isGone() && q.State == hawser.EffectDone && c.State.Level >= table.Level3:
@@ -94,7 +94,7 @@ func (q *ResolveEffect) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	f.event(hawser.EventEffectResolved, q.ID, 0, "", q.Reason, 0)
-	return f.answer(q.ID)
+	return f.effectResult(q.ID)
 }
 
 // checkOwner refuses to resolve an open effect while the instance that began it owns the agent: it

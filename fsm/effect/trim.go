@@ -25,13 +25,13 @@ const (
 	effectWeight = 256
 )
 
-// makeRoom trims the agent's journal for a new effect, or rejects the effect.
-func (f *Effects) makeRoom(id string) (refusal, err error) {
+// trim trims the agent's journal for a new effect, or rejects the effect.
+func (f *Effects) trim(id string) (refusal, err error) {
 	switch {
 	case len(f.links) == 0:
 		return nil, nil
 	case f.c.State.Level < table.Level3:
-		return f.checkRoom(id), nil
+		return f.checkCapacity(id), nil
 	}
 	j := &f.links[0]
 	if refusal, err := quota.CheckJournal(f.c.Tx, "begin effect", f.a, j.excess()); refusal != nil || err != nil {
@@ -58,7 +58,7 @@ func (f *Effects) forgetUnreachable(j *journalLink) error {
 	if err != nil {
 		return err
 	}
-	return f.c.walk(j, &j.forgotten, oldest, func(at place, id string) (bool, error) {
+	return f.c.walk(j, &j.forgotten, oldest, func(at indexPos, id string) (bool, error) {
 		// An agent may reach a rolled-back effect again at any later version.
 		isRolledBack := slices.ContainsFunc(j.rewinds, func(w rewind) bool { return w.to < at.since && at.since <= w.at })
 		switch {
@@ -101,7 +101,7 @@ func (f *Effects) dropResults(j *journalLink) error {
 	if j.bytes <= maxEffectResults {
 		return nil
 	}
-	return f.c.walk(j, &j.dropped, j.last, func(at place, id string) (bool, error) {
+	return f.c.walk(j, &j.dropped, j.last, func(at indexPos, id string) (bool, error) {
 		if j.bytes <= maxEffectResults || at.since > f.a.Live && j.bytes <= maxUnsavedResults {
 			return false, nil
 		}
@@ -120,14 +120,14 @@ func (f *Effects) dropResults(j *journalLink) error {
 // walk visits up to maxTrimmed finished effects, starting at cursor and with a since value up to
 // last, until visit returns false. It advances the cursor past each effect for which visit returned
 // true.
-func (c Journals) walk(j *journalLink, cursor *place, last uint64, visit func(at place, id string) (bool, error)) error {
+func (c Journals) walk(j *journalLink, cursor *indexPos, last uint64, visit func(at indexPos, id string) (bool, error)) error {
 	if cursor.since > last {
 		return nil
 	}
-	var places []place
+	var places []indexPos
 	var ids []string
 	err := c.Scan(cursor.key(j.number), endedKey(j.number, last+1), func(key, value []byte) (bool, error) {
-		places, ids = append(places, placeOf(key)), append(ids, string(value))
+		places, ids = append(places, indexPosOf(key)), append(ids, string(value))
 		return len(ids) < maxTrimmed, nil
 	})
 	if err != nil {
@@ -137,15 +137,15 @@ func (c Journals) walk(j *journalLink, cursor *place, last uint64, visit func(at
 		if more, err := visit(at, ids[i]); !more || err != nil {
 			return err
 		}
-		*cursor = place{at.since, at.sequence + 1}
+		*cursor = indexPos{at.since, at.sequence + 1}
 	}
 	return nil
 }
 
-// keep returns the result to store for an effect that is about to be written, and moves the cursor
+// storedResult returns the result to store for an effect that is about to be written, and moves the cursor
 // so that dropResults will find it.
-func (c Journals) keep(j *journalRecord, e *effectRecord, result []byte) []byte {
-	switch at := (place{e.since, e.sequence}); {
+func (c Journals) storedResult(j *journalRecord, e *effectRecord, result []byte) []byte {
+	switch at := (indexPos{e.since, e.sequence}); {
 	case c.State.Level < table.Level3 || len(result) == 0:
 	case e.isGone():
 		return nil

@@ -135,7 +135,7 @@ func (c Journals) Effects(agent hawser.AgentID, after string, limit int) ([]haws
 			if err != nil {
 				return false, table.Damaged("effect "+id, err)
 			}
-			if visible, err := c.sees(links[:depth], l, id, e.sequence); err != nil || !visible {
+			if visible, err := c.isVisible(links[:depth], l, id, e.sequence); err != nil || !visible {
 				return true, err
 			}
 			found = append(found, e.info(agent, id, depth > 0))
@@ -150,9 +150,9 @@ func (c Journals) Effects(agent hawser.AgentID, after string, limit int) ([]haws
 	return found[:min(limit, len(found))], nil
 }
 
-// sees reports whether an effect of journal l is visible to the agent. An effect with the same ID
+// isVisible reports whether an effect of journal l is visible to the agent. An effect with the same ID
 // in a nearer journal hides it.
-func (c Journals) sees(nearer []journalLink, l journalLink, id string, sequence uint64) (bool, error) {
+func (c Journals) isVisible(nearer []journalLink, l journalLink, id string, sequence uint64) (bool, error) {
 	if sequence >= l.below {
 		return false, nil
 	}
@@ -169,13 +169,13 @@ func (c Journals) EffectsAt(agent hawser.AgentID, number uint64, yield func(haws
 	if err != nil {
 		return err
 	}
-	room, bytes := maxEffects, int64(maxEffectResults)
+	remaining, bytes := maxEffects, int64(maxEffectResults)
 	for depth, l := range links {
-		ids, err := c.untold(links[:depth], l, room)
+		ids, err := c.unreflectedIDs(links[:depth], l, remaining)
 		if err != nil {
 			return err
 		}
-		room -= len(ids)
+		remaining -= len(ids)
 		for _, id := range ids {
 			e, err := c.indexed(l.number, id)
 			if err != nil {
@@ -195,15 +195,15 @@ func (c Journals) EffectsAt(agent hawser.AgentID, number uint64, yield func(haws
 	return nil
 }
 
-// untold returns the IDs of up to limit effects of one journal for [Journals.EffectsAt]: the open
+// unreflectedIDs returns the IDs of up to limit effects of one journal for [Journals.EffectsAt]: the open
 // effects, then the unreflected finished ones, oldest first.
-func (c Journals) untold(nearer []journalLink, l journalLink, limit int) ([]string, error) {
+func (c Journals) unreflectedIDs(nearer []journalLink, l journalLink, limit int) ([]string, error) {
 	scan := func(lower, upper []byte) (ids []string, err error) {
 		err = c.Scan(lower, upper, func(key, value []byte) (bool, error) {
 			if len(ids) == limit {
 				return false, nil
 			}
-			visible, err := c.sees(nearer, l, string(value), binary.BigEndian.Uint64(key[len(key)-8:]))
+			visible, err := c.isVisible(nearer, l, string(value), binary.BigEndian.Uint64(key[len(key)-8:]))
 			if visible {
 				ids = append(ids, string(value))
 			}

@@ -18,9 +18,9 @@ var (
 	sampleRef    = hawser.VersionRef{Agent: hawser.AgentID{Namespace: "other", Name: "b/c"}, Number: 300}
 	sampleImport = &importRecord{
 		archive: hawser.Hash{5}, generation: 300, revision: 301, items: 302, failure: "no", end: 303, all: 304, agents: 305, versions: 306, loose: 307,
-		newest: 1e18, stage: importAgents, last: "key", agent: sampleRef.Agent, want: 308, seen: 309, late: true,
+		newest: 1e18, stage: importAgents, last: "key", agent: sampleRef.Agent, remaining: 308, seen: 309, inVersions: true,
 		segment: 310, parent: table.Place{Segment: 311, Position: 312}, first: 313, shared: true, empty: true,
-		content: record.Content{Kind: record.Keyframe, Encoding: record.Zstd, Size: 314, CRC32C: 315, Parts: 316}, got: 317, sum: 318,
+		content: record.Content{Kind: record.Keyframe, Encoding: record.Zstd, Size: 314, CRC32C: 315, Parts: 316}, partsReceived: 317, sum: 318,
 	}
 	sampleSegment = &segmentRecord{
 		shared: true, parent: table.Place{Segment: 300, Position: 7}, base: record.Chain{Keyframe: 1 << 40, Deltas: 7, DeltaBytes: 300},
@@ -49,9 +49,9 @@ func FuzzStored(f *testing.F) {
 		if crc, part, err := parsePart(data); err == nil {
 			check("part", append(binary.BigEndian.AppendUint32([]byte{table.StoredFormat}, crc), part...))
 		}
-		if v, there, ok := parseCandidate(data); ok {
+		if v, exists, ok := parseCandidate(data); ok {
 			c, err := table.Parse[table.VersionRecord](data)
-			if err == nil && (v != candidate{c.Number, c.Created, c.Size, c.Stored, c.Place(), c.Holds() != 0, c.State == hawser.VersionBad} || there == (c.State == hawser.VersionGone)) {
+			if err == nil && (v != candidate{c.Number, c.Created, c.Size, c.Stored, c.Place(), c.Holds() != 0, c.State == hawser.VersionBad} || exists == (c.State == hawser.VersionGone)) {
 				t.Fatalf("%+v is seen as %+v", c, v)
 			}
 		}

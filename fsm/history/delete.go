@@ -87,7 +87,7 @@ func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	if a.Live == 0 && (d.Request.Attempt == 0 || !isExpired(&a.AgentRecord, d.Request)) {
 		// The agent does not exist. Report that, unless this is a retry of a delete that succeeded.
-		if rec, err := c.find(a, d.Request); err != nil || rec == nil {
+		if rec, err := c.findAttempt(a, d.Request); err != nil || rec == nil {
 			if err == nil && d.Purge && d.Fence == 0 {
 				return c.purgeDeleted(a)
 			}
@@ -95,7 +95,7 @@ func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 			return res, err
 		}
 	}
-	if res, done, err := c.repeat(a, hawser.RequestDelete, d.Request, &d.Request.Seen, nil); done {
+	if res, done, err := c.deduplicate(a, hawser.RequestDelete, d.Request, &d.Request.Seen, nil); done {
 		return res, err
 	}
 	if d.Fence != 0 { // a delete without a fence ends the claim
@@ -119,7 +119,7 @@ func (d *Delete) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	res, err := c.deleteAgent(a, d, "")
 	if err == nil && d.Purge {
-		err = c.notePurge(d.Agent)
+		err = c.recordPurge(d.Agent)
 	}
 	return res, err
 }
@@ -139,13 +139,13 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 		Parent: a.Live, Created: c.State.Time, Revision: hawser.Revision(c.State.Revision),
 	}
 	if d.Keep {
-		if err := c.dig(a); err != nil {
+		if err := c.moveToTrash(a); err != nil {
 			return table.Result{}, err
 		}
-		if err := c.take(a, rec); err != nil { // before the floor rises, so that take keeps the versions
+		if err := c.assignNumber(a, rec); err != nil { // before the floor rises, so that no version is dropped
 			return table.Result{}, err
 		}
-	} else if err := c.buryAll(a.ID); err != nil { // earlier agents with this name
+	} else if err := c.emptyTrash(a.ID); err != nil { // earlier agents with this name
 		return table.Result{}, err
 	}
 	a.Live, a.Versions, a.Stored, a.Pins, a.Floor = 0, 0, 0, 0, rec.Number
@@ -161,7 +161,7 @@ func (c Histories) deleteAgent(a *table.Agent, d *Delete, reason string) (table.
 		return table.Result{}, err
 	}
 	if !d.Keep {
-		if err := c.take(a, rec); err != nil {
+		if err := c.assignNumber(a, rec); err != nil {
 			return table.Result{}, err
 		}
 	}

@@ -100,7 +100,7 @@ func (v *View) Expired(after hawser.AgentID, limit int, now time.Time) (list []E
 	if err != nil || len(ids) == 0 {
 		return nil, after, false, err
 	}
-	s := scan{v: v, now: now}
+	s := retentionScan{v: v, now: now}
 	for i, id := range ids {
 		a, err := v.agent(id)
 		if err != nil {
@@ -122,7 +122,7 @@ func (v *View) Expired(after hawser.AgentID, limit int, now time.Time) (list []E
 }
 
 // isExpired reports whether the rules require deleting the agent now.
-func (s *scan) isExpired(id hawser.AgentID, a table.AgentRecord, rules hawser.Retention) (bool, error) {
+func (s *retentionScan) isExpired(id hawser.AgentID, a table.AgentRecord, rules hawser.Retention) (bool, error) {
 	if rules.ExpireAfter == 0 {
 		return false, nil
 	}

@@ -5,6 +5,7 @@ package history
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -59,13 +60,13 @@ func (v *View) impact(ctx context.Context, ref hawser.VersionRef, limit, reads i
 	}
 	im.truncated = im.truncated || len(im.todo) > 0
 	for _, r := range im.order {
-		if len(r.there) == 0 {
+		if len(r.versions) == 0 {
 			continue
 		}
 		if len(affected) == limit {
 			return affected, true, nil
 		}
-		affected = append(affected, Affected{Agent: r.id, Versions: r.there, Via: r.via})
+		affected = append(affected, Affected{Agent: r.id, Versions: r.versions, Via: r.via})
 	}
 	if ref.Number > rec.Head && len(affected) == 0 && !im.truncated { // an empty list would wrongly suggest that nothing is affected
 		return nil, false, table.NotFound("impact", ref.Agent, fmt.Sprintf("it has no version %d; its newest number is %d", ref.Number, rec.Head))
@@ -95,10 +96,10 @@ type reached struct {
 	// starting version maps to zero.
 	seeds  map[uint64]hawser.VersionRef
 	queued bool
-	// there lists the existing dependent versions, and via is the version on which the first of
+	// versions lists the existing dependent versions, and via is the version on which the first of
 	// them depends.
-	there []uint64
-	via   hawser.VersionRef
+	versions []uint64
+	via      hawser.VersionRef
 }
 
 // reach records that version ref depends on via.
@@ -126,7 +127,7 @@ func (im *impact) reach(ref, via hawser.VersionRef) {
 // follow finds the versions in r's chain that depend on its seeds, and then the versions derived
 // from those.
 func (im *impact) follow(ctx context.Context, r *reached) error {
-	r.queued, r.there = false, nil
+	r.queued, r.versions = false, nil
 	a, _, err := table.ReadAgent(im.v.Snap, new([]byte), r.id)
 	if err != nil {
 		return err
@@ -149,10 +150,10 @@ func (im *impact) follow(ctx context.Context, r *reached) error {
 			line.numbers, line.on = append(line.numbers, l.number), append(line.on, hit)
 		}
 		if hit && !via.IsZero() && !l.gone && l.number > a.Floor {
-			if len(r.there) == 0 {
+			if len(r.versions) == 0 {
 				r.via = via
 			}
-			r.there = append(r.there, l.number)
+			r.versions = append(r.versions, l.number)
 		}
 		return true, nil
 	}
@@ -198,7 +199,7 @@ func (im *impact) links(ctx context.Context, dst []link, id hawser.AgentID, olde
 			err = table.DamagedKey("record", id, 0)
 			break
 		}
-		dst = append(dst, link{rec.Number, restsOn(rec), rec.State == hawser.VersionGone})
+		dst = append(dst, link{rec.Number, dependsOn(rec), rec.State == hawser.VersionGone})
 	}
 	if err := errors.Join(err, it.Close()); err != nil {
 		return nil, err
@@ -206,8 +207,8 @@ func (im *impact) links(ctx context.Context, dst []link, id hawser.AgentID, olde
 	return dst, nil
 }
 
-// restsOn returns the number in the same chain that c depends on, or 0.
-func restsOn(c *table.VersionRecord) uint64 {
+// dependsOn returns the number in the same chain that c depends on, or 0.
+func dependsOn(c *table.VersionRecord) uint64 {
 	switch c.Kind {
 	case hawser.RequestRollback:
 		if c.State == hawser.VersionGone { // the rollback's target is no longer known
@@ -258,4 +259,71 @@ func (l lineage) at(number uint64) bool {
 		i--
 	}
 	return i >= 0 && l.on[i] && (found || number <= l.head)
+}
+
+// sources calls f for each dependency of version c that belongs in the index of derived versions.
+// Dependencies implied by the agent's own chain are not indexed.
+func sources(c *table.VersionRecord, id hawser.AgentID, f func(source hawser.VersionRef)) {
+	for _, source := range c.Derived {
+		f(source)
+	}
+	if !c.Origin.IsZero() && c.Origin.Agent != id {
+		f(c.Origin)
+	}
+}
+
+// deriveFromSenders marks rec as derived from the versions of other agents that sent the messages
+// it consumes. It already depends on its own agent's earlier versions.
+func (c Histories) deriveFromSenders(s *Save, rec *table.VersionRecord) error {
+	if c.State.Level < table.Level2 {
+		return nil
+	}
+	for _, n := range s.Consume {
+		from, err := c.Inboxes.Sender(s.Agent, n)
+		if err != nil {
+			return err
+		}
+		if !from.IsZero() && from.Agent != s.Agent && len(rec.Derived) < maxDerived && !slices.Contains(rec.Derived, from) {
+			rec.Derived = append(slices.Clip(rec.Derived), from)
+		}
+	}
+	return nil
+}
+
+func (c Histories) putDerived(id hawser.AgentID, rec *table.VersionRecord) {
+	sources(rec, id, func(source hawser.VersionRef) {
+		c.Key = derivedKey(c.Key[:0], source, hawser.VersionRef{Agent: id, Number: rec.Number})
+		c.Set(c.Key)
+	})
+}
+
+func (c Histories) dropDerived(id hawser.AgentID, rec *table.VersionRecord) {
+	sources(rec, id, func(source hawser.VersionRef) {
+		c.Key = derivedKey(c.Key[:0], source, hawser.VersionRef{Agent: id, Number: rec.Number})
+		c.Delete(c.Key)
+	})
+}
+
+// derivedFromKey appends the key prefix of all versions derived from source.
+func derivedFromKey(dst []byte, source hawser.VersionRef) []byte {
+	return binary.BigEndian.AppendUint64(append(table.AgentKey(dst, table.PrefixDerived, source.Agent), 0), source.Number)
+}
+
+func derivedKey(dst []byte, source, version hawser.VersionRef) []byte {
+	dst = append(append(derivedFromKey(dst, source), version.Agent.Namespace...), 0)
+	dst = append(append(dst, version.Agent.Name...), 0)
+	return binary.BigEndian.AppendUint64(dst, version.Number)
+}
+
+// splitDerivedKey is the inverse of derivedKey.
+func splitDerivedKey(key []byte) (source, version hawser.VersionRef, ok bool) {
+	if len(key) == 0 || key[0] != table.PrefixDerived {
+		return source, version, false
+	}
+	source, rest, ok := table.SplitRef(key[1:])
+	if !ok {
+		return source, version, false
+	}
+	version, rest, ok = table.SplitRef(rest)
+	return source, version, ok && len(rest) == 0
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/audit"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -118,10 +119,10 @@ func importError(code hawser.Code, format string, args ...any) error {
 	return &hawser.Error{Code: code, Op: "import", Msg: fmt.Sprintf(format, args...)}
 }
 
-// Apply implements [Command].
+// Apply implements fsm.Command.
 func (i *ImportStart) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
-	rec, err := c.importing()
+	rec, err := c.currentImport()
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -129,7 +130,7 @@ func (i *ImportStart) Apply(tx *table.Tx) (table.Result, error) {
 	case i.Generation > maxToken || i.Revision > maxCounter:
 		return c.Refuse(importError(hawser.CodeInvalid, "generation %d and revision %d are absurd", i.Generation, i.Revision))
 	case rec != nil && rec.archive == i.Archive && (c.State.Importing || rec.end != 0):
-		return c.imported(rec)
+		return c.importResult(rec)
 	case c.State.Importing:
 		return c.Refuse(importError(hawser.CodeRefused, "another archive, %s, is being restored; abort that first", rec.archive))
 	case c.State.Revision != 0:
@@ -138,12 +139,12 @@ func (i *ImportStart) Apply(tx *table.Tx) (table.Result, error) {
 	rec = &importRecord{archive: i.Archive, generation: i.Generation, revision: i.Revision}
 	c.State.Importing = true
 	c.Put(importKey(), table.Encode(nil, rec))
-	return c.imported(rec)
+	return c.importResult(rec)
 }
 
-// imported returns the result of an accepted import command, or the stored failure. After the
+// importResult returns the result of an accepted import command, or the stored failure. After the
 // import has ended, the result always has the revision of the ImportEnd.
-func (c Histories) imported(rec *importRecord) (table.Result, error) {
+func (c Histories) importResult(rec *importRecord) (table.Result, error) {
 	if rec.failure != "" {
 		return c.Refuse(importError(hawser.CodeCorrupt, "item %d was refused: %s; abort the import", rec.items, rec.failure))
 	}
@@ -155,10 +156,10 @@ func (c Histories) imported(rec *importRecord) (table.Result, error) {
 	return res, nil
 }
 
-// under returns the record of the current or last import, or a refusal if that import is not of the
+// importOf returns the record of the current or last import, or a refusal if that import is not of the
 // given archive.
-func (c Histories) under(archive hawser.Hash) (rec *importRecord, refusal, err error) {
-	rec, err = c.importing()
+func (c Histories) importOf(archive hawser.Hash) (rec *importRecord, refusal, err error) {
+	rec, err = c.currentImport()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -168,12 +169,12 @@ func (c Histories) under(archive hawser.Hash) (rec *importRecord, refusal, err e
 	return rec, nil, nil
 }
 
-// Apply implements [Command].
+// Apply implements fsm.Command.
 func (i *ImportItems) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	return c.importItems(i.Archive, i.Sequence, i.Items, func(rec *importRecord, item snapshot.Item) (refusal, err error) {
 		m := importer{c: c, rec: rec}
-		return m.take(item)
+		return m.importItem(item)
 	})
 }
 
@@ -207,7 +208,7 @@ func (c Histories) ImportWork(
 func (c Histories) importItems(
 	archive hawser.Hash, sequence uint64, items [][]byte, take func(*importRecord, snapshot.Item) (refusal, err error),
 ) (table.Result, error) {
-	rec, refusal, err := c.under(archive)
+	rec, refusal, err := c.importOf(archive)
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -224,7 +225,7 @@ func (c Histories) importItems(
 	case sequence > rec.items:
 		return c.Refuse(importError(hawser.CodeRefused, "items from %d on, but %d were applied", sequence, rec.items))
 	case rec.failure != "" || uint64(len(items)) <= rec.items-sequence:
-		return c.imported(rec) // already applied, or the import has failed
+		return c.importResult(rec) // already applied, or the import has failed
 	case !c.State.Importing:
 		return c.Refuse(importError(hawser.CodeRefused, "the archive has %d items more than were restored", sequence+uint64(len(items))-rec.items))
 	}
@@ -242,13 +243,13 @@ func (c Histories) importItems(
 		rec.items++
 	}
 	c.Put(importKey(), table.Encode(nil, rec))
-	return c.imported(rec)
+	return c.importResult(rec)
 }
 
-// Apply implements [Command].
+// Apply implements fsm.Command.
 func (i *ImportEnd) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
-	rec, refusal, err := c.under(i.Archive)
+	rec, refusal, err := c.importOf(i.Archive)
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -258,14 +259,14 @@ func (i *ImportEnd) Apply(tx *table.Tx) (table.Result, error) {
 	m := &importer{c: c, rec: rec}
 	switch missing := m.missing(); {
 	case rec.failure != "":
-		return c.imported(rec)
+		return c.importResult(rec)
 	case missing != "":
 		return c.Refuse(importError(hawser.CodeCorrupt, "the archive is incomplete: %s", missing))
 	case rec.agents != i.Agents || rec.versions != i.Versions:
 		return c.Refuse(importError(hawser.CodeCorrupt, "%d agents and %d versions are there, the archive has %d and %d",
 			rec.agents, rec.versions, i.Agents, i.Versions))
 	case !c.State.Importing: // a retry
-		return c.imported(rec)
+		return c.importResult(rec)
 	}
 	c.State.Importing = false
 	c.State.Time = max(c.State.Time, rec.newest)
@@ -278,13 +279,13 @@ func (i *ImportEnd) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	rec.end = c.State.Revision
 	c.Put(importKey(), table.Encode(nil, rec))
-	return c.imported(rec)
+	return c.importResult(rec)
 }
 
-// Apply implements [Command].
+// Apply implements fsm.Command.
 func (i *ImportAbort) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
-	rec, err := c.importing()
+	rec, err := c.currentImport()
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -323,4 +324,103 @@ func (v *View) Import() (ImportProgress, bool, error) {
 	return ImportProgress{
 		Archive: rec.archive, Items: rec.items, Agents: rec.agents, Versions: rec.versions, Failure: rec.failure, Done: !v.State.Importing,
 	}, true, nil
+}
+
+func importKey() []byte { return []byte("mimport") }
+
+// importRecord is the stored progress of an import. It is kept after the import ends, so that
+// retries are recognized.
+type importRecord struct {
+	archive              hawser.Hash
+	generation, revision uint64
+	// items counts the applied items. failure is the reason why the next item was rejected.
+	items   uint64
+	failure string
+	// end is the revision of the ImportEnd, or 0 until then.
+	end uint64
+	// all counts all agents, and agents counts those with a live version.
+	all, agents, versions uint64
+	// loose counts the segments whose last content is not referenced yet.
+	loose uint64
+	// newest is the newest timestamp in any item.
+	newest int64
+
+	// stage and last are the type and key of the last policy, floor or agent.
+	stage importStage
+	last  string
+	// agent is the current agent. remaining counts its missing versions, which must be above number
+	// seen. inVersions is set once a version has arrived, after which segments are not allowed.
+	agent      hawser.AgentID
+	remaining  uint64
+	seen       uint64
+	inVersions bool
+	// segment is the agent's current segment, which parent, first and shared describe.
+	segment uint64
+	parent  table.Place
+	first   uint32
+	shared  bool
+	// empty is set until the segment's first content arrives.
+	empty bool
+	// content is the multi-part content being imported. partsReceived counts its parts, and sum is
+	// their running checksum.
+	content       record.Content
+	partsReceived uint32
+	sum           uint32
+
+	// journal stores the Journal field of [Work].
+	journal uint64
+}
+
+type importStage uint8
+
+const (
+	importPolicies importStage = iota
+	importFloors
+	importAgents
+	importWork // from [table.Level2] on
+)
+
+// Fields implements [table.Record].
+func (i *importRecord) Fields(f *table.Fields) {
+	f.Format()
+	f.Raw(i.archive[:])
+	f.Uint(&i.generation, &i.revision, &i.items, &i.end, &i.all, &i.agents, &i.versions, &i.loose)
+	f.Int63(&i.newest)
+	f.String(&i.failure)
+	f.Byte((*byte)(&i.stage))
+	f.String(&i.last)
+	f.Agent(&i.agent)
+	f.Uint(&i.remaining, &i.seen)
+	f.Bool(&i.inVersions)
+	f.Uint(&i.segment, &i.parent.Segment)
+	f.Uint32(&i.parent.Position, &i.first)
+	f.Bool(&i.shared, &i.empty)
+	f.Byte((*byte)(&i.content.Kind))
+	f.Byte((*byte)(&i.content.Encoding))
+	f.Uint(&i.content.Size)
+	f.Uint32(&i.content.CRC32C, &i.content.Parts, &i.partsReceived, &i.sum)
+	if f.More(i.journal != 0) {
+		f.Uint(&i.journal)
+		f.Check(i.journal != 0)
+	}
+	f.Check(i.stage <= importWork)
+}
+
+// currentImport returns the record of the current or last import, or nil.
+func (c Histories) currentImport() (*importRecord, error) {
+	value, err := c.Get(importKey())
+	if err != nil || value == nil {
+		return nil, err
+	}
+	rec, err := table.Parse[importRecord](value)
+	if err != nil {
+		return nil, table.Damaged("import", err)
+	}
+	return rec, nil
+}
+
+// Imported reports whether the cluster was restored from an archive.
+func (c Histories) Imported() (bool, error) {
+	rec, err := c.currentImport()
+	return rec != nil && rec.end != 0, err
 }

@@ -4,12 +4,15 @@
 package history
 
 import (
+	"crypto/sha256"
 	"fmt"
+	"hash/crc32"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/codec/record"
 	"github.com/hawserdb/hawser/snapshot"
 )
 
@@ -20,9 +23,9 @@ type importer struct {
 	rec *importRecord
 }
 
-// take imports one item, or returns a refusal.
-func (m *importer) take(item snapshot.Item) (refusal, err error) {
-	if wants, ok := m.wants(item); !ok {
+// importItem imports one item, or returns a refusal.
+func (m *importer) importItem(item snapshot.Item) (refusal, err error) {
+	if wants, ok := m.allowsNext(item); !ok {
 		return fmt.Errorf("a %s is missing", wants), nil
 	}
 	switch item := item.(type) {
@@ -44,8 +47,8 @@ func (m *importer) take(item snapshot.Item) (refusal, err error) {
 	return fmt.Errorf("a %T cannot be restored", item), nil
 }
 
-// wants reports whether an item of this type may come next. If not, it names the required type.
-func (m *importer) wants(item snapshot.Item) (wants string, ok bool) {
+// allowsNext reports whether an item of this type may come next. If not, it names the required type.
+func (m *importer) allowsNext(item snapshot.Item) (wants string, ok bool) {
 	_, isPart := item.(*snapshot.Part)
 	_, isContent := item.(*snapshot.Content)
 	_, isVersion := item.(*snapshot.Version)
@@ -54,7 +57,7 @@ func (m *importer) wants(item snapshot.Item) (wants string, ok bool) {
 		return "part", isPart
 	case m.rec.empty:
 		return "content", isContent
-	case m.rec.want > 0 && m.rec.late:
+	case m.rec.remaining > 0 && m.rec.inVersions:
 		return "version", isVersion
 	}
 	return "", true
@@ -68,8 +71,8 @@ func (m *importer) missing() string {
 		return "parts of a content are missing"
 	case m.rec.empty:
 		return "a segment has no content"
-	case m.rec.want > 0:
-		return fmt.Sprintf("%d versions of agent %q are missing", m.rec.want, m.rec.agent)
+	case m.rec.remaining > 0:
+		return fmt.Sprintf("%d versions of agent %q are missing", m.rec.remaining, m.rec.agent)
 	case m.rec.loose > 0:
 		return fmt.Sprintf("%d segments end with a content that is of no version", m.rec.loose)
 	case m.rec.journal != 0:
@@ -83,8 +86,8 @@ func (m *importer) advance(stage importStage, key string) (refusal error) {
 	switch {
 	case stage < m.rec.stage || stage == m.rec.stage && key <= m.rec.last:
 		return fmt.Errorf("%q is out of order", strings.ReplaceAll(key[1:], "\x00", "/"))
-	case m.rec.want > 0:
-		return fmt.Errorf("%d versions of agent %q are missing", m.rec.want, m.rec.agent)
+	case m.rec.remaining > 0:
+		return fmt.Errorf("%d versions of agent %q are missing", m.rec.remaining, m.rec.agent)
 	}
 	m.rec.stage, m.rec.last = stage, key
 	return nil
@@ -150,7 +153,7 @@ func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 	if item.Head > maxCounter || item.Epoch > maxToken {
 		return fmt.Errorf("number %d and epoch %d of an agent are absurd", item.Head, item.Epoch), nil
 	}
-	if refusal := m.stamps(item.Created, item.Deleted); refusal != nil {
+	if refusal := m.checkTimes(item.Created, item.Deleted); refusal != nil {
 		return refusal, nil
 	}
 	a, err := m.c.Agent(item.ID)
@@ -168,13 +171,13 @@ func (m *importer) agent(item *snapshot.Agent) (refusal, err error) {
 		m.rec.agents++
 		m.c.State.Agents++
 	}
-	m.rec.agent, m.rec.want, m.rec.seen, m.rec.late, m.rec.segment = item.ID, item.Versions, item.Floor, false, 0
+	m.rec.agent, m.rec.remaining, m.rec.seen, m.rec.inVersions, m.rec.segment = item.ID, item.Versions, item.Floor, false, 0
 	return nil, nil
 }
 
-// stamps rejects timestamps that are too far in the future. The machine's clock never goes back, so
+// checkTimes rejects timestamps that are too far in the future. The machine's clock never goes back, so
 // it would stall until they had passed.
-func (m *importer) stamps(stamps ...int64) (refusal error) {
+func (m *importer) checkTimes(stamps ...int64) (refusal error) {
 	for _, stamp := range stamps {
 		if stamp-maxAhead > m.c.State.Time {
 			return fmt.Errorf("its time %s is more than a day ahead of the cluster's, %s", table.Unix(stamp), table.Unix(m.c.State.Time))
@@ -190,9 +193,9 @@ func (m *importer) version(item *snapshot.Version) (refusal, err error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case m.rec.want == 0:
+	case m.rec.remaining == 0:
 		return fmt.Errorf("version %d is more than the agent has", item.Number), nil
-	case item.Number <= m.rec.seen || item.Number > a.Live || (m.rec.want == 1) != (item.Number == a.Live):
+	case item.Number <= m.rec.seen || item.Number > a.Live || (m.rec.remaining == 1) != (item.Number == a.Live):
 		return fmt.Errorf("version %d is out of order, or not the last one", item.Number), nil
 	case uint64(item.Revision) > m.rec.revision || item.Epoch > a.Epoch:
 		return fmt.Errorf("version %d has revision %d and epoch %d, the archive %d, the agent %d",
@@ -204,7 +207,7 @@ func (m *importer) version(item *snapshot.Version) (refusal, err error) {
 	case len(item.DerivedFrom) > maxDerived || item.Pinned && a.Pins >= maxPins:
 		return fmt.Errorf("version %d is derived from too many others, or one pin too many", item.Number), nil
 	}
-	if refusal := m.stamps(item.CreatedAt.UnixNano()); refusal != nil {
+	if refusal := m.checkTimes(item.CreatedAt.UnixNano()); refusal != nil {
 		return refusal, nil
 	}
 	if refusal, err := m.attach(table.Place{Segment: item.Segment, Position: item.Position}); refusal != nil || err != nil {
@@ -237,13 +240,13 @@ func (m *importer) addRecord(a *table.Agent, rec *table.VersionRecord) {
 	m.c.PutRecord(a.ID, rec)
 	m.c.putDerived(a.ID, rec)
 	m.rec.versions++
-	m.rec.want--
-	m.rec.seen, m.rec.late = rec.Number, true
+	m.rec.remaining--
+	m.rec.seen, m.rec.inVersions = rec.Number, true
 }
 
-// reach returns the segment of a place, if the current agent may refer to it: the segment must be
+// accessibleSegment returns the segment of a place, if the current agent may refer to it: the segment must be
 // its own or shared. During an import, a segment's stamp identifies its agent.
-func (m *importer) reach(at table.Place) (s *segment, refusal, err error) {
+func (m *importer) accessibleSegment(at table.Place) (s *segment, refusal, err error) {
 	s, err = m.c.segment(at.Segment)
 	switch {
 	case err != nil:
@@ -258,7 +261,7 @@ func (m *importer) reach(at table.Place) (s *segment, refusal, err error) {
 
 // attach adds a reference to a place.
 func (m *importer) attach(at table.Place) (refusal, err error) {
-	s, refusal, err := m.reach(at)
+	s, refusal, err := m.accessibleSegment(at)
 	if refusal != nil || err != nil {
 		return refusal, err
 	}
@@ -280,4 +283,148 @@ func validRefs(item *snapshot.Version) bool {
 		}
 	}
 	return true
+}
+
+// segment selects the segment of the following contents. The segment is created with its first
+// content.
+func (m *importer) segment(item *snapshot.Segment) (refusal, err error) {
+	parent := table.Place{Segment: item.Parent, Position: item.ParentPosition}
+	s, err := m.c.segment(item.ID)
+	switch {
+	case err != nil:
+		return nil, err
+	case m.rec.remaining == 0:
+		return fmt.Errorf("segment %d is of no agent", item.ID), nil
+	case item.ID > maxCounter:
+		return fmt.Errorf("segment %d is absurd", item.ID), nil
+	case s != nil && (!s.shared || !item.Shared || s.parent != parent || s.first != item.First):
+		return fmt.Errorf("segment %d came before, and is not shared or another one", item.ID), nil
+	case item.ID == m.rec.segment:
+		return fmt.Errorf("segment %d comes twice", item.ID), nil
+	}
+	if s == nil && item.Parent != 0 {
+		if _, refusal, err := m.accessibleSegment(parent); refusal != nil || err != nil {
+			return refusal, err
+		}
+	}
+	m.rec.segment, m.rec.parent, m.rec.first, m.rec.shared, m.rec.empty = item.ID, parent, item.First, item.Shared, true
+	return nil, nil
+}
+
+// content imports the segment's next content, or the header of a multi-part content.
+func (m *importer) content(item *snapshot.Content) (refusal, err error) {
+	s, err := m.c.segment(item.Segment)
+	if err != nil {
+		return nil, err
+	}
+	next := m.rec.first
+	if s != nil {
+		next = s.tip() + 1
+	}
+	isKeyframe := item.Position == m.rec.first && m.rec.parent.Segment == 0
+	switch {
+	case item.Segment != m.rec.segment || m.rec.inVersions || item.Position != next:
+		return fmt.Errorf("content %d of segment %d is out of order", item.Position, item.Segment), nil
+	case (item.Kind == record.Keyframe) != isKeyframe:
+		return fmt.Errorf("content %d of segment %d cannot be a %s", item.Position, item.Segment, item.Kind), nil
+	case item.Kind == record.Delta && item.Size > maxDelta || item.Parts > maxParts || item.Size > maxCounter>>20:
+		return fmt.Errorf("content %d of segment %d is absurdly long", item.Position, item.Segment), nil
+	case s != nil && s.chain(s.tip()).Deltas >= record.MaxChain-1:
+		return fmt.Errorf("content %d of segment %d makes its chain too long", item.Position, item.Segment), nil
+	case item.Parts > 0:
+		m.rec.content, m.rec.partsReceived, m.rec.sum, m.rec.empty = item.Content, 0, 0, false
+		return nil, nil
+	case record.Checksum(item.Data) != item.CRC32C:
+		return fmt.Errorf("content %d of segment %d does not match its checksum", item.Position, item.Segment), nil
+	}
+	m.rec.empty = false
+	return m.addContent(s, Stored{Content: item.Content, Bytes: uint64(len(item.Data))})
+}
+
+// part imports the next part of a content. The last part completes the content.
+func (m *importer) part(item *snapshot.Part) (refusal, err error) {
+	last := m.rec.partsReceived+1 == m.rec.content.Parts
+	switch {
+	case m.rec.content.Parts == 0 || item.Index != m.rec.partsReceived:
+		return fmt.Errorf("part %d is of no content, or out of order", item.Index), nil
+	case !last && len(item.Data) != partSize:
+		return fmt.Errorf("part %d has %d bytes and is not the last one", item.Index, len(item.Data)), nil
+	}
+	s, err := m.c.segment(m.rec.segment)
+	if err != nil {
+		return nil, err
+	}
+	position := m.rec.first
+	if s != nil {
+		position = s.tip() + 1
+	}
+	m.rec.content.Upload = m.uploadOf(table.Place{Segment: m.rec.segment, Position: position})
+	u, err := m.c.upload(m.rec.content.Upload)
+	if err != nil {
+		return nil, err
+	}
+	m.c.putPart(u, &Part{Upload: u.id, Index: item.Index, CRC32C: record.Checksum(item.Data), Data: item.Data})
+	m.rec.sum = crc32.Update(m.rec.sum, crc32.MakeTable(crc32.Castagnoli), item.Data)
+	m.rec.partsReceived++
+	if !last {
+		return nil, nil
+	}
+	content := m.rec.content
+	m.rec.content, m.rec.partsReceived = record.Content{}, 0
+	if m.rec.sum != content.CRC32C {
+		return fmt.Errorf("the parts of content %d of segment %d do not match their checksum", position, m.rec.segment), nil
+	}
+	whole, refusal, err := m.c.Staged(content)
+	if refusal != nil || err != nil {
+		return refusal, err
+	}
+	return m.addContent(s, whole)
+}
+
+// uploadOf returns the upload ID for a content's parts. It is derived from the archive's hash, so
+// no other upload can have it.
+func (m *importer) uploadOf(at table.Place) [16]byte {
+	sum := sha256.Sum256(contentKey(append([]byte("import"), m.rec.archive[:]...), at.Segment, at.Position))
+	return [16]byte(sum[:])
+}
+
+// addContent appends an unreferenced content to segment s, creating the segment if s is nil.
+func (m *importer) addContent(s *segment, content Stored) (refusal, err error) {
+	entry := content.entry()
+	entry.refs = 0
+	if s == nil {
+		if s, refusal, err = m.makeSegment(); refusal != nil || err != nil {
+			return refusal, err
+		}
+	} else if s.entry(s.tip()).refs == 0 {
+		m.rec.loose--
+	}
+	m.rec.loose++
+	s.entries = append(s.entries, entry)
+	s.Changed = true
+	m.c.putContent(table.Place{Segment: s.number, Position: s.tip()}, content)
+	return nil, nil
+}
+
+// makeSegment creates the segment described by the last Segment item.
+func (m *importer) makeSegment() (s *segment, refusal, err error) {
+	if s, err = segments.Get(m.c.Tx, m.rec.segment); err != nil {
+		return nil, nil, err
+	}
+	s.Changed = true
+	s.parent, s.first, s.shared, s.stamp = m.rec.parent, m.rec.first, m.rec.shared, m.rec.all
+	if s.parent.Segment != 0 {
+		parent, refusal, err := m.accessibleSegment(s.parent)
+		if refusal != nil || err != nil {
+			return nil, refusal, err
+		}
+		if s.base = parent.chain(s.parent.Position); s.base.Deltas >= record.MaxChain-1 {
+			return nil, fmt.Errorf("segment %d starts from a chain that is full", s.number), nil
+		}
+		if refusal, err := m.attach(s.parent); refusal != nil || err != nil {
+			return nil, refusal, err
+		}
+	}
+	m.c.State.Segments = max(m.c.State.Segments, s.number)
+	return s, nil, nil
 }

@@ -44,7 +44,7 @@ func (m *MarkBad) Apply(tx *table.Tx) (table.Result, error) {
 		})
 	}
 	if rec.State == hawser.VersionBad {
-		return c.described(m.Agent, rec), nil
+		return c.versionResult(m.Agent, rec), nil
 	}
 	changed := *rec
 	changed.State = hawser.VersionBad
@@ -53,5 +53,5 @@ func (m *MarkBad) Apply(tx *table.Tx) (table.Result, error) {
 	// Invalidate pending prunes, which may now target the only restorable versions.
 	c.State.Retention = c.State.Revision
 	c.Emit(hawser.Event{Kind: hawser.EventVersionBad, Name: m.Agent, Number: m.Number})
-	return c.described(m.Agent, &changed), nil
+	return c.versionResult(m.Agent, &changed), nil
 }

@@ -38,11 +38,11 @@ func (v *View) Path(id hawser.AgentID, number uint64) (hawser.Version, Path, err
 	if rec.State != hawser.VersionLive {
 		return hawser.Version{}, Path{}, badVersion(id, rec)
 	}
-	way, s, err := v.way(rec)
+	chain, s, err := v.deltaChain(rec)
 	if err != nil {
 		return hawser.Version{}, Path{}, err
 	}
-	path := Path{Places: way, Chain: s.chain(rec.Position), HasEffects: a.Journal != 0}
+	path := Path{Places: chain, Chain: s.chain(rec.Position), HasEffects: a.Journal != 0}
 	return rec.Version(id), path, nil
 }
 
@@ -51,7 +51,7 @@ func (v *View) Path(id hawser.AgentID, number uint64) (hawser.Version, Path, err
 func (v *View) segment(at table.Place, stored uint64) (segmentRecord, error) {
 	rec, err := readSegment(v.Snap, at.Segment)
 	if rec.entries == nil {
-		rec = lone(v.State.Level, at, stored)
+		rec = loneKeyframe(v.State.Level, at, stored)
 	}
 	if err == nil && rec.entry(at.Position) == nil {
 		err = damagedPlace(at)

@@ -48,7 +48,7 @@ func (p *Pin) Apply(tx *table.Tx) (table.Result, error) {
 		return c.Refuse(refusal)
 	}
 	if rec.Pinned == p.Pinned {
-		return c.described(p.Agent, rec), nil
+		return c.versionResult(p.Agent, rec), nil
 	}
 	a, err := c.Agent(p.Agent)
 	if err != nil {
@@ -69,5 +69,5 @@ func (p *Pin) Apply(tx *table.Tx) (table.Result, error) {
 	changed.Pinned = p.Pinned
 	c.PutRecord(p.Agent, &changed)
 	c.Revise()
-	return c.described(p.Agent, &changed), nil
+	return c.versionResult(p.Agent, &changed), nil
 }

@@ -105,20 +105,20 @@ func (c Histories) prune(a *table.Agent, from, to uint64, gone []uint64) ([]uint
 	}
 	for i, rec := range recs {
 		number := from + uint64(i)
-		there := rec != nil && number > a.Floor && rec.State != hawser.VersionGone
-		if there && rec.Holds() == 0 && number != a.Live {
+		exists := rec != nil && number > a.Floor && rec.State != hawser.VersionGone
+		if exists && rec.Holds() == 0 && number != a.Live {
 			a.Versions--
 			a.Stored -= rec.Stored
-			if number+window > a.Head {
+			if number+dedupWindow > a.Head {
 				a.Stubs = max(a.Stubs, number)
 			}
 			if err := c.dropVersion(a, rec); err != nil {
 				return nil, err
 			}
-			there = false
+			exists = false
 			gone = append(gone, number)
 		}
-		if !there && number == a.Oldest {
+		if !exists && number == a.Oldest {
 			a.Oldest++
 		}
 		a.Changed = true
@@ -126,8 +126,8 @@ func (c Histories) prune(a *table.Agent, from, to uint64, gone []uint64) ([]uint
 	return gone, nil
 }
 
-// described returns the result of a command that changed a version's metadata.
-func (c Histories) described(id hawser.AgentID, rec *table.VersionRecord) table.Result {
+// versionResult returns the result of a command that changed a version's metadata.
+func (c Histories) versionResult(id hawser.AgentID, rec *table.VersionRecord) table.Result {
 	res := c.Result()
 	res.Version = rec.Version(id)
 	return res

@@ -42,7 +42,7 @@ func (r *Remove) Apply(tx *table.Tx) (table.Result, error) {
 	if err := r.check(); err != nil {
 		return c.Refuse(err)
 	}
-	there := make([]*table.VersionRecord, 0, len(r.Numbers))
+	exists := make([]*table.VersionRecord, 0, len(r.Numbers))
 	for _, number := range r.Numbers {
 		rec, refusal, err := c.version(r.Agent, number)
 		switch {
@@ -60,9 +60,9 @@ func (r *Remove) Apply(tx *table.Tx) (table.Result, error) {
 		if refusal := checkRemovable(a, rec); refusal != nil {
 			return c.Refuse(refusal)
 		}
-		there = append(there, rec)
+		exists = append(exists, rec)
 	}
-	return c.remove(r.Agent, there)
+	return c.remove(r.Agent, exists)
 }
 
 func (r *Remove) check() error {

@@ -33,12 +33,12 @@ func (v *View) Sums(id hawser.AgentID, number uint64) (hawser.Version, []Sum, er
 	if err != nil {
 		return hawser.Version{}, nil, err
 	}
-	way, _, err := v.way(rec)
+	chain, _, err := v.deltaChain(rec)
 	if err != nil {
 		return hawser.Version{}, nil, err
 	}
-	sums := make([]Sum, len(way))
-	for i, at := range way {
+	sums := make([]Sum, len(chain))
+	for i, at := range chain {
 		if sums[i], err = v.sum(at); err != nil {
 			return hawser.Version{}, nil, err
 		}
@@ -85,7 +85,7 @@ func (v *View) ContentAt(segment uint64, position uint32) (c record.Content, sta
 	at := table.Place{Segment: segment, Position: position}
 	s, err := readSegment(v.Snap, segment)
 	if s.entries == nil {
-		s = lone(v.State.Level, at, 0)
+		s = loneKeyframe(v.State.Level, at, 0)
 	}
 	if err == nil && s.entry(position) == nil {
 		err = &hawser.Error{Code: hawser.CodeNotFound, Op: "content", Msg: fmt.Sprintf("there is no position %d of segment %d", position, segment)}
@@ -131,7 +131,7 @@ func (r *Repair) check(src table.Source) error {
 	if err == nil && s.entries == nil { // only the version record shows that a lone keyframe still exists
 		var rec *table.VersionRecord
 		if rec, err = table.ReadVersion(src, new([]byte), r.Version.Agent, r.Version.Number); rec != nil && rec.Segment == r.Segment {
-			s = lone(table.Level3, rec.Place(), rec.Stored)
+			s = loneKeyframe(table.Level3, rec.Place(), rec.Stored)
 		}
 	}
 	if err == nil && (s.stamp != r.Stamp || !s.holds(r.Position, r.Content)) {

@@ -22,21 +22,21 @@ type candidate struct {
 	bad bool
 }
 
-// keeper decides which versions of one agent to keep. It must be given all of them, newest first,
+// retentionFilter decides which versions of one agent to keep. It must be given all of them, newest first,
 // and uses constant memory.
 //
 // The rules are restic's, and a version is kept if any rule keeps it. Each of keep-hourly,
 // keep-daily and keep-weekly keeps the newest version of a period until its count is used up.
 // Unlike in restic, keep-within counts back from now instead of from the newest version, and a
 // leftover count does not keep the oldest version.
-type keeper struct {
+type retentionFilter struct {
 	all bool
 	// within is set if keep-within is in use, and since is the oldest timestamp that it keeps.
 	within  bool
 	since   int64
 	periods [4]period
-	// shown counts the versions seen so far. restorable is set if any of them is not bad.
-	shown      int64
+	// seen counts the versions seen so far. restorable is set if any of them is not bad.
+	seen       int64
 	restorable bool
 }
 
@@ -48,8 +48,8 @@ type period struct {
 	used bool
 }
 
-func newKeeper(rules hawser.Retention, now time.Time) *keeper {
-	k := &keeper{all: rules.KeepsAll(), within: rules.KeepWithin > 0, since: since(rules.KeepWithin, now)}
+func newRetentionFilter(rules hawser.Retention, now time.Time) *retentionFilter {
+	k := &retentionFilter{all: rules.KeepsAll(), within: rules.KeepWithin > 0, since: since(rules.KeepWithin, now)}
 	for i, n := range [...]uint64{rules.KeepLast, rules.KeepHourly, rules.KeepDaily, rules.KeepWeekly} {
 		k.periods[i].left = n
 	}
@@ -61,15 +61,15 @@ func since(d time.Duration, now time.Time) int64 { return now.UnixNano() - int64
 
 // keep reports whether to keep the next older version. The newest version and the newest restorable
 // version are always kept.
-func (k *keeper) keep(v candidate) bool {
-	kept := k.all || v.pinned || k.shown == 0 || !v.bad && !k.restorable || k.within && v.created >= k.since
-	for i, slot := range [...]int64{k.shown, hour(v.created), day(v.created), week(v.created)} {
+func (k *retentionFilter) keep(v candidate) bool {
+	kept := k.all || v.pinned || k.seen == 0 || !v.bad && !k.restorable || k.within && v.created >= k.since
+	for i, slot := range [...]int64{k.seen, hour(v.created), day(v.created), week(v.created)} {
 		if p := &k.periods[i]; p.left > 0 && (!p.used || p.slot != slot) {
 			p.left, p.slot, p.used = p.left-1, slot, true
 			kept = true
 		}
 	}
-	k.shown++
+	k.seen++
 	k.restorable = k.restorable || !v.bad
 	return kept
 }

@@ -17,7 +17,7 @@ import (
 // keptOf shows the versions, oldest first, to a keeper and returns the numbers it keeps.
 func keptOf(versions []candidate, rules hawser.Retention, now time.Time) []uint64 {
 	var kept []uint64
-	k := newKeeper(rules, now)
+	k := newRetentionFilter(rules, now)
 	for _, v := range slices.Backward(versions) {
 		if k.keep(v) {
 			kept = append(kept, v.number)
@@ -28,7 +28,7 @@ func keptOf(versions []candidate, rules hawser.Retention, now time.Time) []uint6
 }
 
 // The rules keep the same versions as restic's, in handwritten examples.
-func TestKeeper(t *testing.T) {
+func TestRetentionFilter(t *testing.T) {
 	// 1 to 10: Sunday to Monday over a change of the ISO year, as RFC 3339.
 	stamps := []string{
 		"2024-12-22T23:30:00Z", "2024-12-28T10:00:00Z", "2024-12-28T10:59:59Z", "2024-12-28T11:00:00Z", "2024-12-29T23:59:59Z",
@@ -84,7 +84,7 @@ func TestKeeper(t *testing.T) {
 }
 
 // Periods are those of the calendar in package time, also before 1970.
-func TestKeeper_PeriodsAreOfTheCalendar(t *testing.T) {
+func TestRetentionFilter_CalendarPeriods(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 10_000 {
 		a := rng.Int64N(math.MaxInt64/2) - math.MaxInt64/4
@@ -106,7 +106,7 @@ func TestKeeper_PeriodsAreOfTheCalendar(t *testing.T) {
 
 // Under any rules, the head, pinned versions and the newest restorable version are kept. Combined
 // rules keep the union of what each keeps. Pruning is idempotent, so a pass terminates.
-func TestKeeper_Properties(t *testing.T) {
+func TestRetentionFilter_Properties(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for range 2_000 {

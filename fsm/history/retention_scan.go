@@ -33,7 +33,7 @@ type Prunable struct {
 }
 
 // add adds a version that is due. A dry run has no ranges.
-func (s *scan) add(p *Prunable, v candidate) {
+func (s *retentionScan) add(p *Prunable, v candidate) {
 	p.Versions++
 	p.Bytes += v.bytes
 	if s.try != nil {
@@ -69,7 +69,7 @@ func (v *View) Prunable(id hawser.AgentID, now time.Time) (Prunable, error) {
 	if err != nil {
 		return Prunable{}, err
 	}
-	s := scan{v: v, now: now}
+	s := retentionScan{v: v, now: now}
 	return s.due(id, a, rules)
 }
 
@@ -78,7 +78,7 @@ func (v *View) Prunable(id hawser.AgentID, now time.Time) (Prunable, error) {
 // scans up to limit agents (0 selects a default), and fewer if they have very many versions. If
 // more is true, the scan should continue after last.
 func (v *View) PruneScan(after hawser.AgentID, limit int, now time.Time) (items []Prunable, last hawser.AgentID, more bool, err error) {
-	return v.pruneScan(scan{v: v, now: now}, after, limit)
+	return v.pruneScan(retentionScan{v: v, now: now}, after, limit)
 }
 
 // PruneDryRun is like PruneScan, as if the policy for prefix were set to rules, or removed if rules
@@ -88,11 +88,11 @@ func (v *View) PruneDryRun(namespace, prefix string, rules *hawser.Retention, af
 	items []Prunable, last hawser.AgentID, more bool, err error,
 ) {
 	prefix = strings.TrimSuffix(prefix, "/")
-	return v.pruneScan(scan{v: v, now: now, try: &hawser.AgentID{Namespace: namespace, Name: prefix}, rules: rules}, after, limit)
+	return v.pruneScan(retentionScan{v: v, now: now, try: &hawser.AgentID{Namespace: namespace, Name: prefix}, rules: rules}, after, limit)
 }
 
-// scan holds the state of one search for prunable versions.
-type scan struct {
+// retentionScan holds the state of one search for prunable versions.
+type retentionScan struct {
 	v   *View
 	now time.Time
 	// policies holds all policies. In a dry run, try identifies the policy under test, and rules
@@ -104,7 +104,7 @@ type scan struct {
 	reads int
 }
 
-func (v *View) pruneScan(s scan, after hawser.AgentID, limit int) (items []Prunable, last hawser.AgentID, more bool, err error) {
+func (v *View) pruneScan(s retentionScan, after hawser.AgentID, limit int) (items []Prunable, last hawser.AgentID, more bool, err error) {
 	if v.State.Importing {
 		return nil, after, false, table.ErrImporting()
 	}
@@ -128,8 +128,8 @@ func (v *View) pruneScan(s scan, after hawser.AgentID, limit int) (items []Pruna
 	if err != nil {
 		return nil, after, false, err
 	}
-	for looked := 0; err == nil && it.Next(); looked++ {
-		if more = looked == limit || s.reads >= maxScanReads; more {
+	for scanned := 0; err == nil && it.Next(); scanned++ {
+		if more = scanned == limit || s.reads >= maxScanReads; more {
 			break
 		}
 		var item Prunable
@@ -147,7 +147,7 @@ func (v *View) pruneScan(s scan, after hawser.AgentID, limit int) (items []Pruna
 }
 
 // bounds returns a key range that includes all agents to scan, and possibly others.
-func (s *scan) bounds() (lower, upper []byte) {
+func (s *retentionScan) bounds() (lower, upper []byte) {
 	if s.try == nil {
 		return []byte{table.PrefixAgent}, []byte{table.PrefixAgent + 1}
 	}
@@ -156,7 +156,7 @@ func (s *scan) bounds() (lower, upper []byte) {
 }
 
 // agent returns the prunable versions of a stored agent.
-func (s *scan) agent(key, value []byte) (Prunable, error) {
+func (s *retentionScan) agent(key, value []byte) (Prunable, error) {
 	id, ok := table.SplitAgentKey(key)
 	a, err := table.Parse[table.AgentRecord](value)
 	if !ok || err != nil || a.Live == 0 {
@@ -170,7 +170,7 @@ func (s *scan) agent(key, value []byte) (Prunable, error) {
 }
 
 // rulesOf returns the rules that apply to an agent, and whether the scan covers the agent.
-func (s *scan) rulesOf(id hawser.AgentID) (rules hawser.Retention, concerned bool) {
+func (s *retentionScan) rulesOf(id hawser.AgentID) (rules hawser.Retention, concerned bool) {
 	rules, source := s.policies.of(id)
 	if s.try == nil {
 		return rules, true
@@ -195,7 +195,7 @@ func (s *scan) rulesOf(id hawser.AgentID) (rules hawser.Retention, concerned boo
 }
 
 // due returns the versions of a live agent that the rules do not keep.
-func (s *scan) due(id hawser.AgentID, a table.AgentRecord, rules hawser.Retention) (p Prunable, err error) {
+func (s *retentionScan) due(id hawser.AgentID, a table.AgentRecord, rules hawser.Retention) (p Prunable, err error) {
 	p.Agent = id
 	if s.try != nil {
 		if expired, err := s.isExpired(id, a, rules); err != nil || expired {
@@ -209,7 +209,7 @@ func (s *scan) due(id hawser.AgentID, a table.AgentRecord, rules hawser.Retentio
 	if rules.KeepHourly == 0 && rules.KeepDaily == 0 && rules.KeepWeekly == 0 {
 		return p, s.dueOldest(&p, a, rules)
 	}
-	k := newKeeper(rules, s.now)
+	k := newRetentionFilter(rules, s.now)
 	err = s.newestFirst(id, a.Floor+1, a.Head, func(v candidate) bool {
 		if !k.keep(v) {
 			s.add(&p, v)
@@ -228,7 +228,7 @@ func keepsAll(a *table.AgentRecord, rules hawser.Retention, now time.Time) bool 
 
 // dueOldest handles rules that keep every version newer than a kept one. It only needs to read the
 // oldest versions.
-func (s *scan) dueOldest(p *Prunable, a table.AgentRecord, rules hawser.Retention) error {
+func (s *retentionScan) dueOldest(p *Prunable, a table.AgentRecord, rules hawser.Retention) error {
 	restorable, err := s.newestRestorable(p.Agent, a)
 	if err != nil {
 		return err
@@ -248,7 +248,7 @@ func (s *scan) dueOldest(p *Prunable, a table.AgentRecord, rules hawser.Retentio
 }
 
 // newestRestorable returns the number of the newest version that is not bad, or 0.
-func (s *scan) newestRestorable(id hawser.AgentID, a table.AgentRecord) (number uint64, err error) {
+func (s *retentionScan) newestRestorable(id hawser.AgentID, a table.AgentRecord) (number uint64, err error) {
 	err = s.newestFirst(id, a.Floor+1, a.Live, func(v candidate) bool {
 		if !v.bad {
 			number = v.number
@@ -259,18 +259,18 @@ func (s *scan) newestRestorable(id hawser.AgentID, a table.AgentRecord) (number 
 }
 
 // newestFirst yields the existing versions in [from, to], newest first, until yield returns false.
-func (s *scan) newestFirst(id hawser.AgentID, from, to uint64, yield func(candidate) bool) error {
+func (s *retentionScan) newestFirst(id hawser.AgentID, from, to uint64, yield func(candidate) bool) error {
 	it, err := s.v.Snap.Iter(table.VersionKey(nil, id, to), append(table.VersionKey(nil, id, from), 0))
 	if err != nil {
 		return err
 	}
 	for more := true; more && err == nil && it.Next(); {
 		s.reads++
-		v, there, ok := parseCandidate(it.Value())
+		v, exists, ok := parseCandidate(it.Value())
 		switch {
 		case !ok || v.number < from || v.number > to:
 			err = table.DamagedKey("record", id, 0)
-		case there:
+		case exists:
 			more = yield(v)
 		}
 	}
@@ -281,7 +281,7 @@ func (s *scan) newestFirst(id hawser.AgentID, from, to uint64, yield func(candid
 const maxCandidates = 1 << 14
 
 // oldestFirst is like newestFirst in ascending order.
-func (s *scan) oldestFirst(id hawser.AgentID, from, to uint64, yield func(candidate) bool) error {
+func (s *retentionScan) oldestFirst(id hawser.AgentID, from, to uint64, yield func(candidate) bool) error {
 	load := func(dst []candidate, from, to uint64) ([]candidate, error) {
 		err := s.newestFirst(id, from, to, func(v candidate) bool {
 			dst = append(dst, v)
@@ -294,7 +294,7 @@ func (s *scan) oldestFirst(id hawser.AgentID, from, to uint64, yield func(candid
 
 // parseCandidate decodes the fields of a stored record that retention needs, and reports whether
 // the record is an existing version.
-func parseCandidate(b []byte) (v candidate, there, ok bool) {
+func parseCandidate(b []byte) (v candidate, exists, ok bool) {
 	f := table.Decoder(b)
 	var rec table.VersionRecord
 	rec.Head(&f)

@@ -211,7 +211,7 @@ func (s *Save) Check() error {
 // storeDelta stores a delta to the head. It appends to the head's segment if the head is the tip,
 // and otherwise starts a new segment.
 func (c Histories) storeDelta(a *table.Agent, base *Base, content Stored) (at table.Place, refusal, err error) {
-	head, s, refusal, err := c.fits(a, base, content)
+	head, s, refusal, err := c.checkDelta(a, base, content)
 	if err != nil || refusal != nil {
 		return table.Place{}, refusal, err
 	}
@@ -222,9 +222,9 @@ func (c Histories) storeDelta(a *table.Agent, base *Base, content Stored) (at ta
 	return c.newSegment(head.Place(), s.chain(head.Position), content), nil, nil
 }
 
-// fits checks that a delta can follow the head, and returns the head and its segment. It changes
+// checkDelta checks that a delta can follow the head, and returns the head and its segment. It changes
 // nothing.
-func (c Histories) fits(a *table.Agent, base *Base, content Stored) (head *table.VersionRecord, s *segment, refusal, err error) {
+func (c Histories) checkDelta(a *table.Agent, base *Base, content Stored) (head *table.VersionRecord, s *segment, refusal, err error) {
 	if a.Live == 0 {
 		return nil, nil, keyframeNeeded(a.ID, "the agent has no version"), nil
 	}
@@ -307,7 +307,7 @@ func (c Histories) AddVersion(a *table.Agent, rec *table.VersionRecord, forced b
 	a.Versions++
 	a.Stored += rec.Stored
 	c.putDerived(a.ID, rec)
-	if err := c.take(a, rec); err != nil {
+	if err := c.assignNumber(a, rec); err != nil {
 		return table.Result{}, err
 	}
 	if err := c.Account(a); err != nil { // the next command's quota check needs it
@@ -334,16 +334,16 @@ func (c Histories) ChainOf(rec *table.VersionRecord) (record.Chain, error) {
 	return s.chain(rec.Position), nil
 }
 
-// take assigns the next number of a's chain to rec. It drops the record that leaves the
+// assignNumber assigns the next number of a's chain to rec. It drops the record that leaves the
 // deduplication window as a result, if that version was removed.
-func (c Histories) take(a *table.Agent, rec *table.VersionRecord) error {
+func (c Histories) assignNumber(a *table.Agent, rec *table.VersionRecord) error {
 	a.Head, a.Changed = rec.Number, true
 	a.Nonces.Add(rec.Number, rec.Nonce)
 	c.PutRecord(a.ID, rec)
-	if a.Head <= window || a.Head-window > max(a.Floor, a.Stubs) {
+	if a.Head <= dedupWindow || a.Head-dedupWindow > max(a.Floor, a.Stubs) {
 		return nil
 	}
-	old, err := c.Record(a.ID, a.Head-window)
+	old, err := c.Record(a.ID, a.Head-dedupWindow)
 	if err != nil || old == nil || old.State != hawser.VersionGone && old.Number > a.Floor {
 		return err
 	}
@@ -365,7 +365,7 @@ func (c Histories) dropVersion(a *table.Agent, rec *table.VersionRecord) error {
 		}
 	}
 	switch {
-	case rec.Number+window <= a.Head:
+	case rec.Number+dedupWindow <= a.Head:
 		c.DropRecord(a.ID, rec.Number)
 	case rec.State != hawser.VersionGone:
 		c.PutRecord(a.ID, rec.Stub())

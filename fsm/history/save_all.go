@@ -107,16 +107,16 @@ func (s *SaveAll) Apply(tx *table.Tx) (table.Result, error) {
 		res.Saves, res.Repeated, res.Revision = results, true, results[0].Revision
 		return res, nil
 	case repeats > 0 && hawser.CodeOf(refusal) != hawser.CodeRequestExpired:
-		return c.Refuse(s.halfDone(results))
+		return c.Refuse(s.partialRetryError(results))
 	case refusal != nil:
 		return c.Refuse(refusal)
 	}
 	return s.execute(c, agents, results)
 }
 
-// halfDone returns the error for a SaveAll in which only some saves are retries, which means that
+// partialRetryError returns the error for a SaveAll in which only some saves are retries, which means that
 // the saves were not sent together before.
-func (s *SaveAll) halfDone(results []table.Result) error {
+func (s *SaveAll) partialRetryError(results []table.Result) error {
 	for i, res := range results {
 		if res.Repeated {
 			return mismatch("save all", s.Saves[i].Agent, res.Number)
@@ -131,7 +131,7 @@ func (s *SaveAll) execute(c Histories, agents []*table.Agent, results []table.Re
 	for i, save := range s.Saves {
 		var refusal, err error
 		if contents[i], refusal, err = c.Staged(save.Content); err == nil && refusal == nil && save.Base != nil {
-			_, _, refusal, err = c.fits(agents[i], save.Base, contents[i])
+			_, _, refusal, err = c.checkDelta(agents[i], save.Base, contents[i])
 		}
 		if err != nil {
 			return table.Result{}, err

@@ -151,21 +151,21 @@ func (p *Part) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	crc, there, err := c.part(u, p.Index)
+	crc, exists, err := c.part(u, p.Index)
 	if err != nil {
 		return table.Result{}, err
 	}
 	taken := false
-	if !there && !u.open {
+	if !exists && !u.open {
 		if _, taken, err = c.part(u, 0); err != nil {
 			return table.Result{}, err
 		}
 	}
 	short := len(p.Data) < partSize
 	switch {
-	case there && crc != p.CRC32C:
+	case exists && crc != p.CRC32C:
 		return c.Refuse(uploadError(hawser.CodeRequestMismatch, p.Upload, fmt.Sprintf("part %d is there with other content", p.Index)))
-	case there:
+	case exists:
 		u.touch(c.State.Time)
 		return c.Result(), nil
 	case taken:

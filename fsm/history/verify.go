@@ -4,6 +4,7 @@
 package history
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
 	"github.com/hawserdb/hawser/internal/codec/record"
+	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
 // maxVerify limits the numbers that one [View.Verify] call covers.
@@ -128,11 +130,11 @@ func (b *rebuilder) verifyNext(recs []*table.VersionRecord) (bytes int64, err er
 		if next.Place() == rec.Place() {
 			continue
 		}
-		way, _, err := b.v.way(next)
+		chain, _, err := b.v.deltaChain(next)
 		if err != nil {
 			return 0, err
 		}
-		keep = slices.Contains(way, rec.Place())
+		keep = slices.Contains(chain, rec.Place())
 		break
 	}
 	bytes, err = b.verify(rec, keep)
@@ -143,21 +145,21 @@ func (b *rebuilder) verifyNext(recs []*table.VersionRecord) (bytes int64, err er
 // verify rebuilds one version and checks its hash. keep must be set if the next version starts from
 // this one. Errors that match hawser.ErrCorrupt indicate corrupt bytes.
 func (b *rebuilder) verify(rec *table.VersionRecord, keep bool) (bytes int64, err error) {
-	way, _, err := b.v.way(rec)
+	chain, _, err := b.v.deltaChain(rec)
 	if err != nil {
 		return 0, err
 	}
-	if done := slices.Index(way, b.at); done >= 0 {
-		way = way[done+1:]
+	if done := slices.Index(chain, b.at); done >= 0 {
+		chain = chain[done+1:]
 	} else {
 		b.drop()
 	}
-	if len(way) == 1 && b.at == (table.Place{}) && !keep {
-		if bytes, done, err := b.stream(way[0], rec.SHA); done {
+	if len(chain) == 1 && b.at == (table.Place{}) && !keep {
+		if bytes, done, err := b.stream(chain[0], rec.SHA); done {
 			return bytes, err
 		}
 	}
-	for _, next := range way {
+	for _, next := range chain {
 		n, err := b.step(next)
 		bytes += n
 		if err != nil {
@@ -274,8 +276,8 @@ func (v *View) loadPart(upload [16]byte, index uint32) ([]byte, error) {
 	return part, err
 }
 
-// way returns the places that a version is rebuilt from, keyframe first, and the version's segment.
-func (v *View) way(rec *table.VersionRecord) (way []table.Place, segment segmentRecord, err error) {
+// deltaChain returns the places that a version is rebuilt from, keyframe first, and the version's segment.
+func (v *View) deltaChain(rec *table.VersionRecord) (chain []table.Place, segment segmentRecord, err error) {
 	at := rec.Place()
 	for from := at; from.Segment != 0; {
 		s, err := v.segment(from, rec.Stored)
@@ -286,17 +288,17 @@ func (v *View) way(rec *table.VersionRecord) (way []table.Place, segment segment
 			segment = s
 		}
 		for position := from.Position; ; position-- {
-			if way = append(way, table.Place{Segment: from.Segment, Position: position}); position == s.first {
+			if chain = append(chain, table.Place{Segment: from.Segment, Position: position}); position == s.first {
 				break
 			}
 		}
-		if len(way) > record.MaxChain {
+		if len(chain) > record.MaxChain {
 			return nil, s, damagedPlace(at)
 		}
 		from = s.parent
 	}
-	slices.Reverse(way)
-	return way, segment, nil
+	slices.Reverse(chain)
+	return chain, segment, nil
 }
 
 // content returns the content at a place, with Data checked against their
@@ -328,3 +330,70 @@ func parseContent(at table.Place, raw []byte) (record.Content, error) {
 func corruptBytes(msg string) error {
 	return &hawser.Error{Code: hawser.CodeCorrupt, Op: "content", Msg: msg}
 }
+
+// Contents verifies versions without reading their records. That is faster because a segment's
+// contents are adjacent in the store, as are new segments, while the records of many agents are
+// spread over all files. A Contents is not safe for concurrent use, and must be closed before its
+// view.
+type Contents struct {
+	it    *engine.Iterator
+	limit int64
+	key   []byte
+	// state is the state rebuilt at the place at, which may be zero. spare is a buffer for the next
+	// state.
+	at           table.Place
+	state, spare []byte
+}
+
+// Contents returns a Contents that rebuilds states of at most limit bytes.
+func (v *View) Contents(limit int64) (*Contents, error) {
+	it, err := v.Snap.Iter([]byte{table.PrefixSegment}, []byte{table.PrefixSegment + 1})
+	return &Contents{it: it, limit: limit}, err
+}
+
+// Match reports whether applying a segment's contents from its start up to at yields a state with
+// hash sha. It also returns the number of bytes read and hashed. It reports false for a segment
+// that does not begin with a keyframe or that has multi-part contents; use [View.Verify] to check
+// such a version.
+func (c *Contents) Match(at table.Place, sha hawser.Hash) (work int64, ok bool) {
+	next := table.Place{Segment: at.Segment}
+	if c.at.Segment == at.Segment && c.at.Position <= at.Position {
+		next.Position = c.at.Position + 1
+	}
+	c.at = table.Place{}
+	for ; next.Position <= at.Position; next.Position++ {
+		read, ok := c.step(next)
+		if work += int64(read); !ok {
+			return work, false
+		}
+	}
+	c.at = at
+	return work + int64(len(c.state)), sha256.Sum256(c.state) == sha
+}
+
+// step applies the content at a place to the state.
+func (c *Contents) step(at table.Place) (read int, ok bool) {
+	c.key = contentKey(c.key[:0], at.Segment, at.Position)
+	if !c.it.Seek(c.key) || !bytes.Equal(c.it.Key(), c.key) {
+		return 0, false
+	}
+	content, err := parseContent(at, c.it.Value())
+	if err != nil || content.Parts != 0 {
+		return 0, false
+	}
+	var state []byte
+	switch {
+	case at.Position > 0:
+		state, err = content.Apply(c.spare, c.state, c.limit)
+	case content.Kind == record.Keyframe:
+		state, err = content.Decode(c.limit)
+		state = append(c.spare[:0], state...) // Decode may return the iterator's memory
+	default:
+		return 0, false
+	}
+	c.state, c.spare = state, c.state
+	return len(content.Data), err == nil
+}
+
+// Close returns the first error of the store.
+func (c *Contents) Close() error { return c.it.Close() }

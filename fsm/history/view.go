@@ -36,7 +36,7 @@ func (v *View) agent(id hawser.AgentID) (table.AgentRecord, error) {
 	if !table.ValidAgent(id) {
 		return table.AgentRecord{}, table.Invalid("agent", "its name is not valid")
 	}
-	rec, err := v.known(id)
+	rec, err := v.agentOrFloor(id)
 	if err == nil && rec.Head == 0 {
 		msg := "there is no such agent"
 		if rec.Journal != 0 {
@@ -47,9 +47,9 @@ func (v *View) agent(id hawser.AgentID) (table.AgentRecord, error) {
 	return rec, err
 }
 
-// known returns the record of an agent. An agent that does not exist starts at its namespace's
+// agentOrFloor returns the record of an agent. An agent that does not exist starts at its namespace's
 // floor.
-func (v *View) known(id hawser.AgentID) (table.AgentRecord, error) {
+func (v *View) agentOrFloor(id hawser.AgentID) (table.AgentRecord, error) {
 	if v.State.Importing {
 		return table.AgentRecord{}, table.ErrImporting()
 	}

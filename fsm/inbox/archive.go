@@ -16,7 +16,7 @@ import (
 // the senders' sessions. yield must not retain the items.
 func (c Inboxes) Export(s table.Selection, yield func(snapshot.Item) error) error {
 	x := exporter{yield: yield}
-	err := s.Within(table.PrefixInbox, func(lower, upper []byte) error { return c.Scan(lower, upper, x.take) })
+	err := s.Within(table.PrefixInbox, func(lower, upper []byte) error { return c.Scan(lower, upper, x.add) })
 	if err == nil {
 		err = x.close()
 	}
@@ -51,7 +51,7 @@ type exporter struct {
 	floors []*snapshot.Inbox
 }
 
-func (x *exporter) take(key, value []byte) (bool, error) {
+func (x *exporter) add(key, value []byte) (bool, error) {
 	if ref, _, ok := table.SplitRef(key[1:]); ok {
 		return true, x.message(ref, value)
 	}
@@ -170,19 +170,19 @@ func (c Inboxes) ImportSession(item *snapshot.Session) (refusal, err error) {
 		return nil, err
 	}
 	s := &sessionRecord{
-		instance: item.Instance, owner: item.Owner, isApart: c.countsApart(item.Owner),
+		instance: item.Instance, owner: item.Owner, inOwnerPool: c.usesOwnerPool(item.Owner),
 		deadline: min(item.Deadline, c.State.Time+maxOpening), touched: c.State.Time, ended: item.Ended,
 		sequence: item.Sequence, digest: item.Digest, agent: item.Agent, number: item.Number, revision: item.Revision, sent: item.Sent,
 	}
-	most := uint64(maxSessions)
-	if s.isApart {
-		most *= 2 // the owner may also have filled the namespace's pool before it had its own
+	limit := uint64(maxSessions)
+	if s.inOwnerPool {
+		limit *= 2 // the owner may also have filled the namespace's pool before it had its own
 	}
 	n, err := c.sessions(s.pool(item.Namespace))
 	switch {
 	case err != nil:
 		return nil, err
-	case there != nil || n >= most:
+	case there != nil || n >= limit:
 		return fmt.Errorf("session %s comes twice, or is one too many", item.ID), nil
 	case len(item.Instance) > table.MaxKeyPart || len(item.Owner) > table.MaxKeyPart:
 		return fmt.Errorf("who opened session %s has too long a name", item.ID), nil

@@ -117,9 +117,9 @@ type sessionRecord struct {
 	sent             int64
 	// owner is the identity that opened it, empty for none.
 	owner string
-	// isApart is set if the session counts in its owner's pool. It is stored from [table.Level3]
+	// inOwnerPool is set if the session counts in its owner's pool. It is stored from [table.Level3]
 	// on.
-	isApart bool
+	inOwnerPool bool
 }
 
 // Fields implements [table.Record].
@@ -135,29 +135,29 @@ func (s *sessionRecord) Fields(f *table.Fields) {
 	if f.More(s.owner != "") {
 		f.String(&s.owner)
 		f.Check(s.owner != "")
-		if f.More(s.isApart) {
-			f.Bool(&s.isApart)
-			f.Check(s.isApart)
+		if f.More(s.inOwnerPool) {
+			f.Bool(&s.inOwnerPool)
+			f.Check(s.inOwnerPool)
 		}
 	}
 }
 
-// countsApart reports whether a new session of an owner counts in a pool of that owner.
-func (c Inboxes) countsApart(owner string) bool {
+// usesOwnerPool reports whether a new session of an owner counts in a pool of that owner.
+func (c Inboxes) usesOwnerPool(owner string) bool {
 	return c.State.Level >= table.Level3 && table.ValidPart(owner)
 }
 
 // pool names the sessions that are counted together with s: those of its owner in the namespace. Sessions
 // without an owner, and those from before [table.Level3], count in the pool of the namespace.
 func (s *sessionRecord) pool(namespace string) string {
-	if s.isApart {
+	if s.inOwnerPool {
 		return namespace + "\x01" + s.owner
 	}
 	return namespace
 }
 
-// isOver reports whether the session can be removed.
-func (s *sessionRecord) isOver(now int64) bool {
+// isExpired reports whether the session can be removed.
+func (s *sessionRecord) isExpired(now int64) bool {
 	return s.ended && now >= s.deadline || now-s.touched >= sessionTime
 }
 
@@ -266,12 +266,12 @@ func (o *OpenSession) Apply(tx *table.Tx) (table.Result, error) {
 	case o.Deadline > c.State.Time+maxOpening:
 		return c.Refuse(sessionError(hawser.CodeInvalid, "open session", o.Session, "its deadline is more than %s ahead", time.Duration(maxOpening)))
 	}
-	s = &sessionRecord{instance: o.Instance, owner: o.Owner, isApart: c.countsApart(o.Owner), deadline: o.Deadline, touched: c.State.Time}
+	s = &sessionRecord{instance: o.Instance, owner: o.Owner, inOwnerPool: c.usesOwnerPool(o.Owner), deadline: o.Deadline, touched: c.State.Time}
 	n, err := c.sessions(s.pool(o.Namespace))
 	if err != nil {
 		return table.Result{}, err
 	}
-	if n >= maxSessions && s.isApart {
+	if n >= maxSessions && s.inOwnerPool {
 		return c.Refuse(sessionError(hawser.CodeOverloaded, "open session", o.Session,
 			"%s has %d sessions of senders in the namespace; send many messages in one session, and close it afterwards. An administrator can end them all: %s",
 			o.Owner, n, hawser.Suggest("hawser message end-sessions", []string{o.Owner}, "--namespace", o.Namespace)))
@@ -297,7 +297,7 @@ func (o *CloseSession) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil || s == nil {
 		return c.Result(), err
 	}
-	if s.ended = true; s.isOver(c.State.Time) {
+	if s.ended = true; s.isExpired(c.State.Time) {
 		return c.Result(), c.dropSession(o.Namespace, o.Session, s)
 	}
 	c.putSession(o.Namespace, o.Session, s)
@@ -321,7 +321,7 @@ func (e *ExpireSessions) Apply(tx *table.Tx) (table.Result, error) {
 		if err != nil {
 			return table.Result{}, err
 		}
-		if s == nil || !s.isOver(c.State.Time) {
+		if s == nil || !s.isExpired(c.State.Time) {
 			continue
 		}
 		if err := c.dropSession(ref.Namespace, ref.Session, s); err != nil {

@@ -70,7 +70,7 @@ func (c Inboxes) ExpiredSessions(now time.Time, limit int) ([]SessionRef, error)
 		if err != nil {
 			return false, table.Damaged("session "+ref.Session.String(), err)
 		}
-		if s.isOver(now.UnixNano()) {
+		if s.isExpired(now.UnixNano()) {
 			refs = append(refs, ref)
 		}
 		return len(refs) < limit, nil

@@ -13,9 +13,9 @@ import (
 
 // Rules frozen at [table.Level3].
 const (
-	// kept limits the sets per agent, and budget limits the bytes per namespace.
-	kept   = 500
-	budget = 64 << 20
+	// The limits on the sets of one agent and on the bytes of one namespace.
+	maxSetsPerAgent   = 500
+	maxNamespaceBytes = 64 << 20
 	// seriesBytes is the fixed size counted for an agent, in addition to its sets and its name.
 	seriesBytes = 512
 	// maxSets, maxSetBytes and maxWhy bound a command.
@@ -63,25 +63,25 @@ func (o *Observe) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	before := s.bytes
-	s.use(tx, o.Agent)
+	s.touch(tx, o.Agent)
 	for i, value := range values {
 		if err := s.add(tx, o.Agent, value); err != nil {
 			return table.Result{}, err
 		}
 		if o.Sets[i].Odd {
-			s.noteOdd(tx.State.Time, o)
+			s.recordAnomaly(tx.State.Time, o)
 		}
 	}
 	tx.Put(seriesKey(o.Agent), table.Encode(nil, &s))
 	used, err := count(tx, o.Agent.Namespace, before, s.bytes)
-	if err == nil && used > budget {
-		err = makeRoom(tx, o.Agent, used-budget)
+	if err == nil && used > maxNamespaceBytes {
+		err = evict(tx, o.Agent, used-maxNamespaceBytes)
 	}
 	return tx.Result(), err
 }
 
-// use updates the agent's entry in the index by last use. It moves the entry at most once an hour.
-func (s *Series) use(tx *table.Tx, id hawser.AgentID) {
+// touch updates the agent's entry in the index by last use. It moves the entry at most once an hour.
+func (s *Series) touch(tx *table.Tx, id hawser.AgentID) {
 	now := tx.State.Time
 	switch {
 	case s.Count == 0:
@@ -99,7 +99,7 @@ func (s *Series) use(tx *table.Tx, id hawser.AgentID) {
 func (s *Series) add(tx *table.Tx, id hawser.AgentID, value []byte) error {
 	key := setKey(id, s.Count)
 	s.bytes += uint64(len(key) + len(value))
-	if s.Count >= kept {
+	if s.Count >= maxSetsPerAgent {
 		old, err := tx.Get(key)
 		if err != nil {
 			return err
@@ -111,12 +111,12 @@ func (s *Series) add(tx *table.Tx, id hawser.AgentID, value []byte) error {
 	return nil
 }
 
-func (s *Series) noteOdd(now int64, o *Observe) {
+func (s *Series) recordAnomaly(now int64, o *Observe) {
 	if !s.IsOdd(now) {
-		s.Odd, s.OddSince, s.far = 0, now, 0
+		s.Odd, s.OddSince, s.worstScore = 0, now, 0
 	}
-	if o.Far >= s.far {
-		s.Worst, s.far = o.Why, o.Far
+	if o.Far >= s.worstScore {
+		s.Worst, s.worstScore = o.Why, o.Far
 	}
 	s.Odd, s.OddAt, s.Why = s.Odd+1, now, o.Why
 }
@@ -135,9 +135,9 @@ func count(tx *table.Tx, namespace string, before, after uint64) (uint64, error)
 	return t.bytes, nil
 }
 
-// makeRoom frees the given number of bytes in an agent's namespace by evicting the least recently
+// evict frees the given number of bytes in an agent's namespace by evicting the least recently
 // used other agents.
-func makeRoom(tx *table.Tx, id hawser.AgentID, bytes uint64) error {
+func evict(tx *table.Tx, id hawser.AgentID, bytes uint64) error {
 	var idle []hawser.AgentID
 	prefix, freed := usedPrefix(id.Namespace), uint64(0)
 	err := tx.Scan(prefix, table.KeyAfter(prefix), func(key, _ []byte) (bool, error) {
@@ -164,7 +164,7 @@ func Forget(tx *table.Tx, id hawser.AgentID) error {
 	if err != nil || s.Count == 0 {
 		return err
 	}
-	for number := range min(s.Count, kept) {
+	for number := range min(s.Count, maxSetsPerAgent) {
 		tx.Drop(setKey(id, number))
 	}
 	tx.Drop(usedKey(id, s.used))

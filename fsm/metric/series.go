@@ -48,11 +48,11 @@ type Series struct {
 	Begun int64
 	// Odd counts the anomalous sets from OddSince to OddAt, a period with less than an hour between
 	// them. Why explains the last one, and Worst explains the most anomalous one, whose
-	// [Observe.Far] is stored in far.
+	// [Observe.Far] is stored in worstScore.
 	Odd             uint64
 	OddSince, OddAt int64
 	Why, Worst      string
-	far             uint64
+	worstScore      uint64
 	// used is the agent's time in the index by last use, and bytes is its share of the namespace's
 	// total.
 	used  int64
@@ -62,7 +62,7 @@ type Series struct {
 // Fields implements [table.Record].
 func (s *Series) Fields(f *table.Fields) {
 	f.Format()
-	f.Uint(&s.Count, &s.Odd, &s.far, &s.bytes)
+	f.Uint(&s.Count, &s.Odd, &s.worstScore, &s.bytes)
 	f.Int(&s.Begun, &s.OddSince, &s.OddAt, &s.used)
 	f.String(&s.Why, &s.Worst)
 }
@@ -96,7 +96,7 @@ func setPrefix(id hawser.AgentID) []byte {
 // setKey returns the key of a set. The keys form a ring, so numbers that are equal modulo the
 // per-agent limit share a key.
 func setKey(id hawser.AgentID, number uint64) []byte {
-	return binary.BigEndian.AppendUint32(setPrefix(id), uint32(number%kept))
+	return binary.BigEndian.AppendUint32(setPrefix(id), uint32(number%maxSetsPerAgent))
 }
 
 // read reads a record, which stays zero if there is none.
@@ -131,7 +131,7 @@ func Sets(view *table.Tx, id hawser.AgentID) (sets []Set, err error) {
 		sets = append(sets, Set{})
 		return true, decode(value, &sets[len(sets)-1])
 	})
-	oldest := min(int(s.Count%kept), len(sets))
+	oldest := min(int(s.Count%maxSetsPerAgent), len(sets))
 	return slices.Concat(sets[oldest:], sets[:oldest]), err
 }
 

@@ -45,11 +45,11 @@ func Check(tx *table.Tx, op string, versions ...Growth) (refusal, err error) {
 		}
 		switch {
 		case u.Most.Agents != 0 && v.Agent.Live == 0 && agents > u.Most.Agents:
-			return full(op, v.Agent, u.Agents, u.Most.Agents, "agents"), nil
+			return quotaError(op, v.Agent, u.Agents, u.Most.Agents, "agents"), nil
 		case u.Most.Versions != 0 && count > u.Most.Versions:
-			return full(op, v.Agent, u.Versions, u.Most.Versions, "versions"), nil
+			return quotaError(op, v.Agent, u.Versions, u.Most.Versions, "versions"), nil
 		case u.Most.Bytes != 0 && v.Bytes > 0 && bytes > u.Most.Bytes:
-			return full(op, v.Agent, u.Bytes, u.Most.Bytes, "bytes"), nil
+			return quotaError(op, v.Agent, u.Bytes, u.Most.Bytes, "bytes"), nil
 		}
 	}
 	return nil, nil
@@ -68,17 +68,17 @@ func CheckJournal(tx *table.Tx, op string, a *table.Agent, bytes uint64) (refusa
 	return journalFull(op, a, u.Bytes, bytes, u.Most.Bytes), nil
 }
 
-func journalFull(op string, a *table.Agent, has, adds, most uint64) error {
+func journalFull(op string, a *table.Agent, has, adds, limit uint64) error {
 	return &hawser.Error{Code: hawser.CodeStorageFull, Op: op, Key: a.ID.String(), Msg: fmt.Sprintf(
 		"namespace %q has %d bytes of versions and this journal adds %d, which is more than the %d that it may have; "+
 			"raise the limit (hawser limits set), or forget old effects (hawser effect forget AGENT --through VERSION)",
-		a.ID.Namespace, has, adds, most)}
+		a.ID.Namespace, has, adds, limit)}
 }
 
-func full(op string, a *table.Agent, has, most uint64, what string) error {
+func quotaError(op string, a *table.Agent, has, limit uint64, what string) error {
 	return &hawser.Error{
 		Code: hawser.CodeStorageFull, Op: op, Key: a.ID.String(), Msg: fmt.Sprintf(
-			"namespace %q has %d %s of the %d that it may have; try again once some are removed, or raise the limit (hawser limits set)", a.ID.Namespace, has, what, most),
+			"namespace %q has %d %s of the %d that it may have; try again once some are removed, or raise the limit (hawser limits set)", a.ID.Namespace, has, what, limit),
 	}
 }
 

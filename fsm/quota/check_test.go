@@ -15,7 +15,7 @@ import (
 // Claim: WithoutCounts takes every number out of every refusal by a limit, and leaves the advice.
 func TestWithoutCounts(t *testing.T) {
 	a := &table.Agent{ID: hawser.AgentID{Namespace: "default", Name: "a"}}
-	for _, err := range []error{full("save", a, 7, 8, "bytes"), journalFull("begin effect", a, 7, 2, 8)} {
+	for _, err := range []error{quotaError("save", a, 7, 8, "bytes"), journalFull("begin effect", a, 7, 2, 8)} {
 		refusal, _ := errors.AsType[*hawser.Error](err)
 		if got := WithoutCounts(refusal.Msg); strings.ContainsAny(got, "278") || !strings.Contains(got, "limit of bytes; ") {
 			t.Error(got)

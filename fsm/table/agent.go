@@ -17,7 +17,7 @@ type Agent struct {
 	wasLive, wasTomb bool
 	Changed          bool
 	// counted is the agent's contribution to its namespace's usage, as last accounted.
-	counted holding
+	counted agentUsage
 	// Under is the epoch under which the current command writes, or 0.
 	Under uint64
 	// Nonces summarizes the request nonces of the agent's newest numbers.
@@ -104,10 +104,10 @@ func (tx *Tx) Agent(id hawser.AgentID) (*Agent, error) {
 
 // readAgent returns an agent as it was before the batch.
 func (tx *Tx) readAgent(id hawser.AgentID) (*Agent, error) {
-	a := tx.recent.spare()
+	a := tx.cache.newAgent()
 	a.ID = id
 	tx.Key = AgentKey(tx.Key[:0], PrefixAgent, id)
-	if kept := tx.recent.agents.get(tx.Key); kept != nil {
+	if kept := tx.cache.agents.get(tx.Key); kept != nil {
 		f := Decoder(kept)
 		a.fields(&f)
 		if f.End() != nil {
@@ -121,7 +121,7 @@ func (tx *Tx) readAgent(id hawser.AgentID) (*Agent, error) {
 		}
 		a.AgentRecord, a.wasLive, a.wasTomb = rec, family == PrefixAgent, family == PrefixTomb
 	}
-	a.counted = a.holding()
+	a.counted = a.usage()
 	return a, nil
 }
 
@@ -251,11 +251,11 @@ func NamedFloor(namespace string, value []byte) (FloorRecord, error) {
 }
 
 // ForgetAgents drops all loaded agents from tx except the given one.
-func (tx *Tx) ForgetAgents(but hawser.AgentID) {
-	last := tx.agents[but]
+func (tx *Tx) ForgetAgents(except hawser.AgentID) {
+	last := tx.agents[except]
 	clear(tx.agents)
 	if last != nil {
-		tx.agents[but] = last
+		tx.agents[except] = last
 	}
 	clear(tx.chain)
 	tx.order = nil

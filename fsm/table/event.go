@@ -38,15 +38,15 @@ func (tx *Tx) LogEvents() []hawser.Event {
 	for i := range events {
 		events[i].Revision, events[i].Time = hawser.Revision(tx.State.Revision), Unix(tx.State.Time)
 	}
-	value := tx.recent.events
+	value := tx.cache.events
 	if len(value) > 0 {
 		value = binary.AppendUvarint(value, tx.Logged[len(tx.Logged)-1].Revision)
 	}
-	tx.Key, tx.recent.events = EventKey(tx.Key[:0], tx.State.Revision), Encode(value, &EventsRecord{tx.State.Time, events})
-	tx.batch.note(writeSet, tx.Key, tx.recent.events[len(value):])
+	tx.Key, tx.cache.events = EventKey(tx.Key[:0], tx.State.Revision), Encode(value, &EventsRecord{tx.State.Time, events})
+	tx.batch.addToSum(writeSet, tx.Key, tx.cache.events[len(value):])
 	tx.State.Events += uint64(len(events))
 	tx.Logged = append(tx.Logged, Logged{Revision: tx.State.Revision, Events: uint64(len(events))})
-	if tx.State.Level < Level3 || len(tx.recent.events) >= sharedEventBytes {
+	if tx.State.Level < Level3 || len(tx.cache.events) >= sharedEventBytes {
 		tx.WriteEvents()
 	}
 	return events
@@ -54,20 +54,20 @@ func (tx *Tx) LogEvents() []hawser.Event {
 
 // WriteEvents writes the value that LogEvents has buffered.
 func (tx *Tx) WriteEvents() {
-	if len(tx.recent.events) == 0 {
+	if len(tx.cache.events) == 0 {
 		return
 	}
 	last := &tx.Logged[len(tx.Logged)-1]
 	last.isKey, tx.Key = true, EventKey(tx.Key[:0], last.Revision)
-	tx.batch.Batch.Set(tx.Key, tx.recent.events)
-	tx.recent.events = tx.recent.events[:0]
+	tx.batch.Batch.Set(tx.Key, tx.cache.events)
+	tx.cache.events = tx.cache.events[:0]
 }
 
 // DropEvents removes the events of l, which must be the oldest revision. The stored value is
 // deleted along with its last revision.
 func (tx *Tx) DropEvents(l Logged) {
 	tx.Key = EventKey(tx.Key[:0], l.Revision)
-	if tx.batch.note(writeDelete, tx.Key); l.isKey {
+	if tx.batch.addToSum(writeDelete, tx.Key); l.isKey {
 		tx.batch.Batch.Delete(tx.Key)
 	}
 }

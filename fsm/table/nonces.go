@@ -16,8 +16,8 @@ const maxNonces = 64
 // identifies most new requests as new without a search of the store.
 type Nonces struct {
 	// known counts the newest numbers whose fingerprints are known.
-	known uint64
-	parts [maxNonces]uint16 // the fingerprint of number n is at n%maxNonces
+	known        uint64
+	fingerprints [maxNonces]uint16 // the fingerprint of number n is at n%maxNonces
 }
 
 // Add records the nonce of the agent's next number.
@@ -28,7 +28,7 @@ func (n *Nonces) Add(number uint64, nonce hawser.Nonce) {
 
 // Found records a nonce seen during a search. The search must end with a call of Searched.
 func (n *Nonces) Found(number uint64, nonce hawser.Nonce) {
-	n.parts[number%maxNonces] = partOf(nonce)
+	n.fingerprints[number%maxNonces] = fingerprint(nonce)
 }
 
 // Searched records that a search has covered the given count of newest numbers, and called Found
@@ -40,9 +40,9 @@ func (n *Nonces) MayHave(low, newest uint64, nonce hawser.Nonce) bool {
 	if newest-low > n.known {
 		return true
 	}
-	part := partOf(nonce)
+	part := fingerprint(nonce)
 	for number := newest; number > low; number-- {
-		if n.parts[number%maxNonces] == part {
+		if n.fingerprints[number%maxNonces] == part {
 			return true
 		}
 	}
@@ -56,7 +56,7 @@ func (n *Nonces) fields(f *Fields, newest uint64) {
 	f.Check(known <= maxNonces)
 	n.known = uint64(known)
 	for i := range n.known {
-		part := &n.parts[(newest-i)%maxNonces]
+		part := &n.fingerprints[(newest-i)%maxNonces]
 		var b [2]byte
 		binary.BigEndian.PutUint16(b[:], *part)
 		f.Raw(b[:])
@@ -64,8 +64,8 @@ func (n *Nonces) fields(f *Fields, newest uint64) {
 	}
 }
 
-// partOf returns a 16-bit fingerprint that depends on every byte of nonce.
-func partOf(nonce hawser.Nonce) (part uint16) {
+// fingerprint returns a 16-bit fingerprint that depends on every byte of nonce.
+func fingerprint(nonce hawser.Nonce) (part uint16) {
 	for i := 0; i < len(nonce); i += 2 {
 		part ^= binary.BigEndian.Uint16(nonce[i:])
 	}

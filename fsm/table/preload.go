@@ -14,7 +14,7 @@ import (
 // has read about the given number of records. It reports whether more agents remain and the cache
 // has space for them. The Tx must have no pending writes.
 func (tx *Tx) Preload(records int) (more bool, err error) {
-	r := tx.recent
+	r := tx.cache
 	if r.isLoaded {
 		return false, nil
 	}
@@ -52,7 +52,7 @@ func (tx *Tx) Preload(records int) (more bool, err error) {
 		return false, err
 	}
 	for i := range loaded {
-		tx.keepAgent(&loaded[i])
+		tx.cacheAgent(&loaded[i])
 		r.loadedBytes += packedHead + len(tx.Key) + len(tx.Value)
 	}
 	r.isLoaded = records > 0 || r.loadedBytes >= r.agents.bytes

@@ -44,7 +44,7 @@ type Family[K comparable, R Keyed] struct {
 	Prefix byte
 	// What names a row in errors, before its key.
 	What string
-	// New returns an empty row, for which IsThere is false.
+	// New returns an empty row, for which [Keyed.IsThere] is false.
 	New func(K) R
 	// Recent enables caching across batches, so that the rows of busy transactions, claims and
 	// agents are not read and decoded for every command.
@@ -58,7 +58,7 @@ func (f *Family[K, R]) Get(tx *Tx, key K) (R, error) {
 		return r, nil
 	}
 	if f.Recent {
-		if r, ok := rowsOf(f, &tx.recent.rows).known[key]; ok {
+		if r, ok := rowsOf(f, &tx.cache.rows).known[key]; ok {
 			rows.add(key, r)
 			return r, nil
 		}
@@ -151,17 +151,17 @@ func (r *Rows[K, R]) finish(tx *Tx) {
 		}
 		switch {
 		case there && row.Implied:
-			tx.batch.note(writeSet, tx.Key, tx.Value)
+			tx.batch.addToSum(writeSet, tx.Key, tx.Value)
 		case there:
 			tx.batch.Set(tx.Key, tx.Value)
 			if r.family.Recent {
-				tx.recent.values.set(tx.Key, tx.Value)
+				tx.cache.values.set(tx.Key, tx.Value)
 			}
 		case row.stored && row.Implied:
-			tx.batch.note(writeDelete, tx.Key)
+			tx.batch.addToSum(writeDelete, tx.Key)
 		case row.stored:
 			tx.batch.Delete(tx.Key)
-			tx.recent.values.change(tx.Key, nil)
+			tx.cache.values.update(tx.Key, nil)
 		}
 		row.stored, row.Changed = there, false
 	}
@@ -198,16 +198,16 @@ const (
 // also updates the cache.
 type Recent struct {
 	// agents caches agents under their key with [PrefixAgent].
-	agents packed
-	// past holds the Agent values of the last batch, which the next batch reuses.
-	past []*Agent
+	agents pageCache
+	// free holds the Agent values of the last batch, which the next batch reuses.
+	free []*Agent
 	// versions holds each agent's last written version record. That is usually the head, against
 	// which the next save is checked.
 	versions map[hawser.AgentID]*VersionRecord
 	rows     []familyRows
 	// values caches, in encoded form, rows that were read or written and versions that were read.
 	// It is updated when they change, and holds more entries than the maps.
-	values packed
+	values pageCache
 	// events is the value that [Tx.LogEvents] is building.
 	events []byte
 	// loadFrom is the name at which [Tx.Preload] resumes, and loadedBytes is the amount that it has
@@ -221,52 +221,52 @@ type Recent struct {
 // half of that; see [Recent.grow].
 func NewRecent(agentBytes int) *Recent {
 	agentBytes = cmp.Or(agentBytes, defaultAgentBytes)
-	return &Recent{agents: packed{bytes: agentBytes}, values: packed{bytes: max(agentBytes/2, 1)}}
+	return &Recent{agents: pageCache{bytes: agentBytes}, values: pageCache{bytes: max(agentBytes/2, 1)}}
 }
 
 // grow doubles the value cache until it fits the given number of agents, up to twice the size of
 // the agent cache. Growing empties the value cache.
 func (r *Recent) grow(agents uint64) {
 	for r.values.bytes < 2*r.agents.bytes && agents > uint64(r.values.bytes/valueBytes) {
-		r.values = packed{bytes: min(2*r.values.bytes, 2*r.agents.bytes)}
+		r.values = pageCache{bytes: min(2*r.values.bytes, 2*r.agents.bytes)}
 	}
 }
 
 // stored returns the stored value of a cacheable row, from the cache or the engine.
 func (tx *Tx) stored(key []byte) (value []byte, ok bool, err error) {
-	if kept := tx.recent.values.get(key); kept != nil {
+	if kept := tx.cache.values.get(key); kept != nil {
 		return bytes.Clone(kept), true, nil
 	}
 	value, ok, err = tx.Source.Get(key)
 	if ok && tx.batch.Batch != nil {
-		tx.recent.values.set(key, value)
+		tx.cache.values.set(key, value)
 	}
 	return value, ok, err
 }
 
-// spare returns a zeroed Agent, reusing one from the last batch if possible.
-func (r *Recent) spare() *Agent {
-	last := len(r.past) - 1
+// newAgent returns a zeroed Agent, reusing one from the last batch if possible.
+func (r *Recent) newAgent() *Agent {
+	last := len(r.free) - 1
 	if last < 0 {
 		return &Agent{}
 	}
-	a := r.past[last]
-	r.past = r.past[:last]
+	a := r.free[last]
+	r.free = r.free[:last]
 	*a = Agent{}
 	return a
 }
 
-// keepAgent caches a, or evicts it if it is not stored.
-func (tx *Tx) keepAgent(a *Agent) {
+// cacheAgent caches a, or evicts it if it is not stored.
+func (tx *Tx) cacheAgent(a *Agent) {
 	tx.Key = AgentKey(tx.Key[:0], PrefixAgent, a.ID)
 	if !a.wasLive && !a.wasTomb {
-		tx.recent.agents.set(tx.Key, nil)
+		tx.cache.agents.set(tx.Key, nil)
 		return
 	}
 	f := Fields{b: tx.Value[:0]}
 	a.fields(&f)
 	tx.Value = f.b
-	tx.recent.agents.set(tx.Key, tx.Value)
+	tx.cache.agents.set(tx.Key, tx.Value)
 }
 
 func (r *Rows[K, R]) keep(recent *Recent) {
@@ -275,12 +275,12 @@ func (r *Rows[K, R]) keep(recent *Recent) {
 	}
 	kept := rowsOf(r.family, &recent.rows)
 	for _, x := range r.order {
-		keepRecent(&kept.known, x.key, x.row, x.row.row().stored)
+		cacheRow(&kept.known, x.key, x.row, x.row.row().stored)
 	}
 }
 
-// keepRecent caches row if stored is true, and otherwise evicts key. A full map is cleared first.
-func keepRecent[K comparable, T any](kept *map[K]T, key K, row T, stored bool) {
+// cacheRow caches row if stored is true, and otherwise evicts key. A full map is cleared first.
+func cacheRow[K comparable, T any](kept *map[K]T, key K, row T, stored bool) {
 	if !stored {
 		delete(*kept, key)
 		return

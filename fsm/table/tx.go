@@ -4,7 +4,9 @@
 package table
 
 import (
+	"errors"
 	"maps"
+	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/internal/storage/engine"
@@ -34,8 +36,8 @@ type Tx struct {
 	// Source provides the values stored before the batch.
 	Source Source
 
-	recent *Recent
-	batch  *writes
+	cache *Recent
+	batch *digestBatch
 	// before is the revision before the current command.
 	before uint64
 	// agents holds every loaded agent. order holds them in load order, in which they are written
@@ -64,7 +66,7 @@ type chainRef struct {
 // NewTx returns a Tx on state s. recent caches rows of earlier batches. batch receives the writes;
 // if it is nil, writes are not stored.
 func NewTx(src Source, recent *Recent, batch *engine.Batch, s State) *Tx {
-	return &Tx{Source: src, recent: recent, batch: &writes{Batch: batch}, State: s, Key: make([]byte, 0, 64), Value: make([]byte, 0, 256)}
+	return &Tx{Source: src, cache: recent, batch: &digestBatch{Batch: batch}, State: s, Key: make([]byte, 0, 64), Value: make([]byte, 0, 256)}
 }
 
 // Begin starts a command.
@@ -104,14 +106,14 @@ func (tx *Tx) Digest(before, index, term uint64, entry []byte) uint64 {
 // must not be used afterwards.
 func (tx *Tx) Keep() *Recent {
 	for _, a := range tx.order {
-		tx.keepAgent(a)
+		tx.cacheAgent(a)
 	}
-	tx.recent.past = tx.order
-	tx.recent.grow(tx.State.Agents)
+	tx.cache.free = tx.order
+	tx.cache.grow(tx.State.Agents)
 	for _, rows := range tx.rows {
-		rows.keep(tx.recent)
+		rows.keep(tx.cache)
 	}
-	return tx.recent
+	return tx.cache
 }
 
 // Set writes a value that is not read before the batch is committed.
@@ -132,21 +134,107 @@ func (tx *Tx) Wipe() {
 	s.Agents, s.Segments, s.Retention, s.Staged, s.Importing, s.Trimmed, s.Events, s.Leases = 0, 0, 0, 0, false, 0, 0, 0
 	maps.DeleteFunc(tx.values, func(key string, _ []byte) bool { return key[0] != prefixMeta })
 	*tx = Tx{
-		State: tx.State, MaxLevel: tx.MaxLevel, ChecksDigest: tx.ChecksDigest, Source: wiped{tx.Source}, recent: NewRecent(tx.recent.agents.bytes), batch: tx.batch, before: tx.before,
+		State: tx.State, MaxLevel: tx.MaxLevel, ChecksDigest: tx.ChecksDigest, Source: wipedSource{tx.Source}, cache: NewRecent(tx.cache.agents.bytes), batch: tx.batch, before: tx.before,
 		values: tx.values,
 	}
 }
 
-// wiped is a Source that hides all data except the cluster's metadata.
-type wiped struct{ src Source }
+// wipedSource is a Source that hides all data except the cluster's metadata.
+type wipedSource struct{ src Source }
 
-func (w wiped) Get(key []byte) ([]byte, bool, error) {
+func (w wipedSource) Get(key []byte) ([]byte, bool, error) {
 	if key[0] != prefixMeta {
 		return nil, false, nil
 	}
 	return w.src.Get(key) //nolint:wrapcheck // pass the engine's error through
 }
 
-func (w wiped) Iter(_, _ []byte) (*engine.Iterator, error) {
+func (w wipedSource) Iter(_, _ []byte) (*engine.Iterator, error) {
 	return w.src.Iter([]byte{0xff}, []byte{0xff, 0})
+}
+
+// Get returns a small value, including pending changes, or nil if it does not exist. The caller
+// must not modify it.
+func (tx *Tx) Get(key []byte) ([]byte, error) {
+	if value, ok := tx.values[string(key)]; ok {
+		return value, nil
+	}
+	value, _, err := tx.Source.Get(key)
+	return value, err
+}
+
+// Put writes a small value that [Tx.Get] can read. It retains value.
+func (tx *Tx) Put(key, value []byte) {
+	tx.setPending(key, value)
+	tx.batch.Set(key, value)
+}
+
+// Drop removes a value written with [Tx.Put].
+func (tx *Tx) Drop(key []byte) {
+	tx.setPending(key, nil)
+	tx.batch.Delete(key)
+}
+
+// DropRange removes the values in [lower, upper). Except for the value at lower, they must have
+// been written with [Tx.PutListed].
+func (tx *Tx) DropRange(lower, upper []byte) {
+	tx.batch.DeleteRange(lower, upper)
+	for _, key := range tx.listed {
+		if key >= string(lower) && key < string(upper) {
+			tx.setPending([]byte(key), nil)
+		}
+	}
+	tx.setPending(lower, nil)
+}
+
+func (tx *Tx) setPending(key, value []byte) {
+	if tx.values == nil {
+		tx.values = make(map[string][]byte)
+	}
+	tx.values[string(key)] = value
+}
+
+// PutListed is like [Tx.Put], and also makes the value visible to [Tx.Scan].
+func (tx *Tx) PutListed(key, value []byte) {
+	tx.Put(key, value)
+	if i, there := slices.BinarySearch(tx.listed, string(key)); !there {
+		tx.listed = slices.Insert(tx.listed, i, string(key))
+	}
+}
+
+// Scan calls yield with the values in [lower, upper), in key order and including pending changes,
+// until yield returns false. The values must have been written with [Tx.PutListed]. yield must not
+// write.
+func (tx *Tx) Scan(lower, upper []byte, yield func(key, value []byte) (bool, error)) error {
+	if tx.State.Importing {
+		return ErrImporting()
+	}
+	it, err := tx.Source.Iter(lower, upper)
+	if err != nil {
+		return err
+	}
+	i, _ := slices.BinarySearch(tx.listed, string(lower))
+	// written yields the pending values whose keys sort below a key.
+	written := func(before string) (more bool, err error) {
+		for more = true; more && err == nil && i < len(tx.listed) && tx.listed[i] < before; i++ {
+			if value := tx.values[tx.listed[i]]; value != nil {
+				more, err = yield([]byte(tx.listed[i]), value)
+			}
+		}
+		return more, err
+	}
+	more := true
+	for more && err == nil && it.Next() {
+		key := string(it.Key())
+		if more, err = written(key); !more || err != nil {
+			break
+		}
+		if _, changed := tx.values[key]; !changed { // otherwise written yields it, unless it was removed
+			more, err = yield(it.Key(), it.Value())
+		}
+	}
+	if more && err == nil {
+		_, err = written(string(upper))
+	}
+	return errors.Join(err, it.Close())
 }

@@ -48,20 +48,20 @@ func (u *Usage) Fields(f *Fields) {
 	f.Check(u.Most.StoresLess())
 }
 
-// holding is one agent's contribution to a [Usage].
-type holding struct{ agents, versions, bytes uint64 }
+// agentUsage is one agent's contribution to a [Usage].
+type agentUsage struct{ agents, versions, bytes uint64 }
 
-func (a *AgentRecord) holding() holding {
+func (a *AgentRecord) usage() agentUsage {
 	if a.Live == 0 {
-		return holding{}
+		return agentUsage{}
 	}
-	return holding{1, a.Versions, a.Stored}
+	return agentUsage{1, a.Versions, a.Stored}
 }
 
 // Add adds an agent that has not been counted yet.
-func (u *Usage) Add(a *AgentRecord) { u.change(holding{}, a.holding()) }
+func (u *Usage) Add(a *AgentRecord) { u.change(agentUsage{}, a.usage()) }
 
-func (u *Usage) change(before, now holding) {
+func (u *Usage) change(before, now agentUsage) {
 	u.Agents += now.agents - before.agents
 	u.Versions += now.versions - before.versions
 	u.Bytes += now.bytes - before.bytes
@@ -70,7 +70,7 @@ func (u *Usage) change(before, now holding) {
 
 // Account applies the changes of a to its namespace's usage.
 func (tx *Tx) Account(a *Agent) error {
-	before, now := a.counted, a.holding()
+	before, now := a.counted, a.usage()
 	if before == now {
 		return nil
 	}

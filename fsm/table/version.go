@@ -171,11 +171,11 @@ func (tx *Tx) Record(id hawser.AgentID, number uint64) (*VersionRecord, error) {
 	if rec, ok := tx.chain[chainRef{id, number}]; ok {
 		return rec, nil
 	}
-	if rec := tx.recent.versions[id]; rec != nil && rec.Number == number {
+	if rec := tx.cache.versions[id]; rec != nil && rec.Number == number {
 		return rec, nil
 	}
 	tx.Key = AgentKey(tx.Key[:0], PrefixChain, id) // cache key; no stored record has it
-	if kept := tx.recent.values.get(tx.Key); kept != nil {
+	if kept := tx.cache.values.get(tx.Key); kept != nil {
 		if rec, err := Parse[VersionRecord](kept); err == nil && rec.Number == number {
 			return rec, nil
 		}
@@ -184,7 +184,7 @@ func (tx *Tx) Record(id hawser.AgentID, number uint64) (*VersionRecord, error) {
 	if rec != nil && tx.batch.Batch != nil {
 		tx.Key = AgentKey(tx.Key[:0], PrefixChain, id)
 		tx.Value = Encode(tx.Value[:0], rec)
-		tx.recent.values.set(tx.Key, tx.Value)
+		tx.cache.values.set(tx.Key, tx.Value)
 	}
 	return rec, err
 }
@@ -219,29 +219,29 @@ func ReadVersion(src Source, scratch *[]byte, id hawser.AgentID, number uint64) 
 
 // PutRecord writes the record of a number.
 func (tx *Tx) PutRecord(id hawser.AgentID, rec *VersionRecord) {
-	tx.noteRecord(id, rec.Number, rec)
+	tx.setPendingRecord(id, rec.Number, rec)
 	tx.Key = VersionKey(tx.Key[:0], id, rec.Number)
 	tx.Value = Encode(tx.Value[:0], rec)
 	tx.batch.Set(tx.Key, tx.Value)
-	keepRecent(&tx.recent.versions, id, rec, len(tx.Value) <= maxRecentVersion)
+	cacheRow(&tx.cache.versions, id, rec, len(tx.Value) <= maxRecentVersion)
 	tx.Key = AgentKey(tx.Key[:0], PrefixChain, id)
-	tx.recent.values.change(tx.Key, tx.Value)
+	tx.cache.values.update(tx.Key, tx.Value)
 }
 
 // DropRecord removes the record of a number.
 func (tx *Tx) DropRecord(id hawser.AgentID, number uint64) {
-	tx.noteRecord(id, number, nil)
-	if rec := tx.recent.versions[id]; rec != nil && rec.Number == number {
-		delete(tx.recent.versions, id)
+	tx.setPendingRecord(id, number, nil)
+	if rec := tx.cache.versions[id]; rec != nil && rec.Number == number {
+		delete(tx.cache.versions, id)
 	}
 	tx.Key = VersionKey(tx.Key[:0], id, number)
 	tx.batch.Delete(tx.Key)
 	tx.Key = AgentKey(tx.Key[:0], PrefixChain, id)
-	tx.recent.values.change(tx.Key, nil)
+	tx.cache.values.update(tx.Key, nil)
 }
 
-// noteRecord remembers the pending record of a number, or nil for a removed record.
-func (tx *Tx) noteRecord(id hawser.AgentID, number uint64, rec *VersionRecord) {
+// setPendingRecord remembers the pending record of a number, or nil for a removed record.
+func (tx *Tx) setPendingRecord(id hawser.AgentID, number uint64, rec *VersionRecord) {
 	if tx.chain == nil {
 		tx.chain = make(map[chainRef]*VersionRecord)
 	}

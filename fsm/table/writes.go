@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser/internal/storage/engine"
 )
 
-// writes wraps the engine batch of one Apply call, and sums the hashes of each entry's writes for
+// digestBatch wraps the engine batch of one Apply call, and sums the hashes of each entry's writes for
 // the replica digest.
-type writes struct {
+type digestBatch struct {
 	// Batch is nil for a view or a dry run, which write nothing.
 	*engine.Batch
 	// sum covers the writes since the last call of chain. It is independent of their order, which
@@ -30,35 +30,35 @@ const (
 )
 
 // Set calls [engine.Batch.Set] and adds the write to the sum.
-func (w *writes) Set(key []byte, value ...[]byte) {
+func (w *digestBatch) Set(key []byte, value ...[]byte) {
 	if w.Batch == nil {
 		return
 	}
-	w.note(writeSet, key, value...)
+	w.addToSum(writeSet, key, value...)
 	w.Batch.Set(key, value...)
 }
 
 // Delete calls [engine.Batch.Delete] and adds the write to the sum.
-func (w *writes) Delete(key []byte) {
+func (w *digestBatch) Delete(key []byte) {
 	if w.Batch == nil {
 		return
 	}
-	w.note(writeDelete, key)
+	w.addToSum(writeDelete, key)
 	w.Batch.Delete(key)
 }
 
 // DeleteRange calls [engine.Batch.DeleteRange] and adds the write to the sum.
-func (w *writes) DeleteRange(from, to []byte) {
+func (w *digestBatch) DeleteRange(from, to []byte) {
 	if w.Batch == nil {
 		return
 	}
-	w.note(writeDeleteRange, from, to)
+	w.addToSum(writeDeleteRange, from, to)
 	w.Batch.DeleteRange(from, to)
 }
 
-// note adds a write to the sum. Implied rows and each revision's events are added as if they had
+// addToSum adds a write to the sum. Implied rows and each revision's events are added as if they had
 // their own keys, so that the digest does not depend on the storage layout.
-func (w *writes) note(kind byte, key []byte, value ...[]byte) {
+func (w *digestBatch) addToSum(kind byte, key []byte, value ...[]byte) {
 	w.hash.Reset()
 	var head [9]byte
 	head[0] = kind
@@ -73,7 +73,7 @@ func (w *writes) note(kind byte, key []byte, value ...[]byte) {
 
 // chain returns the replica digest after an entry, and resets the sum. It hashes the previous
 // digest, the entry, its writes and the resulting state.
-func (w *writes) chain(before, index, term uint64, entry, state []byte) uint64 {
+func (w *digestBatch) chain(before, index, term uint64, entry, state []byte) uint64 {
 	w.hash.Reset()
 	var head [40]byte
 	for i, v := range [...]uint64{before, index, term, w.sum, uint64(len(state))} {

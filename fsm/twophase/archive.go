@@ -39,7 +39,7 @@ func (c Txns) Export(namespace string, yield func(snapshot.Item) error) error {
 		return err
 	}
 	if namespace != "" {
-		t, err := c.tallied(namespace)
+		t, err := c.counters(namespace)
 		if err != nil {
 			return err
 		}
@@ -58,11 +58,11 @@ func (c Txns) Export(namespace string, yield func(snapshot.Item) error) error {
 // remembered.
 func (c Txns) exportPast(namespace string, past uint64, yield func(snapshot.Item) error) error {
 	for n := past - min(past, maxPast); n < past; n++ {
-		place, err := c.Get(placeKey(namespace, uint32(n%maxPast)))
+		slot, err := c.Get(slotKey(namespace, uint32(n%maxPast)))
 		if err != nil {
 			return err
 		}
-		decided, id, err := splitPlace(namespace, place)
+		decided, id, err := parseSlot(namespace, slot)
 		if err != nil {
 			return err
 		}
@@ -172,5 +172,5 @@ func (c Txns) importOpen(t *table.Txn) (refusal, err error) {
 			return nil, err
 		}
 	}
-	return nil, c.tally(t.ID.Namespace, 1, 0)
+	return nil, c.addToCounters(t.ID.Namespace, 1, 0)
 }

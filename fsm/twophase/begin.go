@@ -115,7 +115,7 @@ func (b *BeginTxn) Apply(tx *table.Tx) (table.Result, error) {
 
 // checkParticipants refuses a transaction if an agent cannot take part.
 func (c Txns) checkParticipants(b *BeginTxn) (refusal, err error) {
-	tally, err := c.tallied(b.ID.Namespace)
+	tally, err := c.counters(b.ID.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +161,7 @@ func (c Txns) begun(b *BeginTxn, begun txn.Txn, digest hawser.Hash) (table.Resul
 		c.Emit(hawser.Event{Kind: hawser.EventTxnBegun, Name: p.Agent, Txn: b.ID.ID})
 	}
 	c.PutListed(dueKey(t.Deadline, t.ID), []byte{table.StoredFormat})
-	return c.txnResult(t), c.tally(b.ID.Namespace, 1, 0)
+	return c.txnResult(t), c.addToCounters(b.ID.Namespace, 1, 0)
 }
 
 // txnResult returns a result that describes transaction t.

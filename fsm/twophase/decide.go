@@ -147,11 +147,11 @@ func (d *DecideTxn) Apply(tx *table.Tx) (table.Result, error) {
 	if err == nil && refusal == nil {
 		refusal, err = c.Step(t, txn.Decide{Commit: d.Commit, Reason: d.Reason})
 	}
-	return c.answer(t, refusal, err)
+	return c.resultOrRefusal(t, refusal, err)
 }
 
-// answer returns the result of a command about t, which may be nil, with an optional refusal.
-func (c Txns) answer(t *table.Txn, refusal, err error) (table.Result, error) {
+// resultOrRefusal returns the result of a command about t, which may be nil, with an optional refusal.
+func (c Txns) resultOrRefusal(t *table.Txn, refusal, err error) (table.Result, error) {
 	switch {
 	case err != nil:
 		return table.Result{}, err
@@ -170,20 +170,20 @@ func (a *AcknowledgeTxn) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	t, refusal, err := c.knownTxn("acknowledge", a.ID, a.Generation)
 	if err != nil || refusal != nil {
-		return c.answer(t, refusal, err)
+		return c.resultOrRefusal(t, refusal, err)
 	}
 	if i := t.Participant(a.Agent); i >= 0 && t.Participants[i].Acknowledged {
-		return c.answer(t, nil, nil)
+		return c.resultOrRefusal(t, nil, nil)
 	}
 	owner, err := c.Agent(a.Agent)
 	if err != nil {
 		return table.Result{}, err
 	}
 	if _, refusal, err = c.Authorise("acknowledge", owner, claim.Authority{Fence: a.Fence}); err != nil || refusal != nil {
-		return c.answer(t, refusal, err)
+		return c.resultOrRefusal(t, refusal, err)
 	}
 	if refusal, err = c.Step(t, txn.Acknowledge{Agent: a.Agent, Committed: a.Committed}); err != nil || refusal != nil {
-		return c.answer(t, refusal, err)
+		return c.resultOrRefusal(t, refusal, err)
 	}
 	res := c.txnResult(t)
 	res.Released = true
@@ -200,10 +200,10 @@ func (q *ResolveTxn) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	t, refusal, err := c.knownTxn("resolve", q.ID, q.Generation)
 	if err != nil || refusal != nil {
-		return c.answer(t, refusal, err)
+		return c.resultOrRefusal(t, refusal, err)
 	}
 	if i := t.Participant(q.Agent); i >= 0 && t.Participants[i].Acknowledged {
-		return c.answer(t, nil, nil)
+		return c.resultOrRefusal(t, nil, nil)
 	}
 	a, err := c.Agent(q.Agent)
 	if err != nil {
@@ -214,10 +214,10 @@ func (q *ResolveTxn) Apply(tx *table.Tx) (table.Result, error) {
 		return table.Result{}, err
 	}
 	if live != nil {
-		return c.answer(t, txnError(hawser.CodeRefused, "resolve", q.ID, "%q owns agent %q and can acknowledge it itself; end its claim first", live.Instance, q.Agent), nil)
+		return c.resultOrRefusal(t, txnError(hawser.CodeRefused, "resolve", q.ID, "%q owns agent %q and can acknowledge it itself; end its claim first", live.Instance, q.Agent), nil)
 	}
 	if refusal, err = c.Step(t, txn.Resolve{Agent: q.Agent, Reason: q.Reason}); err != nil || refusal != nil {
-		return c.answer(t, refusal, err)
+		return c.resultOrRefusal(t, refusal, err)
 	}
 	c.Emit(hawser.Event{Kind: hawser.EventTxnResolved, Name: q.Agent, Txn: t.ID.ID, Reason: q.Reason})
 	res := c.txnResult(t)
@@ -231,7 +231,7 @@ func (q *ForgetTxn) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
 	t, refusal, err := c.knownTxn("forget", q.ID, q.Generation)
 	if err != nil || refusal != nil {
-		return c.answer(t, refusal, err)
+		return c.resultOrRefusal(t, refusal, err)
 	}
 	switch {
 	case !t.Done():
@@ -240,7 +240,7 @@ func (q *ForgetTxn) Apply(tx *table.Tx) (table.Result, error) {
 		refusal = txnError(hawser.CodeRefused, "forget", q.ID, "its beginning could still be repeated, until %s", table.Unix(t.Deadline).Format("15:04:05Z"))
 	}
 	if refusal != nil {
-		return c.answer(t, refusal, nil)
+		return c.resultOrRefusal(t, refusal, nil)
 	}
 	c.Revise()
 	res := c.txnResult(t)

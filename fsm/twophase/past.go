@@ -27,12 +27,12 @@ func (c Txns) remember(t *table.Txn) error {
 		!slices.ContainsFunc(t.Participants, func(p txn.Participant) bool { return !p.Quiet }) {
 		return nil
 	}
-	tally, err := c.tallied(t.ID.Namespace)
+	tally, err := c.counters(t.ID.Namespace)
 	if err != nil {
 		return err
 	}
-	place := placeKey(t.ID.Namespace, uint32(tally.past%maxPast))
-	oldest, err := c.Get(place)
+	slot := slotKey(t.ID.Namespace, uint32(tally.past%maxPast))
+	oldest, err := c.Get(slot)
 	if err == nil && oldest != nil {
 		err = c.forget(t.ID.Namespace, oldest)
 	}
@@ -40,15 +40,15 @@ func (c Txns) remember(t *table.Txn) error {
 		return err
 	}
 	tally.past, tally.Changed = tally.past+1, true
-	c.Put(place, append(binary.BigEndian.AppendUint64(nil, t.DecidedRev), t.ID.ID...))
+	c.Put(slot, append(binary.BigEndian.AppendUint64(nil, t.DecidedRev), t.ID.ID...))
 	c.Put(pastKey(t.ID), table.Encode(nil, t))
 	return nil
 }
 
 // forget removes the transaction in a slot, unless a later transaction with the same ID, which has
 // its own slot, has replaced its record.
-func (c Txns) forget(namespace string, place []byte) error {
-	decided, id, err := splitPlace(namespace, place)
+func (c Txns) forget(namespace string, slot []byte) error {
+	decided, id, err := parseSlot(namespace, slot)
 	if err != nil {
 		return err
 	}
@@ -66,12 +66,12 @@ func (c Txns) forget(namespace string, place []byte) error {
 	return nil
 }
 
-// splitPlace decodes a slot: the revision of the decision and the transaction's ID.
-func splitPlace(namespace string, place []byte) (decided uint64, id hawser.TxnID, err error) {
-	if len(place) < 8 {
+// parseSlot decodes a slot: the revision of the decision and the transaction's ID.
+func parseSlot(namespace string, slot []byte) (decided uint64, id hawser.TxnID, err error) {
+	if len(slot) < 8 {
 		return 0, id, table.Damaged("place of a transaction that is over", table.ErrMalformed)
 	}
-	return binary.BigEndian.Uint64(place), hawser.TxnID{Namespace: namespace, ID: string(place[8:])}, nil
+	return binary.BigEndian.Uint64(slot), hawser.TxnID{Namespace: namespace, ID: string(slot[8:])}, nil
 }
 
 // Past is like [Txns.Info], but also finds a committed transaction that was removed, if it is among
@@ -92,8 +92,8 @@ func pastKey(id hawser.TxnID) []byte {
 	return table.AgentKey(nil, table.PrefixPast, hawser.AgentID{Namespace: id.Namespace, Name: id.ID})
 }
 
-// placeKey returns the key of a slot. It cannot collide with a pastKey, because an ID contains no
+// slotKey returns the key of a slot. It cannot collide with a pastKey, because an ID contains no
 // zero byte.
-func placeKey(namespace string, place uint32) []byte {
-	return binary.BigEndian.AppendUint32(append(table.AgentKey(nil, table.PrefixPast, hawser.AgentID{Namespace: namespace}), 0), place)
+func slotKey(namespace string, slot uint32) []byte {
+	return binary.BigEndian.AppendUint32(append(table.AgentKey(nil, table.PrefixPast, hawser.AgentID{Namespace: namespace}), 0), slot)
 }

@@ -46,9 +46,9 @@ func TestRemember_Bounded(t *testing.T) {
 			t.Errorf("t%d is remembered after %d newer ones", n, maxPast)
 		}
 	}
-	for place := range uint32(maxPast + surplus) {
-		if value, err := c.Get(placeKey("default", place)); err != nil || (value != nil) != (place < maxPast) {
-			t.Errorf("place %d: %q, %v", place, value, err)
+	for slot := range uint32(maxPast + surplus) {
+		if value, err := c.Get(slotKey("default", slot)); err != nil || (value != nil) != (slot < maxPast) {
+			t.Errorf("place %d: %q, %v", slot, value, err)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (c Txns) Step(t *table.Txn, in txn.Input) (refusal, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.carryOut(t, next, actions, nil); err != nil {
+	if err := c.applyStep(t, next, actions, nil); err != nil {
 		return nil, err
 	}
 	return refusal, nil
@@ -51,9 +51,9 @@ func (c Txns) tryStep(t *table.Txn, in txn.Input) (next txn.Txn, actions []txn.A
 	return next, actions, refusal, nil
 }
 
-// carryOut stores next as the state of t and performs the actions. vote is the staged vote of a
+// applyStep stores next as the state of t and performs the actions. vote is the staged vote of a
 // yes, and otherwise nil.
-func (c Txns) carryOut(t *table.Txn, next txn.Txn, actions []txn.Action, vote *table.StagedVote) error {
+func (c Txns) applyStep(t *table.Txn, next txn.Txn, actions []txn.Action, vote *table.StagedVote) error {
 	changed := len(actions) > 0
 	for i := range next.Participants {
 		changed = changed || next.Participants[i] != t.Participants[i]
@@ -121,7 +121,7 @@ func (c Txns) act(t *table.Txn, action txn.Action, vote *table.StagedVote) error
 	case txn.Announce:
 		c.announce(t)
 	case txn.Finish:
-		return c.tally(t.ID.Namespace, -1, 0)
+		return c.addToCounters(t.ID.Namespace, -1, 0)
 	}
 	return nil
 }
@@ -224,11 +224,11 @@ func (t *tally) AppendKey(dst []byte) []byte {
 // repeatedly deleted and set is slow to read, because the engine skips over all its old versions.
 func (t *tally) IsThere() bool { return true }
 
-func (c Txns) tallied(namespace string) (*tally, error) { return tallies.Get(c.Tx, namespace) }
+func (c Txns) counters(namespace string) (*tally, error) { return tallies.Get(c.Tx, namespace) }
 
-// tally changes the counters of a namespace.
-func (c Txns) tally(namespace string, open, staged int64) error {
-	t, err := c.tallied(namespace)
+// addToCounters changes the counters of a namespace.
+func (c Txns) addToCounters(namespace string, open, staged int64) error {
+	t, err := c.counters(namespace)
 	if err != nil {
 		return err
 	}

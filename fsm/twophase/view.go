@@ -30,8 +30,8 @@ func txnInfo(t *table.TxnRecord) hawser.TxnInfo {
 	return info
 }
 
-// asked returns a transaction for a read request, after validating the untrusted ID.
-func (c Txns) asked(id hawser.TxnID) (*table.Txn, error) {
+// checkedTxn returns a transaction for a read request, after validating the untrusted ID.
+func (c Txns) checkedTxn(id hawser.TxnID) (*table.Txn, error) {
 	switch {
 	case !validTxn(id):
 		return nil, table.Invalid("transaction", "its id is not valid")
@@ -48,7 +48,7 @@ func (c Txns) asked(id hawser.TxnID) (*table.Txn, error) {
 // Info describes a transaction. The error matches hawser.ErrNotFound if it was never begun or has
 // been removed.
 func (c Txns) Info(id hawser.TxnID) (hawser.TxnInfo, error) {
-	t, err := c.asked(id)
+	t, err := c.checkedTxn(id)
 	if err != nil {
 		return hawser.TxnInfo{}, err
 	}
@@ -58,7 +58,7 @@ func (c Txns) Info(id hawser.TxnID) (hawser.TxnInfo, error) {
 // Begun describes the transaction that an earlier attempt of b began. The error matches
 // hawser.ErrNotFound if there is none.
 func (c Txns) Begun(b *BeginTxn) (hawser.TxnInfo, error) {
-	t, err := c.asked(b.ID)
+	t, err := c.checkedTxn(b.ID)
 	switch {
 	case err != nil:
 		return hawser.TxnInfo{}, err
@@ -135,7 +135,7 @@ func (c Txns) Due(from, now time.Time) ([]hawser.TxnID, error) {
 			return false, table.Damaged("time of a transaction", table.ErrMalformed)
 		}
 		if bytes.Compare(key, recent) > 0 {
-			if t, err := c.asked(id); err != nil || t.Decided >= t.Deadline {
+			if t, err := c.checkedTxn(id); err != nil || t.Decided >= t.Deadline {
 				return true, err
 			}
 		}
@@ -190,7 +190,7 @@ func (c Txns) Work(agent hawser.AgentID) (Work, error) {
 
 // Voted reports whether a vote was accepted.
 func (c Txns) Voted(vote *VoteTxn) (bool, error) {
-	t, err := c.asked(vote.ID)
+	t, err := c.checkedTxn(vote.ID)
 	if errors.Is(err, hawser.ErrNotFound) {
 		return false, nil
 	}
@@ -201,7 +201,7 @@ func (c Txns) Voted(vote *VoteTxn) (bool, error) {
 func (c Txns) openDecisions(agent hawser.AgentID) (open []hawser.TxnInfo, err error) {
 	lower := append(table.AgentKey(nil, table.PrefixOpen, agent), 0)
 	err = c.Scan(lower, table.KeyAfter(lower), func(_, value []byte) (bool, error) {
-		t, err := c.asked(hawser.TxnID{Namespace: agent.Namespace, ID: string(value)})
+		t, err := c.checkedTxn(hawser.TxnID{Namespace: agent.Namespace, ID: string(value)})
 		if err != nil {
 			return false, err
 		}

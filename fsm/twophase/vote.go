@@ -93,7 +93,7 @@ func (v *VoteTxn) Apply(tx *table.Tx) (table.Result, error) {
 	}
 	t, refusal, err := c.knownTxn("vote", v.ID, v.Generation)
 	if err != nil || refusal != nil {
-		return c.answer(t, refusal, err)
+		return c.resultOrRefusal(t, refusal, err)
 	}
 	ballot := v.ballot()
 	if t.Repeats(ballot) {
@@ -119,7 +119,7 @@ func (v *VoteTxn) Apply(tx *table.Tx) (table.Result, error) {
 			return c.refuseTxn(t, refusal, err)
 		}
 	}
-	if err := c.carryOut(t, next, actions, staged); err != nil {
+	if err := c.applyStep(t, next, actions, staged); err != nil {
 		return table.Result{}, err
 	}
 	res := c.txnResult(t)
@@ -166,7 +166,7 @@ func (c Txns) checkVote(v *VoteTxn, t *table.Txn, a *table.Agent) (refusal, err 
 
 // stage stores a vote's state. Only the vote refers to the content.
 func (c Txns) stage(a *table.Agent, v *VoteTxn, epoch uint64) (rec *table.VersionRecord, refusal, err error) {
-	tally, err := c.tallied(v.ID.Namespace)
+	tally, err := c.counters(v.ID.Namespace)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -199,7 +199,7 @@ func (c Txns) lock(t *table.Txn, id hawser.AgentID, vote *table.StagedVote) erro
 	if vote.Version == nil {
 		return nil
 	}
-	return c.tally(t.ID.Namespace, 0, int64(vote.Version.Stored))
+	return c.addToCounters(t.ID.Namespace, 0, int64(vote.Version.Stored))
 }
 
 // unlock unlocks an agent and returns its staged version.
@@ -218,7 +218,7 @@ func (c Txns) unlock(t *table.Txn, id hawser.AgentID) (*table.Agent, *table.Vers
 	a.Locked, a.Changed = false, true
 	c.Drop(table.StagedKey(id))
 	if staged.Version != nil {
-		err = c.tally(t.ID.Namespace, 0, -int64(staged.Version.Stored))
+		err = c.addToCounters(t.ID.Namespace, 0, -int64(staged.Version.Stored))
 	}
 	return a, staged.Version, err
 }

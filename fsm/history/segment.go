@@ -160,9 +160,9 @@ func (c Histories) segment(number uint64) (*segment, error) {
 	return s, nil
 }
 
-// lone returns the implied record of a lone keyframe of the given size, which only the version that
+// loneKeyframe returns the implied record of a lone keyframe of the given size, which only the version that
 // stored it refers to. The record is empty if the level or position rules out a lone keyframe.
-func lone(level uint32, at table.Place, bytes uint64) segmentRecord {
+func loneKeyframe(level uint32, at table.Place, bytes uint64) segmentRecord {
 	if level < table.Level3 || at.Position != 0 {
 		return segmentRecord{}
 	}
@@ -194,7 +194,7 @@ func (c Histories) placeOf(rec *table.VersionRecord) (*segment, error) {
 		return nil, err
 	}
 	if !s.IsThere() {
-		s.segmentRecord = lone(c.State.Level, rec.Place(), rec.Stored)
+		s.segmentRecord = loneKeyframe(c.State.Level, rec.Place(), rec.Stored)
 		s.Imply()
 	}
 	if s.entry(rec.Position) == nil {

@@ -6,11 +6,99 @@ package history
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/hawserdb/hawser"
 	"github.com/hawserdb/hawser/fsm/table"
+	"github.com/hawserdb/hawser/internal/codec/record"
 )
+
+// Replace replaces the content at Position of a segment with a keyframe, and frees the contents
+// before it. Those contents must be unreferenced, and the segment must still have the Stamp that it
+// had when Content was built.
+type Replace struct {
+	Segment  uint64
+	Position uint32
+	Stamp    uint64
+	Content  record.Content
+}
+
+// Fields implements [table.Record].
+func (r *Replace) Fields(f *table.Fields) {
+	f.Uint(&r.Segment)
+	f.Uint32(&r.Position)
+	f.Uint(&r.Stamp)
+	f.Content(&r.Content)
+}
+
+// Apply replaces a delta with a keyframe. No version changes, so neither does the revision.
+func (r *Replace) Apply(tx *table.Tx) (table.Result, error) {
+	c := Of(tx)
+	if r.Content.Kind != record.Keyframe || r.Content.Encoding != record.Raw && r.Content.Encoding != record.Zstd {
+		return c.Refuse(table.Invalid("replace", "the content is not a keyframe"))
+	}
+	s, err := c.segment(r.Segment)
+	if err != nil {
+		return table.Result{}, err
+	}
+	if err := r.check(s); err != nil {
+		return c.Refuse(err)
+	}
+	content, refusal, err := c.Staged(r.Content)
+	if err != nil {
+		return table.Result{}, err
+	}
+	if refusal != nil {
+		return c.Refuse(refusal)
+	}
+	return c.Result(), c.replace(s, r.Position, content)
+}
+
+// check returns an error if the command cannot be applied to s, which may be nil.
+func (r *Replace) check(s *segment) error {
+	refused := func(msg string) error {
+		return &hawser.Error{Code: hawser.CodeRefused, Op: "replace", Key: fmt.Sprintf("segment %d, position %d", r.Segment, r.Position), Msg: msg}
+	}
+	switch {
+	case s == nil:
+		return refused("there is no such segment")
+	case s.stamp != r.Stamp:
+		return refused("it has changed meanwhile")
+	case s.entry(r.Position) == nil || s.entry(r.Position).refs == 0:
+		return refused("nothing refers to it")
+	case r.Position == s.first && s.parent.Segment == 0:
+		return refused("it is a keyframe already")
+	}
+	for _, e := range s.entries[:r.Position-s.first] {
+		if e.refs != 0 {
+			return refused("something before it is in use")
+		}
+	}
+	return nil
+}
+
+func (c Histories) replace(s *segment, position uint32, content Stored) error {
+	refs := s.entry(position).refs
+	for p := s.first; p <= position; p++ {
+		at := table.Place{Segment: s.number, Position: p}
+		c.dropContent(at, s.entry(p))
+		if p == position {
+			break
+		}
+		if err := c.unmarkErased(at); err != nil {
+			return err
+		}
+	}
+	s.entries = s.entries[position-s.first:]
+	s.entries[0] = content.entry()
+	s.entries[0].refs = refs
+	c.putContent(table.Place{Segment: s.number, Position: position}, content)
+	parent := s.parent
+	s.first, s.parent, s.base, s.Changed = position, table.Place{}, record.Chain{}, true
+	s.stamp++
+	return c.release(parent)
+}
 
 // Rewrite is a place where storing a keyframe with [Replace] would free the earlier contents.
 type Rewrite struct {
@@ -84,7 +172,7 @@ func (v *View) rewrites(id hawser.AgentID, before uint64, reads int) (rewrites [
 // to continue. It may miss a lower version outside the range; rewrite detects that.
 func (v *View) lowest(id hawser.AgentID, from, to uint64, reads int) (order []candidate, next uint64, err error) {
 	index := map[uint64]int{}
-	s := scan{v: v}
+	s := retentionScan{v: v}
 	err = s.newestFirst(id, from, to, func(c candidate) bool {
 		if s.reads > reads {
 			next = c.number + 1
@@ -127,13 +215,13 @@ func (v *View) rewrite(id hawser.AgentID, low candidate) (Rewrite, bool, error) 
 		}
 	}
 	r.Keyframe = int64(min(uint64(s.chain(low.at.Position).Keyframe), low.size))
-	above, err := v.weightAbove(s.parent)
+	above, err := v.freedBytes(s.parent)
 	r.Dead += above
 	return r, r.Dead > 0, err
 }
 
-// weightAbove returns the number of bytes that dropping one reference to a place would free.
-func (v *View) weightAbove(at table.Place) (bytes int64, err error) {
+// freedBytes returns the number of bytes that dropping one reference to a place would free.
+func (v *View) freedBytes(at table.Place) (bytes int64, err error) {
 	for at.Segment != 0 {
 		s, err := v.segment(at, 0)
 		if err != nil {

@@ -32,12 +32,12 @@ func TestView_ShowsNothingStaged(t *testing.T) {
 	for n := 0; n < 500 || (seen == 0 || hidden == 0) && n < 10_000; n++ { // some histories commit few votes
 		var told strings.Builder
 		for _, c := range g.commands() {
-			told.WriteString(tell(g.apply(g.stamp(n), c)))
+			told.WriteString(formatResult(g.apply(g.stamp(n), c)))
 		}
 		if n%8 == 0 {
 			staged := g.staged()
 			hidden += len(staged)
-			g.tellAll(&told, staged)
+			g.dumpView(&told, staged)
 		}
 		found := marks.FindAllString(told.String(), -1)
 		if len(found) == 0 {
@@ -57,8 +57,8 @@ func TestView_ShowsNothingStaged(t *testing.T) {
 	}
 }
 
-// tell formats everything in a result.
-func tell(res table.Result) string {
+// formatResult formats everything in a result.
+func formatResult(res table.Result) string {
 	return fmt.Sprintf("%+v %+v %+v %v", res, res.Txn, res.Grant, res.Err)
 }
 
@@ -84,8 +84,8 @@ func (g *generator) staged() (staged []*history.Save) {
 	return staged
 }
 
-// tellAll writes everything that a view exposes.
-func (g *generator) tellAll(w io.Writer, staged []*history.Save) {
+// dumpView writes everything that a view exposes.
+func (g *generator) dumpView(w io.Writer, staged []*history.Save) {
 	g.t.Helper()
 	v, err := g.m.View()
 	if err != nil {
@@ -100,7 +100,7 @@ func (g *generator) tellAll(w io.Writer, staged []*history.Save) {
 	}
 	for id, a := range g.model.agents {
 		for n := uint64(0); n <= a.head()+2; n++ {
-			g.tellVersion(w, v, id, n)
+			g.dumpVersion(w, v, id, n)
 		}
 		versions, err := v.Versions(id, 0, hawser.MaxPage)
 		say(versions, err)
@@ -128,11 +128,11 @@ func (g *generator) tellAll(w io.Writer, staged []*history.Save) {
 	say(uploads, err)
 	infos, err := v.Txns().List("default", "", hawser.MaxPage)
 	say(infos, err)
-	g.tellArchive(w, v)
+	g.dumpArchive(w, v)
 }
 
-// tellVersion writes everything that a view exposes about one version. Number 0 means the head.
-func (g *generator) tellVersion(w io.Writer, v *fsm.View, id hawser.AgentID, n uint64) {
+// dumpVersion writes everything that a view exposes about one version. Number 0 means the head.
+func (g *generator) dumpVersion(w io.Writer, v *fsm.View, id hawser.AgentID, n uint64) {
 	g.t.Helper()
 	version, state, err := v.Materialise(id, n)
 	fmt.Fprintf(w, "%+v %s %v\n", version, state, err)
@@ -156,8 +156,8 @@ func (g *generator) tellVersion(w io.Writer, v *fsm.View, id hawser.AgentID, n u
 	}
 }
 
-// tellArchive writes the decompressed contents of an archive.
-func (g *generator) tellArchive(w io.Writer, v *fsm.View) {
+// dumpArchive writes the decompressed contents of an archive.
+func (g *generator) dumpArchive(w io.Writer, v *fsm.View) {
 	g.t.Helper()
 	var open *record.Content // a content whose parts are still to come
 	unpack := func(c *record.Content) {

@@ -38,7 +38,7 @@ func (v *View) MaySignal(from []byte, limit int) (found []hawser.AgentID, next [
 
 // maySignalIn scans the agent records in the key family of from, for MaySignal.
 func (v *View) maySignalIn(from []byte, limit int) (found []hawser.AgentID, next []byte, err error) {
-	w := newWaits(v)
+	w := newWaitingScanner(v)
 	err = w.tx.Scan(from, []byte{from[0] + 1}, func(key, value []byte) (bool, error) {
 		id, ok := table.SplitAgentKey(key)
 		rec, err := table.Parse[table.AgentRecord](value)

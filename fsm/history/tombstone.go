@@ -12,8 +12,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// maxTombs limits the agents in one [PruneTombs]. It is frozen at [table.Level1].
-const maxTombs = 512
+// maxTombstones limits the agents in one [PruneTombs]. It is frozen at [table.Level1].
+const maxTombstones = 512
 
 // PruneTombs removes the tombstones of agents that were deleted before Before, in Unix nanoseconds
 // of machine time. New agents in their namespaces then start above their numbers. It skips agents
@@ -37,8 +37,8 @@ func (p *PruneTombs) Fields(f *table.Fields) {
 // revision.
 func (p *PruneTombs) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
-	if len(p.Agents) > maxTombs {
-		return c.Refuse(table.Invalid("prune tombs", fmt.Sprintf("more than %d agents", maxTombs)))
+	if len(p.Agents) > maxTombstones {
+		return c.Refuse(table.Invalid("prune tombs", fmt.Sprintf("more than %d agents", maxTombstones)))
 	}
 	res := c.Result()
 	for _, id := range p.Agents {
@@ -62,7 +62,7 @@ func (p *PruneTombs) Apply(tx *table.Tx) (table.Result, error) {
 			c.Revise()
 			err = c.Inboxes.Empty(id)
 		case !garbage:
-			err = c.dropTomb(a)
+			err = c.dropTombstone(a)
 			res.Pruned++
 		}
 		if err != nil {
@@ -73,8 +73,8 @@ func (p *PruneTombs) Apply(tx *table.Tx) (table.Result, error) {
 	return res, nil
 }
 
-func (c Histories) dropTomb(a *table.Agent) error {
-	recs, err := c.Records(a.ID, a.Head-min(a.Head, window)+1, a.Head)
+func (c Histories) dropTombstone(a *table.Agent) error {
+	recs, err := c.Records(a.ID, a.Head-min(a.Head, dedupWindow)+1, a.Head)
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,7 @@ func (v *View) floor(namespace string) (table.FloorRecord, error) {
 
 // Tombs lists up to limit agents that were deleted before the given cluster time and whose versions
 // are reclaimed. A limit of 0 means hawser.DefaultPage, and the maximum is hawser.MaxPage. It may
-// scan all deleted agents. The leader proposes [PruneTombs] for them, 512 at a time. Tombs omits an
+// scan all deleted agents. The leader proposes [PruneTombs] for them, 512 at a time. It omits an
 // agent with an unresolved effect, which would otherwise be forgotten and run again.
 func (v *View) Tombs(before time.Time, limit int) ([]hawser.AgentID, error) {
 	it, err := v.Snap.Iter([]byte{table.PrefixTomb}, []byte{table.PrefixTomb + 1})

@@ -47,8 +47,8 @@ func (d *driver) moments(q audit.MomentQuery) (found []string) {
 	return found
 }
 
-// book returns the audit log's metadata record, which changes with every entry.
-func (d *driver) book() (book string) {
+// auditMeta returns the audit log's metadata record, which changes with every entry.
+func (d *driver) auditMeta() (book string) {
 	d.tb.Helper()
 	d.view(func(v *View) {
 		value, _, err := v.Snap.Get([]byte("mtrail"))
@@ -102,7 +102,7 @@ func TestMoments_OfAgents(t *testing.T) {
 	var log []Entry
 	for i, step := range steps {
 		one.now += step.wait
-		before := one.book()
+		before := one.auditMeta()
 		for _, c := range step.commands {
 			one.apply(one.entries(noted{c, nil}))
 			log = append(log, Entry{Index: one.index, Term: 1, Kind: EntryCommand, Data: AppendBatch(nil, BatchID{}, one.now, [][]byte{AppendCommand(nil, c)})})
@@ -110,7 +110,7 @@ func TestMoments_OfAgents(t *testing.T) {
 		if want = append(want, step.told...); !slices.Equal(one.moments(audit.MomentQuery{}), want) {
 			t.Fatalf("after step %d: %q, want %q", i, one.moments(audit.MomentQuery{}), want)
 		}
-		if step.told == nil && one.book() != before {
+		if step.told == nil && one.auditMeta() != before {
 			t.Errorf("step %d has told nothing, and written something", i)
 		}
 	}

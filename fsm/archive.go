@@ -4,6 +4,7 @@
 package fsm
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/hawserdb/hawser"
@@ -13,6 +14,35 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 	"github.com/hawserdb/hawser/snapshot"
 )
+
+// ExportWork yields the work items of the agents selected as in [history.View.Export]: their
+// messages and effects and, if the prefix is empty, also sessions, transactions and cuts. It stops
+// at the first error from yield and returns it. yield must not retain or modify the items.
+func ExportWork(ctx context.Context, c cut.Cuts, namespace, prefix string, yield func(snapshot.Item) error) error {
+	if c.State.Importing {
+		return table.ErrImporting()
+	}
+	s, err := table.Select(namespace, prefix)
+	if err != nil {
+		return err
+	}
+	emit := func(item snapshot.Item) error {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		return yield(item)
+	}
+	if err := c.Inboxes.Export(s, emit); err != nil {
+		return err
+	}
+	if err := c.Journals.Export(s, emit); err != nil || s.Below != "" {
+		return err
+	}
+	if err := c.Txns.Export(namespace, emit); err != nil {
+		return err
+	}
+	return c.Export(namespace, emit)
+}
 
 // ImportWork is like [history.ImportItems] for work items, which follow all agents in an archive.
 type ImportWork struct {
@@ -37,30 +67,30 @@ func (i *ImportWork) Traits() table.Traits { return (*history.ImportItems)(i).Tr
 // Apply implements [Command].
 func (i *ImportWork) Apply(tx *table.Tx) (table.Result, error) {
 	m := importer{cut.Cuts{Txns: twophase.Of(tx)}}
-	return m.ImportWork(i.Archive, i.Sequence, i.Items, m.take)
+	return m.ImportWork(i.Archive, i.Sequence, i.Items, m.importItem)
 }
 
 type importer struct{ cut.Cuts }
 
-// take imports one item, or returns a refusal.
-func (m importer) take(item snapshot.Item, w *history.Work) (refusal, err error) {
+// importItem imports one item, or returns a refusal.
+func (m importer) importItem(item snapshot.Item, w *history.Work) (refusal, err error) {
 	if newest := newestRevision(item); newest > w.Revision {
 		return fmt.Errorf("a %T has revision %d, the archive %d", item, newest, w.Revision), nil
 	}
 	switch item := item.(type) {
 	case *snapshot.Inbox:
 		if refusal, err = m.Inboxes.ImportInbox(item); refusal == nil && err == nil && item.ID.Name != "" {
-			refusal, err = m.keep(item.ID)
+			refusal, err = m.retainAgent(item.ID)
 		}
 	case *snapshot.Message:
 		if refusal, err = m.Inboxes.ImportMessage(item); refusal == nil && err == nil {
-			refusal, err = m.keep(item.Agent)
+			refusal, err = m.retainAgent(item.Agent)
 		}
 	case *snapshot.Session:
 		refusal, err = m.Inboxes.ImportSession(item)
 	case *snapshot.Journal:
 		if w.Journal, refusal, err = m.Journals.ImportJournal(item, w.Journal); refusal == nil && err == nil && !item.Owner.IsZero() {
-			refusal, err = m.keep(item.Owner)
+			refusal, err = m.retainAgent(item.Owner)
 		}
 	case *snapshot.Effect:
 		refusal, err = m.Journals.ImportEffect(item)
@@ -69,7 +99,7 @@ func (m importer) take(item snapshot.Item, w *history.Work) (refusal, err error)
 			return refusal, err
 		}
 		for _, p := range item.Participants {
-			if refusal, err = m.keep(hawser.AgentID{Namespace: item.ID.Namespace, Name: p.Name}); refusal != nil || err != nil {
+			if refusal, err = m.retainAgent(hawser.AgentID{Namespace: item.ID.Namespace, Name: p.Name}); refusal != nil || err != nil {
 				return refusal, err
 			}
 		}
@@ -102,10 +132,10 @@ func newestRevision(item snapshot.Item) uint64 {
 	return 0
 }
 
-// keep marks an agent that was claimed but never saved as deleted now, so that its work is retained
+// retainAgent marks an agent that was claimed but never saved as deleted now, so that its work is retained
 // for as long as a deleted agent's. Archives hold no claims, so they hold no other record of such
 // an agent.
-func (m importer) keep(id hawser.AgentID) (refusal, err error) {
+func (m importer) retainAgent(id hawser.AgentID) (refusal, err error) {
 	if !history.Canonical(id) {
 		return fmt.Errorf("no agent can be named %q", id), nil
 	}

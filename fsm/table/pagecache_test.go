@@ -13,10 +13,10 @@ import (
 
 // A value is either absent or as last set. The newest value is always present, and the cache stays
 // within its size limit.
-func TestPacked(t *testing.T) {
+func TestPageCache(t *testing.T) {
 	for _, bytes := range []int{1, 100, packedPage, 10 * packedPage} {
 		t.Run(fmt.Sprint(bytes), func(t *testing.T) {
-			p := packed{bytes: bytes}
+			p := pageCache{bytes: bytes}
 			want, hits := map[string]string{}, 0
 			rng := rand.New(rand.NewPCG(1, uint64(bytes)))
 			for range 20_000 {

@@ -44,8 +44,8 @@ func purgeKey(id hawser.AgentID) []byte {
 	return append(purgesKey(), name[:]...)
 }
 
-// notePurge remembers a purge.
-func (c Histories) notePurge(id hawser.AgentID) error {
+// recordPurge remembers a purge.
+func (c Histories) recordPurge(id hawser.AgentID) error {
 	counts, was, err := c.purge(id)
 	if err != nil {
 		return err
@@ -89,13 +89,13 @@ func (c Histories) purge(id hawser.AgentID) (*purgeCounts, []byte, error) {
 // purgeDeleted purges an agent that was already deleted. It accepts any name, because the agent may
 // exist only in archives. Those hold it only at earlier revisions, so no new revision is needed.
 func (c Histories) purgeDeleted(a *table.Agent) (table.Result, error) {
-	if err := c.buryAll(a.ID); err != nil {
+	if err := c.emptyTrash(a.ID); err != nil {
 		return table.Result{}, err
 	}
 	a.Deleted, a.Changed = c.State.Time, true // the purge is remembered as long as the tombstone exists
 	res := c.Result()
 	res.Number = a.Head
-	return res, c.notePurge(a.ID)
+	return res, c.recordPurge(a.ID)
 }
 
 // parsePurges decodes the counts. A nil value yields zero counts.

@@ -22,8 +22,8 @@ import (
 // filler is the ID prefix of effects that only fill a journal. The model does not track them.
 const filler = "z"
 
-// roomy opens a machine whose engine has the usual sizes.
-func roomy(t *testing.T) *fsm.Machine {
+// openFullSize opens a machine whose engine has the usual sizes.
+func openFullSize(t *testing.T) *fsm.Machine {
 	t.Helper()
 	return open(t, t.TempDir(), fsm.Options{})
 }
@@ -32,9 +32,9 @@ func roomy(t *testing.T) *fsm.Machine {
 // effect whose result it has dropped. Method: the model of [TestEffects_Model] with pins,
 // retention, and more effects than a journal keeps. The journal decides when to forget, and the
 // model checks that it may.
-func TestEffects_ModelOfALongLife(t *testing.T) {
+func TestEffects_ModelWithTrimming(t *testing.T) {
 	testutil.Long(t)
-	r := newEffectRun(t, table.Level3, roomy(t))
+	r := newEffectRun(t, table.Level3, openFullSize(t))
 	names := []hawser.AgentID{agentID("a"), agentID("b"), agentID("c")}
 	n := 0
 	steps := func(count int) {
@@ -212,9 +212,9 @@ func (r *effectRun) journal(id hawser.AgentID) (count int, bytes int64) {
 
 // A journal that was full before the upgrade, by count, by result bytes or by open effects, accepts
 // effects after it. It keeps the results that the next step may need, and otherwise 16 MiB.
-func TestEffects_FullJournalGoesOn(t *testing.T) {
+func TestEffects_FullJournalContinuesAfterUpgrade(t *testing.T) {
 	testutil.Medium(t)
-	r := newEffectRun(t, table.Level2, roomy(t))
+	r := newEffectRun(t, table.Level2, openFullSize(t))
 	many, large, unsettled := agentID("many"), agentID("large"), agentID("unsettled")
 	for _, id := range []hawser.AgentID{many, large, unsettled} {
 		r.save(id)
@@ -253,7 +253,7 @@ func TestEffects_FullJournalGoesOn(t *testing.T) {
 // Rolled-back effects are kept, a restore lists at most 10,000, and a quota counts the rest.
 func TestEffects_RememberedWhileReachable(t *testing.T) {
 	testutil.Medium(t)
-	r := newEffectRun(t, table.Level3, roomy(t))
+	r := newEffectRun(t, table.Level3, openFullSize(t))
 	a, fork := agentID("a"), agentID("fork")
 	expect := func(when string, want int) {
 		t.Helper()

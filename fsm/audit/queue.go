@@ -28,11 +28,11 @@ const (
 
 // The queues. The first two hold entries, and the others hold moments.
 const (
-	changes = iota
-	aside
-	ofNodes
-	ofAgents
-	shelfCount
+	changeQueue = iota
+	secondaryQueue
+	nodeQueue
+	agentQueue
+	queueCount
 )
 
 // Settings configures the audit log.
@@ -52,68 +52,68 @@ func (s *Settings) Fields(f *table.Fields) {
 	f.Bool(&s.Reads)
 }
 
-// shelf is a queue that holds the entries numbered [first, next).
-type shelf struct{ first, next, bytes uint64 }
+// entryQueue is a queue that holds the entries numbered [first, next).
+type entryQueue struct{ first, next, bytes uint64 }
 
-// book is the stored metadata of the audit log.
-type book struct {
+// metadata is the stored metadata of the audit log.
+type metadata struct {
 	Settings
 	// sequence is the sequence of the newest entry or moment.
 	sequence uint64
-	shelves  [shelfCount]shelf
+	queues   [queueCount]entryQueue
 }
 
 // Fields implements [table.Record].
-func (b *book) Fields(f *table.Fields) {
+func (b *metadata) Fields(f *table.Fields) {
 	f.Format()
 	b.Settings.Fields(f)
 	f.Uint(&b.sequence)
-	fields := func(shelves []shelf) {
-		for i := range shelves {
-			s := &shelves[i]
+	fields := func(queues []entryQueue) {
+		for i := range queues {
+			s := &queues[i]
 			f.Uint(&s.first, &s.next, &s.bytes)
 			f.Check(s.first <= s.next)
 		}
 	}
-	fields(b.shelves[:ofNodes])
-	hasMoments := func() bool { return b.shelves[ofNodes].next+b.shelves[ofAgents].next > 0 }
+	fields(b.queues[:nodeQueue])
+	hasMoments := func() bool { return b.queues[nodeQueue].next+b.queues[agentQueue].next > 0 }
 	if f.More(hasMoments()) {
-		fields(b.shelves[ofNodes:])
+		fields(b.queues[nodeQueue:])
 		f.Check(hasMoments())
 	}
 }
 
-// room returns the size limit of a queue.
-func (b *book) room(shelf int) uint64 {
-	return [...]uint64{changes: b.MaxBytes / 2, aside: b.MaxBytes / 2, ofNodes: nodeBytes, ofAgents: agentBytes}[shelf]
+// capacity returns the size limit of a queue.
+func (b *metadata) capacity(queue int) uint64 {
+	return [...]uint64{changeQueue: b.MaxBytes / 2, secondaryQueue: b.MaxBytes / 2, nodeQueue: nodeBytes, agentQueue: agentBytes}[queue]
 }
 
-func bookKey() []byte { return []byte("mtrail") }
+func metadataKey() []byte { return []byte("mtrail") }
 
-func entryKey(shelf int, number uint64) []byte {
-	return binary.BigEndian.AppendUint64(append(bookKey(), byte(shelf)), number)
+func entryKey(queue int, number uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(metadataKey(), byte(queue)), number)
 }
 
-// read returns a stored value, nil for none.
-type read func(key []byte) ([]byte, error)
+// getter returns a stored value, nil for none.
+type getter func(key []byte) ([]byte, error)
 
-func (r read) book() (*book, error) {
-	value, err := r(bookKey())
+func (r getter) metadata() (*metadata, error) {
+	value, err := r(metadataKey())
 	if err != nil {
 		return nil, err
 	}
 	if value == nil {
-		return &book{Settings: Settings{MaxAge: defaultAge, MaxBytes: defaultBytes}}, nil
+		return &metadata{Settings: Settings{MaxAge: defaultAge, MaxBytes: defaultBytes}}, nil
 	}
-	b, err := table.Parse[book](value)
+	b, err := table.Parse[metadata](value)
 	if err != nil {
 		err = table.Damaged("audit trail", err)
 	}
 	return b, err
 }
 
-// stamp is the common header of entries and moments.
-type stamp struct {
+// header is the common header of entries and moments.
+type header struct {
 	// Sequence orders the entries and moments, starting at 1. Removed ones leave gaps.
 	Sequence uint64
 	// Time is the cluster time in Unix nanoseconds, and Revision is the revision after the event.
@@ -121,40 +121,40 @@ type stamp struct {
 	Revision uint64
 }
 
-func (s *stamp) fields(f *table.Fields) {
+func (s *header) fields(f *table.Fields) {
 	f.Format()
 	f.Uint(&s.Sequence)
 	f.Int63(&s.Time)
 	f.Uint(&s.Revision)
 }
 
-// stamped returns a value that must exist in a queue, and its header.
-func (r read) stamped(shelf int, number uint64) (value []byte, s stamp, err error) {
-	if value, err = r(entryKey(shelf, number)); err != nil {
+// valueAndHeader returns a value that must exist in a queue, and its header.
+func (r getter) valueAndHeader(queue int, number uint64) (value []byte, s header, err error) {
+	if value, err = r(entryKey(queue, number)); err != nil {
 		return nil, s, err
 	}
 	f := table.Decoder(value)
 	if s.fields(&f); f.Bad() {
-		err = table.Damaged(fmt.Sprintf("entry %d of shelf %d of the audit trail", number, shelf), table.ErrMalformed)
+		err = table.Damaged(fmt.Sprintf("entry %d of shelf %d of the audit trail", number, queue), table.ErrMalformed)
 	}
 	return value, s, err
 }
 
 // add appends an entry or a moment to a queue, and returns its number in that queue.
-func (b *book) add(tx *table.Tx, shelf int, r table.Record) (number uint64) {
+func (b *metadata) add(tx *table.Tx, queue int, r table.Record) (number uint64) {
 	value := table.Encode(nil, r)
-	s := &b.shelves[shelf]
+	s := &b.queues[queue]
 	number = s.next
-	tx.Put(entryKey(shelf, number), value)
+	tx.Put(entryKey(queue, number), value)
 	s.next++
 	s.bytes += uint64(len(value)) + overhead
 	return number
 }
 
 // next returns the header of the next entry or moment.
-func (b *book) next(tx *table.Tx) stamp {
+func (b *metadata) next(tx *table.Tx) header {
 	b.sequence++
-	return stamp{b.sequence, tx.State.Time, tx.State.Revision}
+	return header{b.sequence, tx.State.Time, tx.State.Revision}
 }
 
 // Add stores a command's note with its outcome. It skips a retry, because the first attempt already
@@ -185,46 +185,46 @@ func removedBy(res *table.Result, agent hawser.AgentID) (removed []Range) {
 
 // write adds entries, and removes old ones.
 func write(tx *table.Tx, entries ...*Entry) error {
-	from := read(tx.Get)
-	b, err := from.book()
+	from := getter(tx.Get)
+	b, err := from.metadata()
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		shelf := changes
+		queue := changeQueue
 		if e.Aside {
-			shelf = aside
+			queue = secondaryQueue
 		}
-		e.stamp = b.next(tx)
-		b.add(tx, shelf, e)
+		e.header = b.next(tx)
+		b.add(tx, queue, e)
 	}
 	if _, err := b.trim(tx, maxTrimmed); err != nil {
 		return err
 	}
-	tx.Put(bookKey(), table.Encode(nil, b))
+	tx.Put(metadataKey(), table.Encode(nil, b))
 	return nil
 }
 
 // trim removes the oldest entries of each queue while the queue is over its size or the entries are
 // expired, up to the given limit per queue. It reports whether more remain to be removed.
-func (b *book) trim(tx *table.Tx, most int) (more bool, err error) {
-	from := read(tx.Get)
-	for i := range b.shelves {
-		s := &b.shelves[i]
+func (b *metadata) trim(tx *table.Tx, limit int) (more bool, err error) {
+	from := getter(tx.Get)
+	for i := range b.queues {
+		s := &b.queues[i]
 		for n := 0; s.first < s.next; n++ {
-			value, at, err := from.stamped(i, s.first)
+			value, at, err := from.valueAndHeader(i, s.first)
 			if err != nil {
 				return false, err
 			}
-			if s.bytes <= b.room(i) && !b.expired(at, tx.State.Time) {
+			if s.bytes <= b.capacity(i) && !b.expired(at, tx.State.Time) {
 				break
 			}
-			if n == most {
+			if n == limit {
 				more = true
 				break
 			}
-			if i == ofAgents {
-				if err := forget(tx, s.first, value); err != nil {
+			if i == agentQueue {
+				if err := closePeriod(tx, s.first, value); err != nil {
 					return false, err
 				}
 			}
@@ -237,4 +237,4 @@ func (b *book) trim(tx *table.Tx, most int) (more bool, err error) {
 }
 
 // expired reports whether an entry or moment is older than MaxAge.
-func (b *book) expired(s stamp, now int64) bool { return now-s.Time > int64(b.MaxAge) }
+func (b *metadata) expired(s header, now int64) bool { return now-s.Time > int64(b.MaxAge) }

@@ -18,40 +18,40 @@ import (
 // keeps the agent's versions. The trash was added in [table.Level2].
 
 const (
-	// maxBury limits the agents in one [Bury]. It is frozen at [table.Level2].
-	maxBury = 512
-	// maxLives limits the deletes of one name that can be undone. It is frozen at [table.Level3].
-	maxLives = 8
+	// maxEmptyTrash limits the agents in one [Bury]. It is frozen at [table.Level2].
+	maxEmptyTrash = 512
+	// maxTrashedPerName limits the deletes of one name that can be undone. It is frozen at [table.Level3].
+	maxTrashedPerName = 8
 )
 
 // reasonUndeleted is the reason in the event for an undeleted agent.
 const reasonUndeleted = "undeleted"
 
-// grave holds the deleted agents with one name that can be undeleted.
-type grave struct {
-	// lives holds the agent's record as it was before each delete, with the time of the delete,
+// trashRecord holds the deleted agents with one name that can be undeleted.
+type trashRecord struct {
+	// agents holds the agent's record as it was before each delete, with the time of the delete,
 	// oldest first.
-	lives []table.AgentRecord
+	agents []table.AgentRecord
 	// isSafe is set in records written from [table.Level3] on. An earlier record holds only one
 	// agent, and the saves of a new agent may have dropped some of its versions.
 	isSafe bool
 }
 
 // Fields implements [table.Record].
-func (g *grave) Fields(f *table.Fields) {
+func (g *trashRecord) Fields(f *table.Fields) {
 	if f.Decoding() {
-		g.lives = make([]table.AgentRecord, 1)
+		g.agents = make([]table.AgentRecord, 1)
 	}
-	g.lives[0].Fields(f)
+	g.agents[0].Fields(f)
 	if !f.More(g.isSafe) {
 		return
 	}
-	later := g.lives[1:]
+	later := g.agents[1:]
 	for i := range table.Items(f, 1, &later) {
 		later[i].Fields(f)
 	}
 	if f.Decoding() {
-		g.lives, g.isSafe = append(g.lives, later...), true
+		g.agents, g.isSafe = append(g.agents, later...), true
 	}
 }
 
@@ -79,7 +79,7 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	g, err := c.grave(u.Agent)
+	g, err := c.trash(u.Agent)
 	if err != nil {
 		return table.Result{}, err
 	}
@@ -87,8 +87,8 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	case g == nil && a.Live == 0:
 		return c.Refuse(table.NotFound("undelete", u.Agent, "there is no such agent, and none that can come back"))
 	case g == nil:
-		return c.undeleted(a)
-	case !g.isSafe && (a.Live != 0 || a.Head != g.lives[0].Head+1):
+		return c.undeleteResult(a)
+	case !g.isSafe && (a.Live != 0 || a.Head != g.agents[0].Head+1):
 		return c.Refuse(&hawser.Error{
 			Code: hawser.CodeRefused, Op: "undelete", Key: u.Agent.String(),
 			Msg: "somebody has made a new agent of that name since, and the delete was before the upgrade was final; restore it from an archive",
@@ -98,10 +98,10 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 		return c.RefuseOr(refusal, err)
 	}
 	isBack := a.Live == 0
-	earlier := &g.lives[0]
-	for i := 1; i < len(g.lives) && err == nil; i++ {
-		err = c.prepend(earlier, &g.lives[i])
-		earlier = &g.lives[i]
+	earlier := &g.agents[0]
+	for i := 1; i < len(g.agents) && err == nil; i++ {
+		err = c.prepend(earlier, &g.agents[i])
+		earlier = &g.agents[i]
 	}
 	if err == nil {
 		err = c.prepend(earlier, &a.AgentRecord)
@@ -109,7 +109,7 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 	if err != nil {
 		return table.Result{}, err
 	}
-	c.Drop(graveKey(u.Agent))
+	c.Drop(trashKey(u.Agent))
 	c.Revise()
 	a.Stubs, a.Changed = a.Head, true
 	if err := c.Account(a); err != nil {
@@ -119,7 +119,7 @@ func (u *Undelete) Apply(tx *table.Tx) (table.Result, error) {
 		c.State.Agents++
 		c.Emit(hawser.Event{Kind: hawser.EventVersionSaved, Name: a.ID, Number: a.Live, Reason: reasonUndeleted})
 	}
-	return c.undeleted(a)
+	return c.undeleteResult(a)
 }
 
 // prepend gives a the versions and effects of the previous agent with the same name.
@@ -136,11 +136,11 @@ func (c Histories) prepend(earlier, a *table.AgentRecord) error {
 			return err
 		}
 	}
-	return c.leave(earlier)
+	return c.releaseJournal(earlier)
 }
 
-// undeleted returns the result for a live agent.
-func (c Histories) undeleted(a *table.Agent) (table.Result, error) {
+// undeleteResult returns the result for a live agent.
+func (c Histories) undeleteResult(a *table.Agent) (table.Result, error) {
 	rec, err := c.Record(a.ID, a.Live)
 	if err != nil || rec == nil {
 		return table.Result{}, table.DamagedOr(err, "record", a.ID, a.Live)
@@ -168,8 +168,8 @@ func (b *Bury) Fields(f *table.Fields) {
 // Apply removes the agents from the trash. It does not change the revision.
 func (b *Bury) Apply(tx *table.Tx) (table.Result, error) {
 	c := Of(tx)
-	if len(b.Agents) > maxBury {
-		return c.Refuse(table.Invalid("bury", fmt.Sprintf("more than %d agents", maxBury)))
+	if len(b.Agents) > maxEmptyTrash {
+		return c.Refuse(table.Invalid("bury", fmt.Sprintf("more than %d agents", maxEmptyTrash)))
 	}
 	for _, id := range b.Agents {
 		if !table.ValidAgent(id) {
@@ -177,7 +177,7 @@ func (b *Bury) Apply(tx *table.Tx) (table.Result, error) {
 		}
 	}
 	for _, id := range b.Agents {
-		g, err := c.grave(id)
+		g, err := c.trash(id)
 		if err != nil {
 			return table.Result{}, err
 		}
@@ -185,95 +185,95 @@ func (b *Bury) Apply(tx *table.Tx) (table.Result, error) {
 			continue
 		}
 		old := 0
-		for old < len(g.lives) && g.lives[old].Deleted < b.Before {
+		for old < len(g.agents) && g.agents[old].Deleted < b.Before {
 			old++
 		}
-		if err := c.bury(id, g, old); err != nil {
+		if err := c.dropFromTrash(id, g, old); err != nil {
 			return table.Result{}, err
 		}
 	}
 	return c.Result(), nil
 }
 
-// dig adds an agent that is about to be deleted to the trash. The trash record takes over its
+// moveToTrash adds an agent that is about to be deleted to the trash. The trash record takes over its
 // journal.
-func (c Histories) dig(a *table.Agent) error {
-	g, err := c.grave(a.ID)
+func (c Histories) moveToTrash(a *table.Agent) error {
+	g, err := c.trash(a.ID)
 	switch {
 	case err != nil:
 	case g == nil:
-		g = &grave{}
-	case !g.isSafe || len(g.lives) == maxLives:
-		err = c.bury(a.ID, g, 1)
+		g = &trashRecord{}
+	case !g.isSafe || len(g.agents) == maxTrashedPerName:
+		err = c.dropFromTrash(a.ID, g, 1)
 	}
 	if err != nil {
 		return err
 	}
 	was := a.AgentRecord
 	was.Deleted = c.State.Time
-	g.lives, g.isSafe = append(g.lives, was), c.State.Level >= table.Level3
-	c.Put(graveKey(a.ID), table.Encode(nil, g))
+	g.agents, g.isSafe = append(g.agents, was), c.State.Level >= table.Level3
+	c.Put(trashKey(a.ID), table.Encode(nil, g))
 	a.Journal = 0
 	return nil
 }
 
-// bury removes the n oldest agents from trash record g, and deletes the record if it becomes empty.
-func (c Histories) bury(id hawser.AgentID, g *grave, n int) error {
+// dropFromTrash removes the n oldest agents from trash record g, and deletes the record if it becomes empty.
+func (c Histories) dropFromTrash(id hawser.AgentID, g *trashRecord, n int) error {
 	if n == 0 {
 		return nil
 	}
-	gone := g.lives[:n]
-	if g.lives = g.lives[n:]; len(g.lives) == 0 {
-		c.Drop(graveKey(id))
+	gone := g.agents[:n]
+	if g.agents = g.agents[n:]; len(g.agents) == 0 {
+		c.Drop(trashKey(id))
 	} else {
-		c.Put(graveKey(id), table.Encode(nil, g))
+		c.Put(trashKey(id), table.Encode(nil, g))
 	}
 	c.MarkGarbage(id, true)
 	for i := range gone {
-		if err := c.leave(&gone[i]); err != nil {
+		if err := c.releaseJournal(&gone[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// buryAll removes all agents with the given name from the trash.
-func (c Histories) buryAll(id hawser.AgentID) error {
-	g, err := c.grave(id)
+// emptyTrash removes all agents with the given name from the trash.
+func (c Histories) emptyTrash(id hawser.AgentID) error {
+	g, err := c.trash(id)
 	if err != nil || g == nil {
 		return err
 	}
-	return c.bury(id, g, len(g.lives))
+	return c.dropFromTrash(id, g, len(g.agents))
 }
 
-// leave releases the journal of an agent that can no longer be undeleted.
-func (c Histories) leave(was *table.AgentRecord) error {
+// releaseJournal releases the journal of an agent that can no longer be undeleted.
+func (c Histories) releaseJournal(was *table.AgentRecord) error {
 	return c.Journals.Leave(&table.Agent{AgentRecord: *was})
 }
 
 // Reclaimable returns the number up to which an agent's versions can be freed, because they cannot
 // be undeleted.
 func (c Histories) Reclaimable(a *table.Agent) (uint64, error) {
-	g, err := c.grave(a.ID)
+	g, err := c.trash(a.ID)
 	if err != nil || g == nil {
 		return a.Floor, err
 	}
-	return g.lives[0].Floor, nil
+	return g.agents[0].Floor, nil
 }
 
-func graveKey(id hawser.AgentID) []byte { return table.AgentKey(nil, table.PrefixGrave, id) }
+func trashKey(id hawser.AgentID) []byte { return table.AgentKey(nil, table.PrefixGrave, id) }
 
-// grave returns the trash record of a name, or nil if nothing can be undeleted.
-func (c Histories) grave(id hawser.AgentID) (*grave, error) {
+// trash returns the trash record of a name, or nil if nothing can be undeleted.
+func (c Histories) trash(id hawser.AgentID) (*trashRecord, error) {
 	if c.State.Level < table.Level2 {
 		return nil, nil //nolint:nilnil // nil means no record, as documented
 	}
-	value, err := c.Get(graveKey(id))
+	value, err := c.Get(trashKey(id))
 	if err != nil || value == nil {
 		return nil, err
 	}
-	g, err := table.Parse[grave](value)
-	if err != nil || slices.ContainsFunc(g.lives, func(was table.AgentRecord) bool { return was.Live == 0 }) {
+	g, err := table.Parse[trashRecord](value)
+	if err != nil || slices.ContainsFunc(g.agents, func(was table.AgentRecord) bool { return was.Live == 0 }) {
 		return nil, table.DamagedKey("grave", id, 0)
 	}
 	return g, nil
@@ -290,11 +290,11 @@ func (v *View) Graves(before time.Time, limit int) ([]hawser.AgentID, error) {
 	limit = table.Page(limit)
 	var ids []hawser.AgentID
 	for err == nil && len(ids) < limit && it.Next() {
-		var g grave
+		var g trashRecord
 		id, ok := table.SplitAgentKey(it.Key())
 		if err = table.Decode(it.Value(), &g); err != nil || !ok {
 			err = table.DamagedKey("grave", id, 0)
-		} else if g.lives[0].Deleted < before.UnixNano() {
+		} else if g.agents[0].Deleted < before.UnixNano() {
 			ids = append(ids, id)
 		}
 	}
@@ -312,7 +312,7 @@ func (v *View) DeletedAgents(namespace, prefix, after string, limit int) (agents
 		return nil, table.Invalid("deleted agents", "a name is not valid")
 	}
 	limit = table.Page(limit)
-	key := func(name string) []byte { return graveKey(hawser.AgentID{Namespace: namespace, Name: name}) }
+	key := func(name string) []byte { return trashKey(hawser.AgentID{Namespace: namespace, Name: name}) }
 	var scratch []byte
 	err = s.Each(after, key, func(lower, upper []byte) error {
 		if len(agents) >= limit {
@@ -334,16 +334,16 @@ func (v *View) DeletedAgents(namespace, prefix, after string, limit int) (agents
 
 // parseDeleted summarizes a stored trash record.
 func parseDeleted(key, value []byte) (hawser.DeletedAgent, error) {
-	var g grave
+	var g trashRecord
 	id, ok := table.SplitAgentKey(key)
 	if !ok || table.Decode(value, &g) != nil {
 		return hawser.DeletedAgent{}, table.DamagedKey("grave", id, 0)
 	}
 	deleted := hawser.DeletedAgent{ID: id}
-	for i := range g.lives {
-		deleted.Versions += g.lives[i].Versions
-		deleted.StoredSize += int64(g.lives[i].Stored)
-		deleted.DeletedAt = table.Unix(g.lives[i].Deleted)
+	for i := range g.agents {
+		deleted.Versions += g.agents[i].Versions
+		deleted.StoredSize += int64(g.agents[i].Stored)
+		deleted.DeletedAt = table.Unix(g.agents[i].Deleted)
 	}
 	return deleted, nil
 }

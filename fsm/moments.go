@@ -23,10 +23,10 @@ func factsOf(c Command, res *Result) (facts []audit.Fact) {
 	}
 	for i := range res.Events {
 		e := &res.Events[i]
-		if int(e.Kind) >= len(tellers) || tellers[e.Kind] == nil {
+		if int(e.Kind) >= len(factConverters) || factConverters[e.Kind] == nil {
 			continue
 		}
-		fact := tellers[e.Kind](e, res)
+		fact := factConverters[e.Kind](e, res)
 		last := len(facts) - 1
 		switch {
 		case fact.Kind == 0:
@@ -40,9 +40,9 @@ func factsOf(c Command, res *Result) (facts []audit.Fact) {
 	return facts
 }
 
-// tellers converts an event to a fact, by event kind. A zero Fact means that the event is not
+// factConverters converts an event to a fact, by event kind. A zero Fact means that the event is not
 // recorded.
-var tellers = [...]func(e *hawser.Event, res *Result) audit.Fact{
+var factConverters = [...]func(e *hawser.Event, res *Result) audit.Fact{
 	hawser.EventClaimEnded: func(e *hawser.Event, res *Result) audit.Fact {
 		if e.Reason == claim.ReasonReleased || e.Reason == claim.ReasonDeleted {
 			return audit.Fact{}

@@ -25,7 +25,7 @@ func packed(t *testing.T, m *fsm.Machine) *snapshot.Archive {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, item := range append(archived(t, m, "", ""), working(t, m, "", "")...) {
+	for _, item := range append(archived(t, m, "", ""), exportedWork(t, m, "", "")...) {
 		if err := w.AppendEncoded(item); err != nil {
 			t.Fatal(err)
 		}

@@ -41,7 +41,7 @@ func (c *Count) Apply(tx *table.Tx) (table.Result, error) {
 }
 
 // count stores a namespace's limits in its usage record, and counts the next agents.
-func count(tx *table.Tx, namespace string, most hawser.Limits) (table.Result, error) {
+func count(tx *table.Tx, namespace string, limit hawser.Limits) (table.Result, error) {
 	u, err := table.Usages.Get(tx, namespace)
 	if err != nil {
 		return table.Result{}, err
@@ -51,7 +51,7 @@ func count(tx *table.Tx, namespace string, most hawser.Limits) (table.Result, er
 	if !u.IsThere() || u.Count != tx.State.Counts {
 		u.UsageRecord = table.UsageRecord{Count: tx.State.Counts}
 	}
-	u.Most = hawser.Limits{Bytes: most.Bytes, Agents: most.Agents, Versions: most.Versions}
+	u.Most = hawser.Limits{Bytes: limit.Bytes, Agents: limit.Agents, Versions: limit.Versions}
 	u.Changed = true
 	if !u.IsThere() || u.Complete {
 		return res, nil
@@ -66,16 +66,16 @@ func count(tx *table.Tx, namespace string, most hawser.Limits) (table.Result, er
 // countMore counts the next agents by name. It uses the pending state of agents that the batch has
 // loaded and the stored state of the others, so that the result does not depend on batching.
 func countMore(tx *table.Tx, u *table.Usage) error {
-	var looked []*table.Agent
+	var loaded []*table.Agent
 	for _, a := range tx.Seen() {
 		if err := tx.Account(a); err != nil { // account for earlier changes before the counted range grows
 			return err
 		}
 		if a.ID.Namespace == u.Namespace && a.ID.Name > u.Upto {
-			looked = append(looked, a)
+			loaded = append(loaded, a)
 		}
 	}
-	slices.SortFunc(looked, func(a, b *table.Agent) int { return strings.Compare(a.ID.Name, b.ID.Name) })
+	slices.SortFunc(loaded, func(a, b *table.Agent) int { return strings.Compare(a.ID.Name, b.ID.Name) })
 	first := table.AgentKey(nil, table.PrefixAgent, hawser.AgentID{Namespace: u.Namespace})
 	it, err := tx.Source.Iter(append(table.AgentKey(nil, table.PrefixAgent, hawser.AgentID{Namespace: u.Namespace, Name: u.Upto}), 0), table.KeyAfter(first))
 	if err != nil {
@@ -102,11 +102,11 @@ func countMore(tx *table.Tx, u *table.Usage) error {
 			err = table.DamagedKey("agent", id, 0)
 			break
 		}
-		for more && len(looked) > 0 && looked[0].ID.Name < id.Name {
-			more = take(looked[0].ID.Name, &looked[0].AgentRecord)
-			looked = looked[1:]
+		for more && len(loaded) > 0 && loaded[0].ID.Name < id.Name {
+			more = take(loaded[0].ID.Name, &loaded[0].AgentRecord)
+			loaded = loaded[1:]
 		}
-		if !more || len(looked) > 0 && looked[0].ID.Name == id.Name {
+		if !more || len(loaded) > 0 && loaded[0].ID.Name == id.Name {
 			continue // counted from the loaded agents instead
 		}
 		var rec table.AgentRecord
@@ -116,12 +116,40 @@ func countMore(tx *table.Tx, u *table.Usage) error {
 			more = take(id.Name, &rec)
 		}
 	}
-	for more && err == nil && len(looked) > 0 {
-		more = take(looked[0].ID.Name, &looked[0].AgentRecord)
-		looked = looked[1:]
+	for more && err == nil && len(loaded) > 0 {
+		more = take(loaded[0].ID.Name, &loaded[0].AgentRecord)
+		loaded = loaded[1:]
 	}
 	if more {
 		u.Complete, u.Upto = true, ""
 	}
 	return errors.Join(err, it.Close())
+}
+
+// Used is the usage of a namespace that has storage limits.
+type Used struct {
+	Agents, Versions, Bytes uint64
+	// Complete is set once all agents are counted and the limits are enforced.
+	Complete bool
+}
+
+// All returns all limits, those of identities first, and then by name.
+func All(src table.Source) ([]Limited, error) {
+	value, _, err := src.Get(listKey())
+	if err != nil {
+		return nil, err
+	}
+	return parseList(value)
+}
+
+// Of returns a namespace's usage, or false if it has no storage limits. tx must be read-only.
+func Of(tx *table.Tx, namespace string) (Used, bool, error) {
+	u, err := table.Usages.Get(tx, namespace)
+	if err != nil || !u.IsThere() {
+		return Used{}, false, err
+	}
+	if u.Count != tx.State.Counts {
+		return Used{}, true, nil
+	}
+	return Used{Agents: u.Agents, Versions: u.Versions, Bytes: u.Bytes, Complete: u.Complete}, true, nil
 }

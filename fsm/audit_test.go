@@ -42,8 +42,8 @@ func (d *driver) apply(entries []Entry) {
 	}
 }
 
-// trail returns what a query finds, each entry as "action subject versions code".
-func (d *driver) trail(q audit.Query) (found []string) {
+// auditLog returns what a query finds, each entry as "action subject versions code".
+func (d *driver) auditLog(q audit.Query) (found []string) {
 	d.tb.Helper()
 	d.view(func(v *View) {
 		log, err := audit.Of(v.Snap)
@@ -66,7 +66,7 @@ func (d *driver) trail(q audit.Query) (found []string) {
 // A change and its audit entry are atomic, and replicas have the same entries regardless of
 // batching. A rejected command has an entry, and a retry has none. An aborted import keeps the
 // entries. A query for who removed version 2 finds only the removal and the delete of the agent.
-func TestTrail_ChangesAndEntriesAreOne(t *testing.T) {
+func TestAudit_ChangeAndEntryAreAtomic(t *testing.T) {
 	one, many := newDriver(t), newDriver(t)
 	archive, id := hawser.Hash{1}, inDefault("crew/a")
 	note := func(action string) *audit.Note {
@@ -113,7 +113,7 @@ func TestTrail_ChangesAndEntriesAreOne(t *testing.T) {
 		"another name":  {audit.Query{Subject: inDefault("crew")}, nil},
 		"somebody else": {audit.Query{Identity: "c"}, nil},
 	} {
-		if got := many.trail(test.q); !slices.Equal(got, test.want) {
+		if got := many.auditLog(test.q); !slices.Equal(got, test.want) {
 			t.Errorf("%s: %q", name, got)
 		}
 	}
@@ -121,7 +121,7 @@ func TestTrail_ChangesAndEntriesAreOne(t *testing.T) {
 
 // Entries stay within the size limit and expire by age. Entries of rejected commands never evict
 // entries of changes.
-func TestTrail_IsBounded(t *testing.T) {
+func TestAudit_IsBounded(t *testing.T) {
 	d := newDriver(t)
 	d.now = int64(time.Hour)
 	d.must(&RaiseLevel{Level: table.Level2})
@@ -134,7 +134,7 @@ func TestTrail_IsBounded(t *testing.T) {
 	for range 40 {
 		d.must(&audit.Record{Notes: refused})
 	}
-	left := d.trail(audit.Query{})
+	left := d.auditLog(audit.Query{})
 	if n := len(left); n < 500 || n > 1024 || left[0] != "remove node  [] ok" {
 		t.Errorf("%d entries are left, the oldest is %q", n, left[0])
 	}
@@ -142,7 +142,7 @@ func TestTrail_IsBounded(t *testing.T) {
 	for more := true; more; {
 		more = d.must(&audit.Record{}).More
 	}
-	if left := d.trail(audit.Query{}); left != nil {
+	if left := d.auditLog(audit.Query{}); left != nil {
 		t.Errorf("%d entries are too old", len(left))
 	}
 	CheckStore(t, d.m)

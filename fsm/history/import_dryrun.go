@@ -30,7 +30,7 @@ type Rehearsal struct {
 // Rehearse starts a dry run of an import into an empty machine with the given feature level and
 // time, in Unix nanoseconds.
 func Rehearse(start *ImportStart, level uint32, now int64) (*Rehearsal, error) {
-	r := &Rehearsal{archive: start.Archive, c: Of(table.NewTx(nothing{}, &table.Recent{}, nil, table.State{Level: level, Time: now}))}
+	r := &Rehearsal{archive: start.Archive, c: Of(table.NewTx(emptySource{}, &table.Recent{}, nil, table.State{Level: level, Time: now}))}
 	return r, r.apply(start.Apply)
 }
 
@@ -71,7 +71,7 @@ func (r *Rehearsal) apply(command func(*table.Tx) (table.Result, error)) error {
 	if err != nil {
 		return err
 	}
-	rec, err := r.c.importing()
+	rec, err := r.c.currentImport()
 	switch {
 	case err != nil:
 		return err
@@ -100,20 +100,20 @@ func (r *Rehearsal) forget(rec *importRecord) {
 	}
 	segments.In(r.c.Tx).Sift(func(_ uint64, s *segment) (_ *segment, leave bool) {
 		if s.IsThere() && !s.shared && s.stamp != rec.all {
-			return &theirs, true
+			return &foreignSegment, true
 		}
 		return s, s.shared
 	})
 }
 
-// theirs is the placeholder for a segment of a completed agent. It contains no valid position.
-var theirs = segment{segmentRecord: segmentRecord{first: math.MaxUint32, entries: make([]segmentEntry, 1)}}
+// foreignSegment is the placeholder for a segment of a completed agent. It contains no valid position.
+var foreignSegment = segment{segmentRecord: segmentRecord{first: math.MaxUint32, entries: make([]segmentEntry, 1)}}
 
-// nothing is an empty table.Source.
-type nothing struct{}
+// emptySource is an empty table.Source.
+type emptySource struct{}
 
-func (nothing) Get([]byte) ([]byte, bool, error) { return nil, false, nil }
+func (emptySource) Get([]byte) ([]byte, bool, error) { return nil, false, nil }
 
-func (nothing) Iter(_, _ []byte) (*engine.Iterator, error) {
+func (emptySource) Iter(_, _ []byte) (*engine.Iterator, error) {
 	return nil, errors.New("an import lists nothing")
 }

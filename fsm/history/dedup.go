@@ -11,9 +11,9 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// window is the size of the deduplication window: the number of a chain's newest numbers that keep
+// dedupWindow is the size of the deduplication window: the number of a chain's newest numbers that keep
 // their record even if their content is removed. It is frozen at [table.Level1].
-const window = 64
+const dedupWindow = 64
 
 // Request makes a mutating command safe to retry. All fields except Attempt are fixed at the first
 // attempt.
@@ -47,7 +47,7 @@ func (c Histories) begin(
 	if a, err = c.Agent(id); err != nil {
 		return nil, table.Result{}, true, err
 	}
-	if res, done, err = c.repeat(a, kind, q, expect, same); done {
+	if res, done, err = c.deduplicate(a, kind, q, expect, same); done {
 		return nil, res, true, err
 	}
 	var refusal error
@@ -92,20 +92,20 @@ func (c Histories) checkLock(a *table.Agent) (refusal, err error) {
 	return &hawser.TxnLockedError{Agent: a.ID, Txn: id, Deadline: table.Unix(t.Deadline)}, nil
 }
 
-// repeat searches for an earlier attempt of the same request. It returns done if the command must
+// deduplicate searches for an earlier attempt of the same request. It returns done if the command must
 // not be executed, because an earlier attempt was found or the request is too old to search for. It
 // also rejects a command that claims to have seen a number above the head: a retry would be
 // searched for only above that number, and so be executed twice. A delete is conditional on the
 // number that it saw. same, if not nil, reports whether a record has the request's content.
-func (c Histories) repeat(
+func (c Histories) deduplicate(
 	a *table.Agent, kind hawser.RequestKind, q Request, expect *uint64, same func(*table.VersionRecord) bool,
 ) (res table.Result, done bool, err error) {
-	rec, err := c.find(a, q)
+	rec, err := c.findAttempt(a, q)
 	if err != nil {
 		return table.Result{}, true, err
 	}
 	switch {
-	case rec != nil && (!isOf(rec, kind, expect) || same != nil && !same(rec)):
+	case rec != nil && (!matchesRequest(rec, kind, expect) || same != nil && !same(rec)):
 		res, err = c.Refuse(mismatch(kind.String(), a.ID, rec.Number))
 		return res, true, err
 	case rec != nil:
@@ -118,7 +118,7 @@ func (c Histories) repeat(
 		}
 		return res, true, err
 	case q.Seen > a.Head && kind.MakesVersion() && (expect == nil || *expect == a.Live):
-		res, err = c.Refuse(unseen(kind.String(), a.ID, q.Seen, a.Head))
+		res, err = c.Refuse(errSeenAhead(kind.String(), a.ID, q.Seen, a.Head))
 		return res, true, err
 	case !isExpired(&a.AgentRecord, q):
 		return table.Result{}, false, nil
@@ -134,11 +134,11 @@ func (c Histories) repeat(
 // isExpired reports whether the request saw a number so old that the request's own record may have
 // been dropped.
 func isExpired(a *table.AgentRecord, q Request) bool {
-	return a.Head > q.Seen && (a.Head-q.Seen > window || q.Seen < a.Blind)
+	return a.Head > q.Seen && (a.Head-q.Seen > dedupWindow || q.Seen < a.Blind)
 }
 
-// isOf reports whether c was made by a request of this kind and condition.
-func isOf(c *table.VersionRecord, kind hawser.RequestKind, expect *uint64) bool {
+// matchesRequest reports whether c was made by a request of this kind and condition.
+func matchesRequest(c *table.VersionRecord, kind hawser.RequestKind, expect *uint64) bool {
 	sameExpect := (expect == nil) == (c.Expect == nil) && (expect == nil || *expect == *c.Expect)
 	return c.Kind == kind && sameExpect
 }
@@ -152,8 +152,8 @@ func visible(id hawser.AgentID, floor uint64, rec *table.VersionRecord) hawser.V
 	return v
 }
 
-// find returns the record with the request's nonce among the numbers after q.Seen, or nil.
-func (c Histories) find(a *table.Agent, q Request) (*table.VersionRecord, error) {
+// findAttempt returns the record with the request's nonce among the numbers after q.Seen, or nil.
+func (c Histories) findAttempt(a *table.Agent, q Request) (*table.VersionRecord, error) {
 	low := searchFloor(a.Head, q)
 	if low >= a.Head || !a.Nonces.MayHave(low, a.Head, q.Nonce) {
 		return nil, nil //nolint:nilnil // nil means no record, as documented
@@ -184,7 +184,7 @@ func (c Histories) find(a *table.Agent, q Request) (*table.VersionRecord, error)
 
 // searchFloor returns the number above which an earlier attempt of q may be found.
 func searchFloor(head uint64, q Request) uint64 {
-	return max(q.Seen, head-min(head, window))
+	return max(q.Seen, head-min(head, dedupWindow))
 }
 
 // findRequest searches the stored numbers in (low, head] for a nonce. It calls other for each
@@ -224,7 +224,7 @@ func expired(op string, id hawser.AgentID) error {
 	}
 }
 
-func unseen(op string, id hawser.AgentID, seen, head uint64) error {
+func errSeenAhead(op string, id hawser.AgentID, seen, head uint64) error {
 	return &hawser.Error{
 		Code: hawser.CodeInvalid, Op: op, Key: id.String(),
 		Msg: fmt.Sprintf("the request says that it saw number %d, and the newest is %d", seen, head),
@@ -236,4 +236,85 @@ func mismatch(op string, id hawser.AgentID, number uint64) error {
 		Code: hawser.CodeRequestMismatch, Op: op, Key: id.String(),
 		Msg: fmt.Sprintf("it made number %d with other content or another condition", number),
 	}
+}
+
+// OutcomeState indicates whether a request was executed.
+type OutcomeState uint8
+
+const (
+	// OutcomeDone means that the request was executed.
+	OutcomeDone OutcomeState = iota + 1
+	// OutcomeNotDone means that the request has not been executed so far. An attempt that is still
+	// in flight may execute it later.
+	OutcomeNotDone
+	// OutcomeExpired means that the outcome is unknown, because too many numbers follow the one
+	// that the request saw.
+	OutcomeExpired
+)
+
+// String returns the name of the state.
+func (o OutcomeState) String() string {
+	switch o {
+	case OutcomeDone:
+		return "done"
+	case OutcomeNotDone:
+		return "not done"
+	case OutcomeExpired:
+		return "expired"
+	}
+	return fmt.Sprintf("outcome %d", uint8(o))
+}
+
+// Outcome describes the outcome of a request.
+type Outcome struct {
+	State OutcomeState
+	// Number is the request's number in the chain, or 0 unless it was executed.
+	Number   uint64
+	Revision hawser.Revision
+	// Version is the current description of the version that a save, rollback or fork created.
+	Version hawser.Version
+	// Moved identifies the messages that a save has consumed and sent: see [Save.Moved].
+	Moved []byte
+}
+
+// Outcome looks up the outcome of a request without executing it. expect is the condition of a save
+// or rollback. A delete's condition is Request.Seen, and a fork requires that there is no version.
+// Errors match hawser.ErrWrongGeneration or hawser.ErrRequestMismatch.
+func (v *View) Outcome(id hawser.AgentID, kind hawser.RequestKind, q Request, expect *uint64) (Outcome, error) {
+	if !table.ValidAgent(id) {
+		return Outcome{}, table.Invalid("outcome", "the agent's name is not valid")
+	}
+	if q.Generation != 0 && q.Generation != v.State.Generation {
+		return Outcome{}, table.WrongGeneration("outcome", id, q.Generation, v.State.Generation)
+	}
+	switch kind {
+	case hawser.RequestDelete:
+		expect = &q.Seen
+	case hawser.RequestFork:
+		expect = new(uint64)
+	case hawser.RequestSave, hawser.RequestRollback, hawser.RequestTxn, hawser.RequestCutRollback:
+	}
+	rec, err := v.agentOrFloor(id)
+	if err != nil {
+		return Outcome{}, err
+	}
+	var found *table.VersionRecord
+	if low := searchFloor(rec.Head, q); low < rec.Head {
+		if found, err = findRequest(v.Snap, id, rec.Head, low, q.Nonce, func(uint64, hawser.Nonce) {}); err != nil {
+			return Outcome{}, err
+		}
+	}
+	switch {
+	case found != nil && !matchesRequest(found, kind, expect):
+		return Outcome{}, mismatch("outcome", id, found.Number)
+	case found != nil:
+		out := Outcome{State: OutcomeDone, Number: found.Number, Revision: found.Revision, Moved: found.Moved}
+		if kind.MakesVersion() {
+			out.Version = visible(id, rec.Floor, found)
+		}
+		return out, nil
+	case isExpired(&rec, q):
+		return Outcome{State: OutcomeExpired}, nil
+	}
+	return Outcome{State: OutcomeNotDone}, nil
 }

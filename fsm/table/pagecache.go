@@ -16,12 +16,12 @@ const (
 	packedHead = 4
 )
 
-// packed is a cache of small values, stored in pointer-free pages that the garbage collector does
+// pageCache is a cache of small values, stored in pointer-free pages that the garbage collector does
 // not scan. Keys are hashed to pages. A full page evicts the values that were set longest ago. Each
 // entry has this layout:
 //
 //	length of the key, length of the value (2 bytes each), key, value
-type packed struct {
+type pageCache struct {
 	// bytes limits the total size of the pages.
 	bytes int
 	pages [][]byte
@@ -29,7 +29,7 @@ type packed struct {
 
 // find returns the page for key and the byte range of its entry. The range is empty if the key is
 // absent.
-func (p *packed) find(key []byte) (page *[]byte, from, to int) {
+func (p *pageCache) find(key []byte) (page *[]byte, from, to int) {
 	page = &p.pages[xxhash.Sum64(key)%uint64(len(p.pages))]
 	for b := *page; from < len(b); from = to {
 		end := from + packedHead + int(binary.LittleEndian.Uint16(b[from:]))
@@ -42,7 +42,7 @@ func (p *packed) find(key []byte) (page *[]byte, from, to int) {
 }
 
 // get returns the value of key, or nil if it is absent. The value is valid until the next set.
-func (p *packed) get(key []byte) []byte {
+func (p *pageCache) get(key []byte) []byte {
 	if p.pages == nil {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (p *packed) get(key []byte) []byte {
 }
 
 // set stores value under key, or removes the key if value is nil. An oversized value is not cached.
-func (p *packed) set(key, value []byte) {
+func (p *pageCache) set(key, value []byte) {
 	if p.pages == nil {
 		p.pages = make([][]byte, max(p.bytes/packedPage, 1))
 	}
@@ -77,8 +77,8 @@ func (p *packed) set(key, value []byte) {
 	*page = b
 }
 
-// change updates the value of key only if the key is cached.
-func (p *packed) change(key, value []byte) {
+// update updates the value of key only if the key is cached.
+func (p *pageCache) update(key, value []byte) {
 	if p.get(key) != nil {
 		p.set(key, value)
 	}
