@@ -38,8 +38,8 @@ func All() []Mutant {
 		{
 			Name: "repeat-forgotten", Defect: "a request that comes again is executed again",
 			By:     []string{"linearizable", "versions"},
-			File:   "fsm/history/repeat.go",
-			Change: []string{"rec, err := c.find(a, q)", "rec, err := (*table.VersionRecord)(nil), error(nil)"},
+			File:   "fsm/history/dedup.go",
+			Change: []string{"rec, err := c.findAttempt(a, q)", "rec, err := (*table.VersionRecord)(nil), error(nil)"},
 		},
 		{
 			Name: "http-key-ignored", Defect: "the HTTP API gives each attempt a request id of its own, whatever its Idempotency-Key",
@@ -51,7 +51,7 @@ func All() []Mutant {
 		{
 			Name: "condition-ignored", Defect: "a save that expects another head is executed",
 			By:   []string{"linearizable"},
-			File: "fsm/history/repeat.go", Change: []string{"if expect != nil && *expect != a.Live {", "if expect != nil && *expect > a.Live {"},
+			File: "fsm/history/dedup.go", Change: []string{"if expect != nil && *expect != a.Live {", "if expect != nil && *expect > a.Live {"},
 		},
 		{
 			Name: "save-lost", Defect: "one save in fifty is answered and not stored",
@@ -272,9 +272,9 @@ func All() []Mutant {
 		{
 			Name: "repeat-forgotten-by-successor", Defect: "a request that comes again after a new leader has begun is executed again",
 			By:   []string{"linearizable", "versions"},
-			File: "fsm/history/repeat.go", Change: []string{
-				"const window = 64\n", "const window = 64\n\nvar termBegan = map[uint64]uint64{}\n",
-				"rec, err := c.find(a, q)\n", "rec, err := c.find(a, q)\n\tif termBegan[c.State.LeaderTerm] == 0 {\n\t\ttermBegan[c.State.LeaderTerm] = c.State.Revision\n\t}\n\tif rec != nil && uint64(rec.Revision) <= termBegan[c.State.LeaderTerm] {\n\t\trec = nil\n\t}\n",
+			File: "fsm/history/dedup.go", Change: []string{
+				"const dedupWindow = 64\n", "const dedupWindow = 64\n\nvar termBegan = map[uint64]uint64{}\n",
+				"rec, err := c.findAttempt(a, q)\n", "rec, err := c.findAttempt(a, q)\n\tif termBegan[c.State.LeaderTerm] == 0 {\n\t\ttermBegan[c.State.LeaderTerm] = c.State.Revision\n\t}\n\tif rec != nil && uint64(rec.Revision) <= termBegan[c.State.LeaderTerm] {\n\t\trec = nil\n\t}\n",
 			},
 			// A process that begins anew would know another moment than the others.
 			Faults: []string{"pause-leader", "unplug-leader", "transfers"}, Workloads: []string{"register"},
