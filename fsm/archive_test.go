@@ -43,8 +43,9 @@ func exportedWork(t *testing.T, m *fsm.Machine, namespace, prefix string) (items
 	return items
 }
 
-// busy returns a machine with every kind of work: messages in a session and of a save, effects in each
-// state and a fork that inherits them, a cut, and transactions on both sides of the decision.
+// busy returns a machine with every kind of work item: messages sent in a session and by a save,
+// effects in each state with a fork that inherits them, a cut, and both decided and undecided
+// transactions.
 func busy(t *testing.T) *fsm.Machine {
 	t.Helper()
 	i := newImporter(t, 1e18)
@@ -129,7 +130,7 @@ func TestArchive_Work(t *testing.T) {
 	next := newSave(agentID("fork"), "next", "next")
 	next.Request.Seen = 1
 	i.must(next)
-	// An archive of a prefix has the work of its agents, and what they inherit.
+	// An archive of a prefix holds the work items of its agents, including inherited effects.
 	var kinds []string
 	for _, encoded := range exportedWork(t, m, "default", "fork") {
 		item, err := snapshot.ParseItem(encoded)

@@ -152,7 +152,8 @@ func parsedItem(t *testing.T, encoded []byte) snapshot.Item {
 	return item
 }
 
-// Claim: agents can be taken out of an archive of random histories, with forks of each other.
+// Agents can be removed from an archive of random histories in which agents are forks of each
+// other.
 func TestWithout_RandomHistories(t *testing.T) {
 	seed := testutil.Seed(t)
 	for round := range uint64(4) {

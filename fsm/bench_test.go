@@ -65,9 +65,9 @@ func benchmarkApply(b *testing.B, size int) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*size), "ns/save")
 }
 
-// BenchmarkDelta applies conditional saves of deltas of some 60 bytes to 1 KiB
-// states, 16 to an entry, of a thousand agents in turn; where the chain is full
-// it saves a keyframe. One operation is one entry.
+// BenchmarkDelta applies conditional saves of roughly 60-byte deltas to 1 KiB states, 16 per entry,
+// to a thousand agents in turn. It saves a keyframe when a chain is full. One operation is one
+// entry.
 func BenchmarkDelta(b *testing.B) {
 	const agents, size = 1000, 16
 	m := open(b, b.TempDir(), fsm.Options{})
@@ -270,8 +270,8 @@ func open(tb testing.TB, dir string, opts fsm.Options) *fsm.Machine {
 	return m
 }
 
-// BenchmarkExport reads the histories of agents that saved whole, small states by turns, as for an
-// archive. One operation is one version.
+// BenchmarkExport exports the histories of agents that took turns saving small keyframes. One
+// operation is one version.
 func BenchmarkExport(b *testing.B) {
 	const agents, versions, together = 8, 5000, 64
 	m := open(b, b.TempDir(), fsm.Options{})

@@ -308,8 +308,8 @@ func FuzzStored(f *testing.F) {
 	})
 }
 
-// Keys of an agent's numbers sort newest first and never mix with those of
-// another agent, whose name may start the same.
+// An agent's version keys sort newest first, and never interleave with those of an agent whose name
+// has the same prefix.
 func TestKeys_Order(t *testing.T) {
 	short, long := hawser.AgentID{Namespace: "n", Name: "a"}, hawser.AgentID{Namespace: "n", Name: "a/b"}
 	ordered := [][]byte{

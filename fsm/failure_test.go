@@ -124,7 +124,8 @@ func applyAndFlush(log []fsm.Entry, opts fsm.Options, durable *atomic.Uint64) er
 	return m.Close()
 }
 
-// checkDisk opens what a failure left: an exact prefix, at least the durable one.
+// checkDisk opens the state that a failure left, and checks that it is an exact prefix of the log
+// that includes the durable index.
 func checkDisk(t *testing.T, disk vfs.FS, digests map[uint64]digests, durable uint64) {
 	t.Helper()
 	m, err := fsm.Open("state", smallEngine(disk))

@@ -65,7 +65,7 @@ type generator struct {
 	// states holds every state that a command tried to save.
 	states map[hawser.Hash][]byte
 	sent   []fsm.Command
-	// newer allows commands of level 2, raised is set from the first of them on.
+	// newer enables commands of level 2. raised is set once the first of them is generated.
 	newer, raised bool
 	// marks counts the states that came with votes.
 	marks int
@@ -102,7 +102,7 @@ func (g *generator) name() hawser.AgentID {
 	return agentID([]string{"a", "b", "crew/x", "crew/y", "fork"}[g.rng.IntN(5)])
 }
 
-// commands returns what to do next: mostly one command.
+// commands returns the next commands, usually just one.
 func (g *generator) commands() []fsm.Command {
 	if len(g.sent) > 0 && g.rng.IntN(10) == 0 { // a retry, possibly much later
 		return []fsm.Command{g.sent[len(g.sent)-1-g.rng.IntN(min(len(g.sent), 200))]}
@@ -358,7 +358,7 @@ func (g *generator) save(id hawser.AgentID, a *modelAgent, q history.Request, ex
 	return append(g.stage(&s.Content, content), s)
 }
 
-// state returns a new state, mostly like the one before.
+// state returns a new state, usually similar to base.
 func (g *generator) state(base *modelNumber) []byte {
 	if base == nil || len(base.state) == 0 || g.rng.IntN(10) == 0 {
 		state := fmt.Appendf(nil, "%d %s", g.rng.Uint64(), make([]byte, g.rng.IntN(900)))

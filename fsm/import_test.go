@@ -86,8 +86,8 @@ func (i *importer) start() table.Result {
 	return i.must(&history.ImportStart{Archive: i.name, Generation: 77, Revision: i.revision})
 }
 
-// fill sends all items in random groups, some of them again, and some commands
-// of a client in between, which are refused.
+// fill sends all items in random groups and retries some. In between it sends client commands,
+// which must be rejected.
 func (i *importer) fill(rng *rand.Rand, items [][]byte) {
 	i.t.Helper()
 	for done := 0; done < len(items); {
@@ -275,8 +275,8 @@ func (g *generator) policies() {
 	}
 }
 
-// Claim: the export of a prefix holds the agents below it and nothing that
-// other agents saved after what they share; it can be restored by itself.
+// The export of a prefix holds the agents under it, omits contents that other agents saved after
+// the shared ones, and can be restored alone.
 func TestExport_Prefix(t *testing.T) {
 	i := newImporter(t, 1e18)
 	state := strings.Repeat("a long state that is worth a delta; ", 40)

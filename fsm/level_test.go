@@ -18,7 +18,7 @@ import (
 	"github.com/hawserdb/hawser/internal/halt"
 )
 
-// extendedPin is a [history.Pin] as a later version could have it: with one more field.
+// extendedPin is a [history.Pin] with an extra field, as a later version might add.
 type extendedPin struct {
 	history.Pin
 	Why string
@@ -61,8 +61,8 @@ func TestMachine_SeparatesPartsAtLevel3(t *testing.T) {
 	}
 }
 
-// A new field of an old command takes the level of the field where it is set, and
-// changes no byte where it is not.
+// A command needs the level of a new field only if the field is set. Otherwise its encoding is
+// unchanged.
 func TestLevelOf_NewFieldOfAnOldCommand(t *testing.T) {
 	old := &history.Pin{Agent: sampleSave.Agent, Number: 3, Pinned: true}
 	plain, full := &extendedPin{Pin: *old}, &extendedPin{Pin: *old, Why: "audit"}

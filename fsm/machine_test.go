@@ -340,8 +340,8 @@ func TestMachine_Discard(t *testing.T) {
 	}
 }
 
-// Claim: after a start and a preload, a save of a new client reads nothing from the engine, and a
-// repeat is still recognised.
+// After a restart and a preload, a new client's save reads nothing from the engine, and a retry is
+// still recognised.
 func TestMachine_Preload(t *testing.T) {
 	const agents = 10_000
 	fs := vfs.NewMem()

@@ -258,8 +258,8 @@ func messageSave(rng *rand.Rand, model *messageModel, name string, names []strin
 	return c
 }
 
-// An agent that has voted in a transaction gets messages, and consumes none; a
-// vote does not either. What a save sends counts against the inbox as a whole.
+// An agent that has voted in a transaction receives messages but cannot consume them, and neither
+// can a vote. The messages of one save count against the inbox limit together.
 func TestMessages_DuringTransaction(t *testing.T) {
 	testutil.Long(t)
 	m := open(t, "state", smallEngine(vfs.NewMem()))

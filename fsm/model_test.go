@@ -79,7 +79,7 @@ func (m *model) agent(id hawser.AgentID) *modelAgent {
 	return m.agents[id]
 }
 
-// version returns a version that is there, number 0 for the head.
+// version returns an existing version. Number 0 means the head.
 func (a *modelAgent) version(number uint64) (*modelNumber, hawser.Code) {
 	if number == 0 {
 		number = a.live

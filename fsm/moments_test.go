@@ -18,8 +18,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// moments returns what a query finds, each moment as "kind about instance other count", without
-// what is empty.
+// moments returns the results of a query, each formatted as "kind about instance other count" with
+// empty fields omitted.
 func (d *driver) moments(q audit.MomentQuery) (found []string) {
 	d.tb.Helper()
 	d.view(func(v *View) {

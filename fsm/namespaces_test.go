@@ -11,8 +11,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/history"
 )
 
-// Claim: each namespace that has an agent is listed once, by name, also when one name
-// begins with another; one whose agents were deleted is not.
+// Each namespace with an agent is listed once, in name order, even if one name is a prefix of
+// another. A namespace whose agents were all deleted is not listed.
 func TestView_Namespaces(t *testing.T) {
 	m := newMachine(t)
 	in := func(namespace, name string) hawser.AgentID { return hawser.AgentID{Namespace: namespace, Name: name} }

@@ -221,7 +221,7 @@ func numbers(ranges []history.NumberRange) (all []uint64) {
 	return all
 }
 
-// The policy with the longest prefix of whole segments counts.
+// The policy with the longest matching prefix of whole segments applies.
 func TestView_RetentionOf(t *testing.T) {
 	d := newDriver(t)
 	rules := func(n uint64) *hawser.Retention { return &hawser.Retention{KeepLast: n} }

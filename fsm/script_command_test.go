@@ -203,7 +203,7 @@ func (p *parser) save() fsm.Command {
 	return save
 }
 
-// content is a keyframe, in parts if the command says so.
+// content returns a keyframe, in parts if the command requests that.
 func (p *parser) content(word string) record.Content {
 	content := record.EncodeKeyframe(state(word))
 	if p.values["parts"] > 0 {
@@ -223,7 +223,7 @@ func (p *parser) prune() fsm.Command {
 	return prune
 }
 
-// state is the state that a word of a script stands for.
+// state returns the state that a word in a script represents.
 func state(word string) []byte {
 	name, rest, ok := strings.Cut(word, "/")
 	size, more, _ := strings.Cut(rest, "+")

@@ -107,8 +107,8 @@ func (h *chainWriter) check(from uint64) {
 	}
 }
 
-// A chain takes 64 deltas, in one segment or in ever deeper ones; then the
-// machine wants a keyframe. When all is gone nothing is left of it.
+// A chain accepts 64 deltas, in one segment or in nested ones, and then requires a keyframe.
+// Removing all versions frees all of its data.
 func TestSave_ChainRule(t *testing.T) {
 	for name, step := range map[string]func(*chainWriter) error{
 		"one segment": (*chainWriter).step,

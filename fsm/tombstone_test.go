@@ -126,7 +126,7 @@ func (g *tombGenerator) check(t *testing.T, c Command, res table.Result) {
 	g.given[at], g.executed[nonce] = nonce, true
 }
 
-// More agents than one command takes, and names that cannot be, are refused.
+// Too many agents and invalid names are rejected.
 func TestPruneTombs_Refuses(t *testing.T) {
 	d := newDriver(t)
 	for _, c := range []*history.PruneTombs{{Agents: make([]hawser.AgentID, 513)}, {Agents: []hawser.AgentID{{Namespace: "a", Name: "\x00"}}}} {

@@ -19,8 +19,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/twophase"
 )
 
-// at applies commands in one entry at a time in seconds, and fails if one is
-// refused.
+// at applies commands in one entry with the given timestamp in seconds, and fails if any is
+// rejected.
 func (m *machine) at(seconds int64, commands ...fsm.Command) (results []table.Result) {
 	m.t.Helper()
 	m.index++
@@ -57,7 +57,7 @@ func (m *machine) view() *fsm.View {
 	return v
 }
 
-// newTxn begins a transaction of agents that lasts until a second.
+// newTxn returns a command that begins a transaction of agents, with the deadline until in seconds.
 func newTxn(id string, until int64, agents ...string) *twophase.BeginTxn {
 	b := &twophase.BeginTxn{ID: txnID(id), Deadline: until * 1e9}
 	for _, name := range agents {
@@ -66,7 +66,7 @@ func newTxn(id string, until int64, agents ...string) *twophase.BeginTxn {
 	return b
 }
 
-// newVote is a yes with a state that follows on version n.
+// newVote returns a yes vote with a state based on version n.
 func newVote(id, agent, state string, n uint64) *twophase.VoteTxn {
 	s := newSave(agentID(agent), state, id+agent)
 	s.Expect = &n

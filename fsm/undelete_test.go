@@ -111,7 +111,7 @@ func TestUndelete_BeforeANewAgent(t *testing.T) {
 	})
 }
 
-// Claim: no effect that one of the agents of a name has done runs again after an undelete.
+// After an undelete, no effect that any agent with that name completed runs again.
 func TestUndelete_KeepsEffects(t *testing.T) {
 	l := newRecreator(t, table.Level3)
 	calls := []string{"first", "second", "third"}
@@ -133,8 +133,8 @@ func TestUndelete_KeepsEffects(t *testing.T) {
 	fsm.CheckStore(t, l.m)
 }
 
-// Claim: below level 3 a new agent drops versions of the deleted one. That one is not brought back
-// with gaps, and a cut that has lost its version can be deleted.
+// Below level 3, a new agent drops versions of the deleted one. The deleted agent is then not
+// restored with gaps, and a cut that lost its version can still be deleted.
 func TestUndelete_TrashOfLevel2(t *testing.T) {
 	l := newRecreator(t, table.Level2)
 	l.save(1)

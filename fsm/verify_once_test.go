@@ -16,8 +16,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// Claim: versions that have one content are rebuilt once, and a large state from which no
-// other version starts is never in memory whole.
+// Versions with the same content are rebuilt once, and a large state that is not the base of
+// another version is never fully in memory.
 func TestView_VerifyRebuildsOnce(t *testing.T) {
 	testutil.Medium(t)
 	m := open(t, "state", smallEngine(vfs.NewMem()))

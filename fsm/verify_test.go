@@ -199,7 +199,7 @@ func TestView_VerifyParts(t *testing.T) {
 	}
 }
 
-// upload stages the data of c and returns what refers to them.
+// upload stages the data of c in parts, and returns a content that refers to them.
 func (s *saver) upload(name byte, c record.Content) record.Content {
 	s.t.Helper()
 	parts := record.PartsOf(c.Data)
@@ -299,7 +299,7 @@ func TestMachine_Repair(t *testing.T) {
 	}
 }
 
-// repairFrom repairs what the head of id is rebuilt from.
+// repairFrom repairs the contents of the head of id with copies from a healthy machine.
 func repairFrom(t *testing.T, m, sound *fsm.Machine, id hawser.AgentID) {
 	t.Helper()
 	have, want := sums(t, m, id), sums(t, sound, id)

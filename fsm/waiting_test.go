@@ -15,8 +15,8 @@ import (
 	"github.com/hawserdb/hawser/fsm/inbox"
 )
 
-// Claim: a question waits for a person also behind hundreds of other messages, and an agent is listed with ten
-// questions at most.
+// A question is listed even behind hundreds of other messages, and at most ten questions are listed
+// per agent.
 func TestView_WaitingBehindMessages(t *testing.T) {
 	d := newDriver(t)
 	d.now = int64(1e18)

@@ -32,7 +32,7 @@ type sample struct {
 
 func id(name string) hawser.AgentID { return hawser.AgentID{Namespace: "default", Name: name} }
 
-// text returns n bytes of which about half are new each time.
+// text returns n bytes, about half of them new in each call.
 func (s *sample) text(n int) []byte {
 	b := make([]byte, 0, n+40)
 	for len(b) < n {

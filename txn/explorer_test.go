@@ -205,7 +205,7 @@ func (e *explorer) begin(w *world, i int) error {
 	return nil
 }
 
-// number returns the number of a value of the i-th transaction.
+// number returns the number assigned to state t of the i-th transaction.
 func (e *explorer) number(t txn.Txn, i int) int {
 	key := freeze(t)
 	n, known := e.numbers[key]

@@ -69,7 +69,7 @@ type agent struct {
 	queue    [2]party // the transactions that hold or await the lock, head first
 }
 
-// party is a transaction at an agent: 1 + its index, 0 for none.
+// party identifies a transaction in an agent's queue or lock: its index plus 1, or 0 for none.
 type party int8
 
 // performed records the actions performed for a transaction. Each is allowed once.

@@ -82,8 +82,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	return b.String() + refusal(err)
 }
 
-// arguments splits those of a directive into words and options. The words
-// "manual" and "quiet" are options.
+// arguments splits the arguments of a directive into words and options. The words "manual" and
+// "quiet" are options.
 func arguments(d *datadriven.TestData) (words []string, options map[string]string) {
 	options = map[string]string{}
 	for _, arg := range d.CmdArgs {

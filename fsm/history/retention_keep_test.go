@@ -14,7 +14,8 @@ import (
 	"github.com/hawserdb/hawser/internal/testutil"
 )
 
-// keptOf shows the versions, oldest first, to a keeper and returns the numbers it keeps.
+// keptOf runs a retentionFilter over versions, which are given oldest first, and returns the
+// numbers that it keeps.
 func keptOf(versions []candidate, rules hawser.Retention, now time.Time) []uint64 {
 	var kept []uint64
 	k := newRetentionFilter(rules, now)
@@ -29,7 +30,8 @@ func keptOf(versions []candidate, rules hawser.Retention, now time.Time) []uint6
 
 // The rules keep the same versions as restic's, in handwritten examples.
 func TestRetentionFilter(t *testing.T) {
-	// 1 to 10: Sunday to Monday over a change of the ISO year, as RFC 3339.
+	// Timestamps of versions 1 to 10, in RFC 3339. They run from a Sunday to a Monday, across a
+	// change of the ISO year.
 	stamps := []string{
 		"2024-12-22T23:30:00Z", "2024-12-28T10:00:00Z", "2024-12-28T10:59:59Z", "2024-12-28T11:00:00Z", "2024-12-29T23:59:59Z",
 		"2024-12-30T00:00:00Z", "2024-12-31T23:59:59Z", "2025-01-01T00:00:00Z", "2025-01-01T00:00:01Z", "2025-01-06T00:00:00Z",
@@ -83,7 +85,7 @@ func TestRetentionFilter(t *testing.T) {
 	}
 }
 
-// Periods are those of the calendar in package time, also before 1970.
+// Periods match the calendar of package time, even before 1970.
 func TestRetentionFilter_CalendarPeriods(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 10_000 {

@@ -12,7 +12,7 @@ import (
 	"github.com/hawserdb/hawser/fsm/table"
 )
 
-// Claim: WithoutCounts takes every number out of every refusal by a limit, and leaves the advice.
+// WithoutCounts removes every number from every quota error, and keeps the advice.
 func TestWithoutCounts(t *testing.T) {
 	a := &table.Agent{ID: hawser.AgentID{Namespace: "default", Name: "a"}}
 	for _, err := range []error{quotaError("save", a, 7, 8, "bytes"), journalFull("begin effect", a, 7, 2, 8)} {
